@@ -4,21 +4,21 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// `git archive` puts the revision here, and so do the archives that GitHub offers.
-const OF_ARCHIVE: &str = include_str!("revision.txt");
+const ARCHIVE_REVISION: &str = include_str!("revision.txt");
 
 /// Sets the revision where there is neither a repository nor an archive, for example in a container.
-const VARIABLE: &str = "MULTIBEAM_REVISION";
+const REVISION_VARIABLE: &str = "MULTIBEAM_REVISION";
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     println!("cargo::rerun-if-changed=revision.txt");
-    println!("cargo::rerun-if-env-changed={VARIABLE}");
-    let set = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let version = set("CARGO_PKG_VERSION").unwrap_or_default();
-    let root = PathBuf::from(set("CARGO_MANIFEST_DIR").unwrap_or_default()).join("../..");
-    let revision = set(VARIABLE).or_else(|| of_archive(OF_ARCHIVE));
+    println!("cargo::rerun-if-env-changed={REVISION_VARIABLE}");
+    let non_empty_var = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
+    let version = non_empty_var("CARGO_PKG_VERSION").unwrap_or_default();
+    let root = PathBuf::from(non_empty_var("CARGO_MANIFEST_DIR").unwrap_or_default()).join("../..");
+    let revision = non_empty_var(REVISION_VARIABLE).or_else(|| of_archive(ARCHIVE_REVISION));
     // Developers do not want to build this crate again after every commit.
-    let revision = match set("PROFILE").as_deref() {
+    let revision = match non_empty_var("PROFILE").as_deref() {
         Some("debug") => revision.or_else(|| Some("debug build".to_owned())),
         _ => revision.or_else(|| of_repository(&root)),
     };
@@ -32,7 +32,7 @@ pub(crate) fn of_archive(text: &str) -> Option<String> {
     (!text.is_empty() && !text.contains('$')).then(|| text.to_owned())
 }
 
-/// The commit of a checkout and its date. A repository further up is somebody else's.
+/// The commit of a checkout and its date. A repository in a parent directory is unrelated, and is ignored.
 pub(crate) fn of_repository(root: &Path) -> Option<String> {
     if !root.join(".git").exists() {
         return None;

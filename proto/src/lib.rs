@@ -1,12 +1,15 @@
 //! The wire protocol: gRPC services and messages, and their conversions from and to the model types.
 //!
-//! The `.proto` files are the reference for the protocol. The test `regenerate` generates the Rust code in
-//! `src/gen` from them. That code is checked in, so that builds need no protobuf compiler. This crate makes
-//! no decisions: it refuses what it cannot read, with the path of the field, and passes on the rest.
+//! The `.proto` files are the reference for the protocol. The test `regenerate` generates the Rust code in `src/gen`
+//! from them. That code is checked in, so that builds need no protobuf compiler. Conversions check only that a message
+//! is well-formed, and their errors name the offending field.
 
+mod compat;
 mod convert;
 
 pub use convert::{WireError, WireErrorKind};
+
+pub use crate::compat::root_names::*;
 
 /// Messages and services of the coordinator.
 pub mod coordinator {
@@ -44,7 +47,7 @@ pub mod progress {
     include!("gen/multibeam.progress.v1.rs");
 }
 
-/// The service on the control socket of a run's process.
+/// The service on the local control socket of a `multibeam run` process.
 #[doc(hidden)]
 #[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
 #[allow(clippy::pedantic, clippy::nursery, unreachable_pub)]
@@ -56,15 +59,15 @@ pub mod control {
 /// because the default of the gRPC library (4 MiB) is too small for a spec that prints a lot.
 pub const MAX_MESSAGE_BYTES: usize = 64 << 20;
 
-/// The largest file that a worker sends to the results, in bytes.
+/// The maximum size of a file that a worker uploads for a run's results, in bytes.
 pub const MAX_FILE_BYTES: usize = 32 << 20;
 
 /// A metadata key of an `UNAVAILABLE` status: this coordinator is healthy, but another one is active.
-pub const STANDBY: &str = "multibeam-standby";
+pub const STANDBY_METADATA_KEY: &str = "multibeam-standby";
 
 /// A metadata key of a `FAILED_PRECONDITION` status: the sending aggregator's data directory differs from the one that
 /// its peers remember.
-pub const DISOWNED: &str = "multibeam-disowned";
+pub const DIRECTORY_MISMATCH_KEY: &str = "multibeam-disowned";
 
 /// The size of the pieces that [`chunks`] makes, in bytes.
 pub const CHUNK_BYTES: usize = 256 << 10;

@@ -1,11 +1,11 @@
 //! The owner thread: the event loop that drives this aggregator's Raft node and does all its disk writes.
 
 mod compaction;
-mod intake;
-mod perform;
+mod disk_space;
+mod node_inputs;
+mod node_io;
 pub(crate) mod shared;
-mod space;
-mod start;
+pub(crate) mod start;
 pub(crate) mod watchdog;
 
 use std::collections::HashMap;
@@ -29,10 +29,10 @@ use crate::peers::{PeerEvent, Peers};
 use crate::store::Disk;
 
 use compaction::CompactionPhase;
-use space::DiskSpaceMonitor;
-pub(crate) use space::is_large_command;
-pub use start::{Aggregator, Membership, Setup};
-pub use watchdog::{STANDSTILL, WatchdogSchedule};
+use disk_space::DiskSpaceMonitor;
+pub(crate) use disk_space::is_large_command;
+pub use start::{Aggregator, BootstrapMode, Setup};
+pub use watchdog::{LEDGER_STALL_TIMEOUT, WatchdogSchedule};
 
 /// The step of the election clock ([`multibeam_ledger::node::NodeConfig`] counts in these).
 const TICK: Duration = Duration::from_millis(50);
@@ -40,15 +40,15 @@ const TICK: Duration = Duration::from_millis(50);
 /// The tick interval of a leader without peers, which needs no heartbeats or elections.
 const STANDALONE_TICK: Duration = Duration::from_millis(500);
 
-/// How many events of other members are handled at once, before the results are written.
+/// The maximum number of peer events handled between two disk writes.
 const MAX_EVENTS_PER_BATCH: usize = 1024;
 
-/// Even under load, one step of housekeeping runs every this many loop iterations. Otherwise the log would grow as long
-/// as the load lasts.
+/// Even under load, a housekeeping (log compaction) step runs once per this many loop iterations. Otherwise the log
+/// would grow for as long as the load lasts.
 const HOUSEKEEPING_EVERY: u64 = 8;
 
-/// The idle time before each further housekeeping step. The next commit must also flush what the steps wrote, so they
-/// must not run back to back.
+/// How long the loop must be idle before it runs an extra housekeeping step. Without this pause, steps would pile up
+/// unflushed data, and slow down the next commit's flush.
 const HOUSEKEEPING_IDLE_TIME: Duration = Duration::from_millis(5);
 
 /// How long a member that shuts down waits for open requests, and for another member to become the leader.
@@ -68,7 +68,7 @@ pub struct Limits {
     pub queue_bytes: u32,
     /// The maximum size of one proposal, in bytes.
     pub proposal_bytes: u32,
-    /// Whether some space on the disk is reserved, so that nothing large is accepted when it is nearly full.
+    /// Whether to keep a reserve of disk space, by rejecting large commands when the disk is nearly full.
     pub reserve: bool,
 }
 
@@ -93,9 +93,13 @@ pub(crate) enum OwnerRequest {
         budget: OwnedSemaphorePermit,
     },
     /// Encoded entries to commit other than commands, such as attachments.
-    Entries { entries: Vec<Bytes>, answer: oneshot::Sender<Answer>, budget: OwnedSemaphorePermit },
+    ProposeEntries {
+        entries: Vec<Bytes>,
+        answer: oneshot::Sender<Answer>,
+        budget: OwnedSemaphorePermit,
+    },
     /// A request that is not a proposal.
-    Ask { question: NodeRequest, answer: oneshot::Sender<Answer> },
+    Node { request: NodeRequest, answer: oneshot::Sender<Answer> },
     /// Accept nothing more, finish what is waiting, and stop.
     Close,
 }
@@ -105,7 +109,7 @@ pub(crate) enum NodeRequest {
     Read,
     Heartbeat(Epoch),
     Resign(Epoch),
-    Members { change: MemberChange, force: bool },
+    ChangeMembers { change: MemberChange, force: bool },
 }
 
 /// A caller that waits for an answer.
@@ -122,16 +126,18 @@ struct OwnerThread<D> {
     peer_addresses: Vec<(NodeId, String)>,
     pending_callers: HashMap<Ticket, PendingCaller>,
     last_ticket: u64,
-    applied: watch::Sender<u64>,
+    applied_index: watch::Sender<u64>,
     compaction: CompactionPhase,
     /// Whether low-priority disk work may be pending: a compaction, or the clean-up after one.
     needs_housekeeping: bool,
-    space: DiskSpaceMonitor,
+    disk_space_monitor: DiskSpaceMonitor,
     /// A counter for the watchdog. It grows with each loop iteration, and as the disk makes progress within one.
     progress: Arc<AtomicU64>,
 }
 
 impl<D: Disk> OwnerThread<D> {
+    /// Runs the event loop until shutdown. Each iteration feeds a tick, peer events, or requests to the Raft node, then
+    /// performs the resulting I/O.
     async fn run(
         mut self,
         mut queue: mpsc::Receiver<OwnerRequest>,
@@ -151,7 +157,7 @@ impl<D: Disk> OwnerThread<D> {
             tokio::select! {
                 biased;
                 _ = ticks.tick() => {
-                    if self.peers.is_none() && self.shared.read_node().leads() {
+                    if self.peers.is_none() && self.shared.read_node().is_leader() {
                         ticks.reset_after(STANDALONE_TICK);
                     }
                     self.feed_node(Input::Tick)?;
@@ -163,7 +169,7 @@ impl<D: Disk> OwnerThread<D> {
                     self.needs_housekeeping = true;
                 }
                 count = events.recv_many(&mut peer_events, MAX_EVENTS_PER_BATCH), if self.peers.is_some() => {
-                    // The transport ends with its service. After that, no other member can be reached.
+                    // The channel is closed: the peer transport has stopped, so no other member can be reached.
                     if count == 0 && shutdown_deadline.is_none() {
                         return Err(LedgerError::Stopped);
                     }
@@ -174,13 +180,13 @@ impl<D: Disk> OwnerThread<D> {
                 count = queue.recv_many(&mut messages, max_batch), if shutdown_deadline.is_none() => {
                     let is_last = messages.iter().any(|message| matches!(message, OwnerRequest::Close));
                     let inputs: Vec<_> =
-                        messages.drain(..).filter_map(|message| self.input_for(message)).collect();
+                        messages.drain(..).filter_map(|message| self.request_to_node_input(message)).collect();
                     if is_last || count == 0 {
                         shutdown_deadline = Some(tokio::time::Instant::now() + SHUTDOWN_TIMEOUT);
                     }
                     self.feed_node_batch(inputs)?;
                     if shutdown_deadline.is_some() {
-                        // Senders that are too late learn this at once.
+                        // Make further requests fail at once, and hand leadership to another member.
                         queue.close();
                         self.feed_node(Input::Abdicate)?;
                     }
@@ -210,7 +216,7 @@ impl<D: Disk> OwnerThread<D> {
     /// Whether no caller is waiting, and any leadership has been handed over.
     fn has_finished(&self) -> bool {
         let alone = self.peer_addresses.is_empty();
-        self.pending_callers.is_empty() && (alone || !self.shared.read_node().leads())
+        self.pending_callers.is_empty() && (alone || !self.shared.read_node().is_leader())
     }
 
     fn feed_node(&mut self, input: Input) -> Result<(), LedgerError> {

@@ -37,7 +37,7 @@ pub enum LedgerError {
         /// The reason, as a message for users.
         reason: String,
     },
-    /// A proposed command is of a newer format than all aggregators can read.
+    /// A proposed command has a format that is too new for some aggregators.
     #[error(
         "a command of a newer format than {newest} is not accepted yet (hint: upgrade all aggregators first)"
     )]
@@ -67,7 +67,7 @@ pub enum LedgerError {
         "too much is waiting to be replicated (hint: a majority of the aggregators is slow or down)"
     )]
     Busy,
-    /// The disk is nearly full, and the proposal is large. It is safe to ask again.
+    /// The leader is short of disk space, so it rejects large proposals. It is safe to retry.
     #[error(
         "the disk of the leading aggregator is nearly full (hint: free some space or enlarge it; \
          everything then continues by itself)"
@@ -87,13 +87,13 @@ pub enum LedgerError {
         limit.as_secs()
     )]
     Standstill {
-        /// How long the thread has hung at least.
+        /// The stall timeout that was exceeded.
         limit: Duration,
     },
     /// This member was removed from its group.
     #[error("this aggregator was removed from its group (hint: its directory is no longer needed)")]
     Removed,
-    /// This member's data directory was replaced: other members remember a different one.
+    /// Another member rejects this member, because this member's data directory was replaced since they last met.
     #[error(
         "member {by} knows this aggregator with another directory: what that one has acknowledged is \
          missing in this one (hint: bring the old directory back, or `multibeam aggregator remove` this \
@@ -128,7 +128,7 @@ pub enum LedgerError {
 /// The leader of the aggregators' Raft group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leader {
-    /// The leader's number.
+    /// The leader's node id.
     pub id: disk::NodeId,
     /// The URL at which the leader is reached.
     pub address: String,

@@ -1,4 +1,5 @@
-//! The in-process API of a running ledger: proposals, reads, and shutdown.
+//! The in-process API of a running ledger: proposals, reads, and shutdown. Requests are queued for the owner thread,
+//! which drives this member's Raft node.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -12,7 +13,7 @@ use multibeam_ledger::node::io::Answer;
 use multibeam_ledger::node::members::MemberChange;
 use multibeam_model::attachment::{Attachment, QuotaCategory};
 use multibeam_model::command::{Change, Command, Decision, Reply};
-use multibeam_model::record::{PayloadRef, RunLine, RunRecord};
+use multibeam_model::record::{LedgerRunEntry, PayloadRef, RunRecord};
 use multibeam_model::reopen::ReopenEntry;
 use multibeam_model::{Epoch, RunId};
 use prometheus_client::metrics::histogram::Histogram;
@@ -29,54 +30,59 @@ pub(crate) type ExitResult = Option<Result<(), Arc<LedgerError>>>;
 
 /// A handle to a running ledger. Cheap to clone.
 #[derive(Clone)]
-pub struct Handle {
+pub struct LedgerHandle {
     queue: mpsc::Sender<OwnerRequest>,
     shared: Arc<SharedLedgerState>,
-    applied: watch::Receiver<u64>,
+    applied_index: watch::Receiver<u64>,
     stopped: watch::Receiver<ExitResult>,
     commit_times: Histogram,
 }
 
-impl Handle {
+impl LedgerHandle {
     pub(crate) fn new(
         queue: mpsc::Sender<OwnerRequest>,
         shared: Arc<SharedLedgerState>,
         applied: watch::Receiver<u64>,
         stopped: watch::Receiver<ExitResult>,
     ) -> Self {
-        Self { queue, shared, applied, stopped, commit_times: new_commit_time_histogram() }
+        Self {
+            queue,
+            shared,
+            applied_index: applied,
+            stopped,
+            commit_times: new_commit_time_histogram(),
+        }
     }
 
-    /// Proposes commands. They are applied in order and without others in between. When this returns, a
-    /// majority has them on its disks. The replies are in the same order. Dropping the future after it was
-    /// polled does not withdraw the commands.
+    /// Proposes commands as consecutive log entries, and returns their replies in order once a majority of members has
+    /// stored them. Dropping the future after it was polled does not withdraw the commands.
     ///
     /// # Errors
-    /// [`LedgerError::NotLeader`], [`LedgerError::Busy`], and [`LedgerError::Short`], after which it is safe
-    /// to ask again; [`LedgerError::TooLarge`], [`LedgerError::Format`], or [`LedgerError::Stopped`].
+    /// Safe to retry: [`LedgerError::NotLeader`], [`LedgerError::Busy`], and [`LedgerError::Short`] (low disk space).
+    /// Others: [`LedgerError::TooLarge`], [`LedgerError::Format`], and [`LedgerError::Stopped`].
     pub async fn propose(&self, commands: Vec<Command>) -> Result<Vec<Reply>, LedgerError> {
         let encode = |command: Command| {
             let bytes = Bytes::from(command.encode());
             (command, bytes)
         };
-        self.submit(commands.into_iter().map(encode).collect()).await
+        self.propose_with_encodings(commands.into_iter().map(encode).collect()).await
     }
 
-    /// Like [`Handle::propose`], for commands that are already encoded.
+    /// Like [`LedgerHandle::propose`], for commands that are already encoded.
     ///
     /// # Errors
     /// [`LedgerError::Command`] if one cannot be read; then none takes effect. Otherwise as for
-    /// [`Handle::propose`].
+    /// [`LedgerHandle::propose`].
     pub async fn propose_encoded(&self, commands: Vec<Bytes>) -> Result<Vec<Reply>, LedgerError> {
         let decode = |bytes: Bytes| match Command::decode(&bytes) {
             Ok(command) => Ok((command, bytes)),
             Err(e) => Err(LedgerError::Command(e)),
         };
         let entries = commands.into_iter().map(decode).collect::<Result<_, _>>()?;
-        self.submit(entries).await
+        self.propose_with_encodings(entries).await
     }
 
-    pub(crate) async fn submit(
+    pub(crate) async fn propose_with_encodings(
         &self,
         commands: Vec<(Command, Bytes)>,
     ) -> Result<Vec<Reply>, LedgerError> {
@@ -91,10 +97,11 @@ impl Handle {
     }
 
     /// Proposes an encoded attachment, like a command.
-    pub(crate) async fn attach(&self, bytes: Bytes) -> Result<Vec<Reply>, LedgerError> {
+    pub(crate) async fn propose_attachment(&self, bytes: Bytes) -> Result<Vec<Reply>, LedgerError> {
         let (attachment, _) = Attachment::decode(&bytes).map_err(LedgerError::Command)?;
-        let is_leader = self.shared.read_node().leads();
-        // A new leader may not know the run yet. The attachment is then checked when it is applied.
+        let is_leader = self.shared.read_node().is_leader();
+        // Keep duplicate and oversized attachments out of the log. A new leader may not know the run yet; in that case,
+        // the attachment is checked only when it is applied.
         let declined = self.read(|ledger| {
             ledger
                 .run(&attachment.run)
@@ -104,10 +111,11 @@ impl Handle {
         if let Some(reply) = declined {
             return Ok(vec![reply]);
         }
-        // Records are accepted even on a nearly full disk, because a run's decisions wait for them.
-        let is_large = attachment.subject.quota_category() != QuotaCategory::Records;
+        // Attachments of the `Records` category are accepted even on a nearly full disk, because a run's decisions wait
+        // for them.
+        let is_large = attachment.key.quota_category() != QuotaCategory::Records;
         let bytes = Bytes::from(attachment.encode());
-        self.commit(bytes.len(), is_large, |answer, budget| OwnerRequest::Entries {
+        self.commit(bytes.len(), is_large, |answer, budget| OwnerRequest::ProposeEntries {
             entries: vec![bytes],
             answer,
             budget,
@@ -116,14 +124,17 @@ impl Handle {
     }
 
     /// Proposes encoded entries that reopen attempts, like commands.
-    pub(crate) async fn reopen(&self, encoded: &[Bytes]) -> Result<Vec<Reply>, LedgerError> {
-        // An entry that cannot be read would stop every node.
+    pub(crate) async fn propose_reopen_entries(
+        &self,
+        encoded: &[Bytes],
+    ) -> Result<Vec<Reply>, LedgerError> {
+        // Decode the entries now, because an undecodable entry in the log would stop every node.
         let checked =
             encoded.iter().map(|bytes| Ok(Bytes::from(ReopenEntry::decode(bytes)?.encode())));
         let entries: Vec<Bytes> =
             checked.collect::<Result<_, _>>().map_err(LedgerError::Command)?;
         let bytes = entries.iter().map(Bytes::len).sum();
-        self.commit(bytes, false, |answer, budget| OwnerRequest::Entries {
+        self.commit(bytes, false, |answer, budget| OwnerRequest::ProposeEntries {
             entries,
             answer,
             budget,
@@ -141,7 +152,7 @@ impl Handle {
         let max_bytes = limits.proposal_bytes.min(limits.queue_bytes);
         let permits = u32::try_from(bytes).ok().filter(|&bytes| bytes <= max_bytes);
         let permits = permits.ok_or(LedgerError::TooLarge { bytes, most: max_bytes })?;
-        if self.is_disk_nearly_full() && self.shared.read_node().leads() && is_large {
+        if self.is_disk_nearly_full() && self.shared.read_node().is_leader() && is_large {
             return Err(LedgerError::Short);
         }
         let started = Instant::now();
@@ -163,8 +174,8 @@ impl Handle {
         }
     }
 
-    /// Waits until this member's state has everything that was acknowledged before the call, by any member.
-    /// What is read afterwards is no older than that.
+    /// Waits until this member has applied every write that any member acknowledged before this call, so that later
+    /// reads are not stale.
     ///
     /// # Errors
     /// [`LedgerError::NotLeader`] if no leader could be asked, or [`LedgerError::Stopped`].
@@ -189,16 +200,19 @@ impl Handle {
     ///
     /// # Errors
     /// [`LedgerError::NotLeader`] or [`LedgerError::Stopped`].
-    pub async fn leave(&self, epoch: Epoch) -> Result<Epoch, LedgerError> {
+    #[doc(hidden)]
+    pub async fn resign_coordinator(&self, epoch: Epoch) -> Result<Epoch, LedgerError> {
         self.ask_for_epoch(NodeRequest::Resign(epoch), epoch).await
     }
 
+    /// Sends a heartbeat or resignation, and returns the newest epoch. `InOffice(Ok)` means that `epoch` is still the
+    /// newest.
     async fn ask_for_epoch(
         &self,
-        question: NodeRequest,
+        request: NodeRequest,
         epoch: Epoch,
     ) -> Result<Epoch, LedgerError> {
-        match self.ask(question).await? {
+        match self.ask(request).await? {
             Answer::InOffice(Ok(())) => Ok(epoch),
             Answer::InOffice(Err(newest)) => Ok(newest),
             other => Err(self.error_from_answer(other)),
@@ -215,23 +229,24 @@ impl Handle {
         change: MemberChange,
         force: bool,
     ) -> Result<(), LedgerError> {
-        match self.ask(NodeRequest::Members { change, force }).await? {
+        match self.ask(NodeRequest::ChangeMembers { change, force }).await? {
             Answer::Members(result) => Ok(result?),
             other => Err(self.error_from_answer(other)),
         }
     }
 
-    /// Whether this member's disk is nearly full. If it leads, it then accepts no reports and no new runs.
+    /// Whether this member's disk is nearly full. A leader with a nearly full disk accepts no reports and no new runs.
     #[must_use]
     #[doc(hidden)]
     pub fn is_disk_nearly_full(&self) -> bool {
         self.shared.is_disk_nearly_full.load(Ordering::Relaxed)
     }
 
-    /// A number that grows at least twice a second, unless the ledger waits for its disk. `None` once it has stopped.
+    /// A counter that grows at least twice a second, unless the ledger is waiting for its disk. `None` once the ledger
+    /// has stopped.
     #[doc(hidden)]
     #[must_use]
-    pub fn progress(&self) -> Option<u64> {
+    pub fn progress_counter(&self) -> Option<u64> {
         self.shared.progress.upgrade().map(|progress| progress.load(Ordering::Relaxed))
     }
 
@@ -255,17 +270,17 @@ impl Handle {
         (self.shared.limits.queue_bytes as usize).saturating_sub(free) as u64
     }
 
-    async fn ask(&self, question: NodeRequest) -> Result<Answer, LedgerError> {
+    async fn ask(&self, request: NodeRequest) -> Result<Answer, LedgerError> {
         self.await_answer_or_stop(async {
             let (answer, receiver) = oneshot::channel();
-            self.queue.send(OwnerRequest::Ask { question, answer }).await.ok()?;
+            self.queue.send(OwnerRequest::Node { request, answer }).await.ok()?;
             receiver.await.ok()
         })
         .await
     }
 
-    /// Waits for the owner thread's answer, or for the ledger to stop. A stuck owner neither answers nor drops the
-    /// channel.
+    /// Waits for the owner thread's answer, or for the ledger to stop. Waiting for the answer alone could hang, because
+    /// a stuck owner thread never closes the answer channel.
     async fn await_answer_or_stop(
         &self,
         answer: impl Future<Output = Option<Answer>>,
@@ -283,7 +298,7 @@ impl Handle {
             Answer::NotLeader(leader) => LedgerError::NotLeader { leader: self.leader(leader) },
             Answer::Busy => LedgerError::Busy,
             Answer::Format { newest } => LedgerError::Format { newest },
-            // The node answers each question with the matching kind, so this cannot happen.
+            // The node answers each request with the matching kind of answer, so this cannot happen.
             Answer::Replies(_) | Answer::Readable | Answer::InOffice(_) | Answer::Members(_) => {
                 LedgerError::Stopped
             }
@@ -308,16 +323,17 @@ impl Handle {
     }
 
     /// A run's record as this member has it; `None` if there is no such run. It may lag behind other members,
-    /// so call [`Handle::wait_until_current`] first if that matters.
+    /// so call [`LedgerHandle::wait_until_current`] first if that matters.
     #[must_use]
-    pub fn record(&self, run: &RunId) -> Option<Arc<RunRecord>> {
+    #[doc(hidden)]
+    pub fn run_record(&self, run: &RunId) -> Option<Arc<RunRecord>> {
         self.read(|ledger| ledger.run(run).cloned())
     }
 
     /// All runs, newest id last.
     #[must_use]
-    pub fn runs(&self) -> Vec<RunLine> {
-        self.read(|ledger| ledger.runs().map(RunRecord::line).collect())
+    pub fn runs(&self) -> Vec<LedgerRunEntry> {
+        self.read(|ledger| ledger.runs().map(RunRecord::list_entry).collect())
     }
 
     /// Calls `inspect` with the state. Nothing is applied while it runs, so it should be quick.
@@ -325,10 +341,11 @@ impl Handle {
         inspect(self.shared.read_node().ledger())
     }
 
-    /// The index of the last applied command, and every change of it.
+    /// Subscribes to the index of the last applied command.
     #[must_use]
-    pub fn applied(&self) -> watch::Receiver<u64> {
-        self.applied.clone()
+    #[doc(hidden)]
+    pub fn watch_applied_index(&self) -> watch::Receiver<u64> {
+        self.applied_index.clone()
     }
 
     /// The payload that a record refers to, as it was proposed (compressed with zstd). This reads the disk,
@@ -338,7 +355,7 @@ impl Handle {
     /// If the storage fails, or the entry has no payload.
     pub fn payload(&self, reference: PayloadRef) -> Result<Vec<u8>, LedgerError> {
         let mut payload = Vec::new();
-        for index in self.read(|ledger| ledger.places(reference)) {
+        for index in self.read(|ledger| ledger.log_indexes_of_payload(reference)) {
             payload.append(&mut self.bytes_at(index)?);
         }
         Ok(payload)
@@ -375,7 +392,7 @@ impl Handle {
     /// The failure that stopped the ledger, if any.
     pub async fn shutdown(&self) -> Result<(), Arc<LedgerError>> {
         tokio::select! {
-            // Fails if it has already stopped.
+            // Sending fails if the ledger has already stopped.
             _ = self.queue.send(OwnerRequest::Close) => {}
             // The queue may be full if the owner thread is stuck.
             _ = self.stopped() => {}
@@ -392,15 +409,16 @@ impl Handle {
         let exit = stopped.wait_for(Option::is_some).await;
         match exit.as_deref() {
             Ok(Some(exit)) => exit.clone(),
-            // The owner always reports its end. If it disappears without that, the ledger has stopped as
-            // well.
+            // The owner thread dropped the channel without reporting a result. Treat that as a stop.
             Ok(None) | Err(_) => Err(Arc::new(LedgerError::Stopped)),
         }
     }
 }
 
-impl std::fmt::Debug for Handle {
+impl std::fmt::Debug for LedgerHandle {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Handle").field("applied", &*self.applied.borrow()).finish_non_exhaustive()
+        f.debug_struct("Handle")
+            .field("applied", &*self.applied_index.borrow())
+            .finish_non_exhaustive()
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use prometheus_client::metrics::histogram::Histogram;
 
-/// The histogram's buckets, in seconds: from a fast disk to an election.
+/// Latency buckets, in seconds. They range from a write to a fast disk up to a commit delayed by a leader election.
 const LATENCY_BUCKETS: [f64; 9] = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.2, 1.0, 5.0];
 
 /// How long commits take.
@@ -15,7 +15,7 @@ pub(crate) fn new_commit_time_histogram() -> Histogram {
 /// The histogram's buckets for the number of entries in one write.
 const ENTRY_COUNT_BUCKETS: [f64; 10] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0];
 
-/// The writes that are synced: how long each takes, and how many entries share it.
+/// The duration and entry count of synced disk writes.
 #[derive(Clone, Debug)]
 pub(crate) struct WriteMetrics {
     pub(crate) seconds: Histogram,

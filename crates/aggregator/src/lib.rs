@@ -29,9 +29,9 @@ pub mod retention;
 pub mod services;
 pub mod store;
 
-pub use actor::{Aggregator, Limits, Membership, STANDSTILL, Setup, WatchdogSchedule};
+pub use actor::{Aggregator, BootstrapMode, LEDGER_STALL_TIMEOUT, Limits, Setup, WatchdogSchedule};
 pub use error::{Leader, LedgerError};
-pub use handle::Handle;
+pub use handle::LedgerHandle;
 pub use multibeam_ledger::node::disk::NodeId;
 pub use multibeam_ledger::node::members::Member;
 pub use store::{Store, StoreError};

@@ -10,10 +10,10 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::{Registry, Unit};
 
-use crate::handle::Handle;
+use crate::handle::LedgerHandle;
 use crate::histograms::WriteMetrics;
 
-impl Handle {
+impl LedgerHandle {
     /// Registers `ledger_commit_seconds` (from a proposal to its answer), `ledger_write_*` (synced writes), `raft_*`
     /// (this member's state in its group), and `ledger_*` (the ledger's contents).
     pub fn register(&self, registry: &mut Registry) {
@@ -37,7 +37,7 @@ impl Handle {
 
 /// Collects this member's status on each scrape.
 #[derive(Debug)]
-struct StatusCollector(Handle);
+struct StatusCollector(LedgerHandle);
 
 impl Collector for StatusCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {

@@ -17,11 +17,11 @@ pub mod assemble;
 mod check;
 mod config;
 mod connect;
-mod deliver;
 mod event;
-mod install;
 mod link;
 mod queue;
+mod receive_messages;
+mod receive_snapshot;
 mod send;
 mod send_snapshot;
 mod shared;
@@ -31,7 +31,7 @@ pub mod sum;
 use std::sync::Arc;
 
 use multibeam_ledger::node::disk::{NodeId, ReadLog};
-use multibeam_ledger::node::io::{OutgoingMessage, OutgoingState};
+use multibeam_ledger::node::io::{OutgoingMessage, OutgoingSnapshot};
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::raft_server::{Raft, RaftServer};
 use multibeam_rt::access::Peer;
@@ -87,9 +87,9 @@ impl Peers {
             .max_decoding_message_size(config::MAX_WIRE_BYTES)
     }
 
-    /// Sets the members and their addresses; it does not matter whether this one is among them. Connections
-    /// to the others are made at once and kept. Connections to nodes that are not members end when everything
-    /// that is waiting was sent. May be called at any time.
+    /// Sets the members and their addresses. The local member is ignored if listed. Connections to new members are
+    /// opened at once. Connections to unlisted nodes are closed after their queued messages are sent. May be called at
+    /// any time.
     #[doc(hidden)]
     pub fn set_members(&self, members: impl IntoIterator<Item = (NodeId, String)>) {
         let local_node = self.shared.config.node;
@@ -121,7 +121,7 @@ impl Peers {
             tracing::debug!(peer = %to, "no address for a message");
             return;
         };
-        // A node that is not a member may have moved.
+        // Connect if there is no link yet, or if the address has changed, which can happen here for a non-member.
         if table.links.get(&to).is_none_or(|link| link.address != address)
             && let Some(old) = table.links.insert(to, send::start_link(&self.shared, to, address))
         {
@@ -138,7 +138,7 @@ impl Peers {
     pub fn send_snapshot(
         &self,
         to: NodeId,
-        encode: impl FnOnce() -> OutgoingState + Send + 'static,
+        encode: impl FnOnce() -> OutgoingSnapshot + Send + 'static,
         log: Arc<dyn ReadLog + Send + Sync>,
     ) {
         let mut table = self.shared.lock_peer_table();
@@ -175,9 +175,12 @@ impl Raft for RaftService {
         request: Request<Streaming<wire::Envelope>>,
     ) -> Result<Response<wire::DeliverResponse>, Status> {
         let peer = request.extensions().get::<Peer>().cloned();
-        let result =
-            deliver::receive_message_stream(&self.shared, peer.as_ref(), request.into_inner())
-                .await;
+        let result = receive_messages::receive_message_stream(
+            &self.shared,
+            peer.as_ref(),
+            request.into_inner(),
+        )
+        .await;
         result.map(Response::new)
     }
 
@@ -189,7 +192,7 @@ impl Raft for RaftService {
     ) -> Result<Response<Self::InstallStream>, Status> {
         let peer = request.extensions().get::<Peer>().cloned();
         let (answers, stream) = mpsc::channel(RESPONSE_BUFFER_SIZE);
-        let receiving = install::receive_snapshot(
+        let receiving = receive_snapshot::receive_snapshot(
             Arc::clone(&self.shared),
             peer,
             request.into_inner(),

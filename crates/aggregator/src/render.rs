@@ -14,39 +14,40 @@ mod unchecked_skips;
 
 use std::io::Write;
 
-use multibeam_ginkgo::admission::Admission;
+use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_ginkgo::render::{
-    Dialect, MatrixTarget, RenderError, console, json, junit, matrix_junit,
+    MatrixTarget, RenderError, ReportDialect, console, json, junit, matrix_junit,
 };
 use multibeam_model::attachment::ATTACHMENTS_FILE_NAME;
 use multibeam_model::record::{PayloadRef, RunRecord};
 use multibeam_model::run::RunSpec;
 use multibeam_model::{RunId, TargetId};
 use multibeam_results::layout::{
-    JUNIT, LOG, REQUIRED_TESTS, RUN_FILES, RUN_JSON, SPEC_JSON, TARGET_FILES,
+    E2E_LOG, JUNIT, REQUIRED_TESTS, RUN_FILES, RUN_JSON, SPEC_JSON, TARGET_FILES,
 };
 use multibeam_results::required_tests;
 
+pub use crate::compat::render_names::*;
 use crate::error::LedgerError;
-use crate::handle::Handle;
+use crate::handle::LedgerHandle;
 
-pub use follow::Follower;
+pub use follow::LogFollower;
 #[doc(hidden)]
-pub use follow::log_lines;
+pub use follow::spec_log_lines;
 pub use source::TargetReport;
-pub use source::feed::{Feed, Piece};
+pub use source::feed::{ReportFeedItem, SpecReportFeed};
 
-/// The name of the file with the catalog of a target. It is not among the results.
+/// The name of the file with a target's catalog. It can be fetched, but is not one of the result files.
 #[doc(hidden)]
-pub const CATALOG: &str = "catalog.json";
+pub const CATALOG_FILE_NAME: &str = "catalog.json";
 
-/// The name of the file that counts skipped specs that were not tried on every cluster of their target. It is not among
-/// the results.
+/// The name of the file that counts unchecked skips: specs that skipped themselves, and were not retried on all other
+/// clusters of their target. The file can be fetched, but is not one of the result files.
 #[doc(hidden)]
-pub const UNCHECKED_SKIPS: &str = "unchecked-skips.json";
+pub const UNCHECKED_SKIPS_FILE_NAME: &str = "unchecked-skips.json";
 
-/// The largest payload after decompression, in bytes: workers take no larger report from a suite.
+/// The maximum size of a decompressed payload, in bytes. It matches the workers' size limit for a spec report.
 const MAX_PAYLOAD_BYTES: usize = 256 << 20;
 
 /// A file cannot be generated.
@@ -74,7 +75,7 @@ pub enum FileError {
         /// The valid names.
         known: &'static [&'static str],
     },
-    /// The target's specs are not known yet, or its suite could not be discovered.
+    /// The target's specs have not been listed yet, or listing them failed.
     #[error("target {target} has no reports: its suite was not discovered")]
     NotDiscovered {
         /// The target.
@@ -86,12 +87,12 @@ pub enum FileError {
         /// The target.
         target: TargetId,
     },
-    /// The stored run cannot be read.
+    /// The run's stored configuration cannot be parsed.
     #[error("the stored run cannot be read")]
     Spec(#[source] serde_json::Error),
-    /// The stored catalog cannot be read.
+    /// The stored discovery result (the catalog and the dry run) cannot be decoded.
     #[error("the stored catalog cannot be read")]
-    Admission(#[source] multibeam_ginkgo::admission::AdmissionError),
+    Admission(#[source] multibeam_ginkgo::admission::DiscoveryRecordError),
     /// The stored dry run cannot be read.
     #[error("the stored dry run cannot be read")]
     DryRun(#[source] multibeam_ginkgo::report::ReportError),
@@ -138,25 +139,25 @@ pub enum PayloadError {
 /// If there is no such file, or something that it is made from cannot be read or written. The output is then
 /// incomplete.
 pub fn render(
-    ledger: &Handle,
+    ledger: &LedgerHandle,
     run: &RunId,
     target: Option<TargetId>,
     file: &str,
     mut out: &mut dyn Write,
 ) -> Result<(), FileError> {
-    let record = ledger.record(run).ok_or_else(|| FileError::NoRun { run: run.clone() })?;
-    if let Some(target) = target.filter(|_| file == CATALOG) {
+    let record = ledger.run_record(run).ok_or_else(|| FileError::NoRun { run: run.clone() })?;
+    if let Some(target) = target.filter(|_| file == CATALOG_FILE_NAME) {
         let catalog = read_stored_catalog(ledger, &record, target)?
             .ok_or(FileError::NotDiscovered { target })?;
         return Ok(out.write_all(&catalog.to_json()).map_err(RenderError::from)?);
     }
-    if target.is_none() && file == UNCHECKED_SKIPS {
+    if target.is_none() && file == UNCHECKED_SKIPS_FILE_NAME {
         let skips = unchecked_skips::unchecked_skips(&record, &parse_run_spec(&record)?);
         return serde_json::to_writer(out, &skips)
             .map_err(|error| FileError::Summary(error.into()));
     }
     if file == ATTACHMENTS_FILE_NAME {
-        for index in ledger.read(|ledger| ledger.attachments(run, target)) {
+        for index in ledger.read(|ledger| ledger.attachment_log_indexes(run, target)) {
             let entry = ledger.read_log_entry(index).map_err(PayloadError::from)?;
             out.write_all(&entry).map_err(RenderError::from)?;
         }
@@ -175,7 +176,7 @@ pub fn render(
                 summary.write(out).map_err(FileError::Summary)
             }
             SPEC_JSON => Ok(out.write_all(&record.spec).map_err(RenderError::from)?),
-            _ => write_matrix(ledger, &record, &spec, out),
+            _ => write_matrix_junit(ledger, &record, &spec, out),
         };
     };
     if file == REQUIRED_TESTS {
@@ -183,7 +184,7 @@ pub fn render(
     }
     let report = TargetReport::open(ledger, &record, &spec, target)?;
     match file {
-        LOG => console::write(&report, report.dialect(), &mut out)?,
+        E2E_LOG => console::write(&report, report.dialect(), &mut out)?,
         JUNIT => junit::write(&report, report.dialect(), &mut out)?,
         _ => json::write(&report, &mut out)?,
     }
@@ -191,7 +192,7 @@ pub fn render(
 }
 
 fn write_required_tests(
-    ledger: &Handle,
+    ledger: &LedgerHandle,
     record: &RunRecord,
     target: TargetId,
     out: &mut dyn Write,
@@ -204,8 +205,8 @@ fn write_required_tests(
     Ok(required_tests::write(&catalog.required_tests, out).map_err(RenderError::from)?)
 }
 
-fn write_matrix(
-    ledger: &Handle,
+fn write_matrix_junit(
+    ledger: &LedgerHandle,
     record: &RunRecord,
     spec: &RunSpec,
     mut out: &mut dyn Write,
@@ -214,7 +215,7 @@ fn write_matrix(
     for (number, target) in (0..).zip(&spec.targets) {
         match TargetReport::open(ledger, record, spec, TargetId(number)) {
             Ok(report) => reports.push((target.name.as_str(), report)),
-            // Such a target is listed in run.json. It has no cases to show here.
+            // A target whose specs were never listed has no JUnit test cases. It still appears in `run.json`.
             Err(FileError::NotDiscovered { .. }) => {}
             Err(error) => return Err(error),
         }
@@ -226,43 +227,43 @@ fn write_matrix(
     Ok(matrix_junit(&targets, &mut out)?)
 }
 
-/// The run as it was submitted.
+/// Parses the run's configuration, as it was submitted.
 pub(crate) fn parse_run_spec(record: &RunRecord) -> Result<RunSpec, FileError> {
     serde_json::from_slice(&record.spec).map_err(FileError::Spec)
 }
 
 /// Reads and decompresses a payload.
 pub(crate) fn read_payload(
-    ledger: &Handle,
+    ledger: &LedgerHandle,
     reference: PayloadRef,
 ) -> Result<Vec<u8>, PayloadError> {
-    let packed = ledger.payload(reference)?;
-    let unpacked = multibeam_rt::packed::unpack(&packed, MAX_PAYLOAD_BYTES);
-    unpacked.map_err(|source| PayloadError::Decompress { index: reference.index, source })
+    let compressed = ledger.payload(reference)?;
+    let decompressed = multibeam_rt::packed::decompress_bounded(&compressed, MAX_PAYLOAD_BYTES);
+    decompressed.map_err(|source| PayloadError::Decompress { index: reference.index, source })
 }
 
 /// A target's stored discovery result (its catalog and dry run), if there is one.
 fn read_discovery_result(
-    ledger: &Handle,
+    ledger: &LedgerHandle,
     record: &RunRecord,
     target: TargetId,
-) -> Result<Option<Admission>, FileError> {
+) -> Result<Option<DiscoveryRecord>, FileError> {
     let Some(stored) = record.targets.get(&target).and_then(|t| t.catalog.as_ref()) else {
         return Ok(None);
     };
     let bytes = read_payload(ledger, stored.payload)?;
-    Admission::decode(&bytes.into()).map(Some).map_err(FileError::Admission)
+    DiscoveryRecord::decode(&bytes.into()).map(Some).map_err(FileError::Admission)
 }
 
 /// A target's stored catalog, if there is one.
 pub(crate) fn read_stored_catalog(
-    ledger: &Handle,
+    ledger: &LedgerHandle,
     record: &RunRecord,
     target: TargetId,
 ) -> Result<Option<Catalog>, FileError> {
-    Ok(read_discovery_result(ledger, record, target)?.map(|admission| admission.catalog))
+    Ok(read_discovery_result(ledger, record, target)?.map(|discovery| discovery.catalog))
 }
 
-fn ginkgo_report_dialect(catalog: &Catalog) -> Dialect {
-    Dialect::new(catalog.ginkgo.effective())
+fn ginkgo_report_dialect(catalog: &Catalog) -> ReportDialect {
+    ReportDialect::new(catalog.ginkgo.exact_or_oldest())
 }

@@ -7,7 +7,7 @@ use multibeam_model::command::Command;
 use multibeam_model::{RunId, Timestamp};
 use multibeam_rt::clock::wall_ns;
 
-use crate::handle::Handle;
+use crate::handle::LedgerHandle;
 
 /// How often to look for old runs.
 const CHECK_INTERVAL: Duration = Duration::from_secs(600);
@@ -25,9 +25,9 @@ fn expired_runs(ledger: &Ledger, now: Timestamp, retention: Duration) -> Vec<Run
     old.into_iter().take(MAX_RUNS_PER_COMMAND).map(|(_, run)| run.clone()).collect()
 }
 
-/// Removes old runs for as long as it is polled. Every member may do this: only the leader's proposal is
-/// accepted, and a repetition changes nothing.
-pub async fn run(ledger: Handle, retention: Duration) {
+/// Periodically removes the runs that ended more than `retention` ago. Never returns. Safe to run on every Raft member:
+/// only the leader's proposal is accepted, and removal is idempotent.
+pub async fn run(ledger: LedgerHandle, retention: Duration) {
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let runs = ledger.read(|ledger| expired_runs(ledger, Timestamp(wall_ns()), retention));
@@ -71,7 +71,7 @@ mod tests {
                 apply(Command::Run { run, change });
             }
         }
-        let gone = expired_runs(&ledger, Timestamp(1000), Duration::from_nanos(100));
-        assert_eq!(gone, [RunId::from("older"), RunId::from("old")]);
+        let expired = expired_runs(&ledger, Timestamp(1000), Duration::from_nanos(100));
+        assert_eq!(expired, [RunId::from("older"), RunId::from("old")]);
     }
 }

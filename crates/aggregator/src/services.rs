@@ -17,12 +17,13 @@ use multibeam_proto::aggregator::v1::ledger_server::LedgerServer;
 use multibeam_proto::aggregator::v1::results_server::ResultsServer;
 use tonic::Status;
 
+pub use crate::compat::services_names::*;
 use crate::error::LedgerError;
-use crate::handle::Handle;
+use crate::handle::LedgerHandle;
 use crate::render::FileError;
 use crate::store::PeerIdentities;
 
-pub use forward::{Connect, Forward, LEADER};
+pub use forward::{Connect, LEADER_METADATA_KEY, LeaderForwarder};
 pub use group::GroupService;
 pub use ledger::LedgerService;
 #[doc(hidden)]
@@ -35,14 +36,17 @@ const MAX_BUFFERED_CHUNKS: usize = 4;
 /// The ledger service, ready to be added to a server. `forward` passes calls to the leader, if the group has other
 /// members.
 #[must_use]
-pub fn ledger_server(ledger: Handle, forward: Option<Forward>) -> LedgerServer<LedgerService> {
+pub fn ledger_server(
+    ledger: LedgerHandle,
+    forward: Option<LeaderForwarder>,
+) -> LedgerServer<LedgerService> {
     server(LedgerService::new(ledger, forward))
 }
 
 /// The service for the ledger of a single run, which is stored in its results directory.
 #[doc(hidden)]
 #[must_use]
-pub fn embedded_ledger_server(ledger: Handle) -> LedgerServer<LedgerService> {
+pub fn embedded_ledger_server(ledger: LedgerHandle) -> LedgerServer<LedgerService> {
     server(LedgerService::embedded(ledger))
 }
 
@@ -55,8 +59,8 @@ fn server(service: LedgerService) -> LedgerServer<LedgerService> {
 /// The group membership service, ready to be added to a server.
 #[must_use]
 pub fn group_server(
-    ledger: Handle,
-    forward: Option<Forward>,
+    ledger: LedgerHandle,
+    forward: Option<LeaderForwarder>,
     identities: Arc<PeerIdentities>,
 ) -> GroupServer<GroupService> {
     GroupServer::new(GroupService::new(ledger, forward, identities))
@@ -64,7 +68,7 @@ pub fn group_server(
 
 /// The service for result files, ready to be added to a server.
 #[must_use]
-pub fn results_server(ledger: Handle) -> ResultsServer<ResultsService> {
+pub fn results_server(ledger: LedgerHandle) -> ResultsServer<ResultsService> {
     ResultsServer::new(ResultsService::new(ledger))
         .max_encoding_message_size(multibeam_proto::MAX_MESSAGE_BYTES)
 }
@@ -73,7 +77,11 @@ fn chunk(data: bytes::Bytes) -> Chunk {
     Chunk { data }
 }
 
-/// Converts a ledger error into a gRPC status. Paths and causes are only logged.
+/// Converts a ledger error into a gRPC status.
+///
+/// Overload and low disk space (`Short`) become `ResourceExhausted`. Membership changes that can be retried soon become
+/// `Aborted`. A member that has stopped, hangs (`Standstill`), was removed, or has lost its data (`Disowned`) is
+/// `Unavailable`. The details of internal errors are logged, but not sent to the client.
 fn ledger_error_to_status(error: &LedgerError) -> Status {
     match error {
         LedgerError::Command(_) => Status::invalid_argument(

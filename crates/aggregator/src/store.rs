@@ -3,7 +3,6 @@
 mod backup;
 mod backup_format;
 mod check;
-mod content;
 mod dir;
 mod disk;
 mod disk_space;
@@ -11,14 +10,15 @@ mod durable;
 mod engine;
 mod entry_set;
 mod frame;
+mod garbage_collection;
 mod layout;
 #[cfg(feature = "fixtures")]
 mod memory_disk;
+mod metadata;
 mod peer_identities;
-mod prepare;
 mod reader;
+mod snapshot_slices;
 mod standalone;
-mod tidy;
 
 use std::io;
 use std::path::PathBuf;
@@ -33,7 +33,7 @@ pub use self::durable::Store;
 #[cfg(feature = "fixtures")]
 pub use self::memory_disk::{MemoryDisk, Writes};
 pub use self::peer_identities::PeerIdentities;
-pub use self::standalone::{SingleMemberGroup, restore_alone};
+pub use self::standalone::{SingleMemberGroup, recover_as_single_member};
 pub use crate::compat::store_names::*;
 
 /// The store cannot be used.
@@ -88,7 +88,7 @@ pub enum StoreError {
         /// The format this version reads.
         expected: u32,
     },
-    /// The directory contains something else.
+    /// The directory is not empty, but holds no ledger.
     #[error(
         "{} is not empty and contains no ledger (hint: choose a new or an empty directory)",
         dir.display()
@@ -139,7 +139,7 @@ pub enum StoreError {
         /// The member that the directory belongs to.
         identity: Identity,
     },
-    /// The caller broke the rules of [`Disk`].
+    /// A request violated the contract of [`Disk`], which is a bug in the caller.
     #[error("the ledger in {} got an invalid request: {what} (hint: please report this)", dir.display())]
     Unfit {
         /// The directory.
@@ -147,7 +147,7 @@ pub enum StoreError {
         /// The rule that the request broke.
         what: String,
     },
-    /// An earlier call has failed. Only the next start can find out what is on the disk.
+    /// An earlier operation failed and left the disk's contents uncertain, so the store must be reopened.
     #[error("the ledger in {} failed earlier (hint: restart the aggregator)", dir.display())]
     Broken {
         /// The directory.
@@ -174,7 +174,7 @@ pub enum StoreError {
         /// The directory.
         dir: PathBuf,
     },
-    /// The node cannot become a group of its own.
+    /// The node cannot be converted into a single-member Raft group.
     #[error("the node of {} cannot continue alone: {what}", dir.display())]
     Alone {
         /// The directory.

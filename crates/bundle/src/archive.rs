@@ -5,7 +5,7 @@ use std::fmt;
 use std::io::{self, Read, Write};
 
 use multibeam_results::archive::Archive;
-use multibeam_results::{ExportError, Input};
+use multibeam_results::{ArchiveInput, ExportError};
 use sha2::{Digest as _, Sha256};
 
 use crate::plan::Submission;
@@ -15,20 +15,20 @@ const CHUNK_BYTES: usize = 64 << 10;
 
 const SHA256_HEX_LEN: usize = 64;
 
-/// Writes a compressed tar archive with the files of a submission in `vX.Y/PRODUCT`. Every file's timestamp is the time
-/// at which its tests finished, so the archive is reproducible.
+/// Writes a compressed tar archive with the files of a submission in `vX.Y/PRODUCT`. All files are dated to the end of
+/// the submission's tests, so the archive is reproducible.
 ///
 /// # Errors
 /// When a file cannot be read or changes in the meantime, or the output cannot be written.
 pub fn write(
     submission: &Submission<'_>,
-    files: &mut [Input<'_>],
+    files: &mut [ArchiveInput<'_>],
     out: impl Write,
 ) -> Result<(), ExportError> {
     let mut archive = Archive::new(out, submission.target.time());
-    for Input { name, bytes, content } in files {
+    for ArchiveInput { name, bytes, content } in files {
         let path = format!("{}/{name}", submission.directory());
-        archive.file(&path, Input { name, bytes: *bytes, content: &mut **content })?;
+        archive.add_file(&path, ArchiveInput { name, bytes: *bytes, content: &mut **content })?;
     }
     archive.end()
 }
@@ -43,9 +43,9 @@ impl Checksums {
     pub fn parse(text: &str) -> Self {
         let line = |line: &str| {
             let (sum, path) = line.split_once("  ")?;
-            let hex =
+            let is_sha256 =
                 sum.len() == SHA256_HEX_LEN && sum.bytes().all(|byte| byte.is_ascii_hexdigit());
-            hex.then(|| (path.to_owned(), sum.to_owned()))
+            is_sha256.then(|| (path.to_owned(), sum.to_owned()))
         };
         Self(text.lines().filter_map(line).collect())
     }

@@ -1,7 +1,9 @@
-//! Prompts on the terminal for the product details of a conformance submission, if there is no product file.
+//! Prompts on the terminal for the product details of a conformance submission. Used if the user has no product file,
+//! the `product.yaml` that normally supplies these details.
 
 use std::io::{self, BufRead, Write};
 
+pub use crate::compat::ask_names::*;
 use crate::product_file::{FIELDS, ProductFile, ProductValues, directory_hint, is_directory_name};
 
 /// Why a question is asked again.
@@ -18,7 +20,10 @@ enum WrongAnswer {
 ///
 /// # Errors
 /// When the terminal cannot be read or written.
-pub fn ask(input: &mut impl BufRead, out: &mut impl Write) -> io::Result<Option<ProductFile>> {
+pub fn prompt_for_product(
+    input: &mut impl BufRead,
+    out: &mut impl Write,
+) -> io::Result<Option<ProductFile>> {
     writeln!(out, "Describe the product. To skip an optional field, leave the answer empty.\n")?;
     let mut values = ProductValues::default();
     for info in &FIELDS {
@@ -69,8 +74,8 @@ fn prompt_until_valid(
     }
 }
 
-/// Reads lines up to one with only a dot, or to the end of the input. Gives `None` if the input ends and all
-/// lines are blank.
+/// Reads the steps for creating a cluster, until a line with only a dot or the end of the input. Returns `None` if the
+/// input ends before any step was entered.
 fn read_setup_steps(input: &mut impl BufRead, out: &mut impl Write) -> io::Result<Option<String>> {
     let mut text = String::new();
     loop {
@@ -127,7 +132,7 @@ mod tests {
     #[test]
     fn wrong_answers_are_asked_for_again_and_right_ones_make_a_product_file() {
         let mut shown = Vec::new();
-        let file = ask(&mut ANSWERS.as_bytes(), &mut shown).unwrap().unwrap();
+        let file = prompt_for_product(&mut ANSWERS.as_bytes(), &mut shown).unwrap().unwrap();
         let shown = String::from_utf8(shown).unwrap();
         for expected in ["expected distribution, hosted", "expected a URL", "at least one step"] {
             assert!(shown.contains(expected), "{expected:?} in\n{shown}");
@@ -136,7 +141,7 @@ mod tests {
         let text = file_text(&file);
         let read = parse("product.yaml", text.as_bytes()).unwrap_or_else(|e| panic!("{e}\n{text}"));
         assert_eq!(read.file, file);
-        let product = file.product(multibeam_conformance::Minor::new(1, 36), "any");
+        let product = file.product(multibeam_conformance::MinorRelease::new(1, 36), "any");
         assert_eq!((product.field("version"), product.field("repo_url")), ("1.30", ""));
         assert_eq!(
             (product.directory.as_str(), product.setup.as_str()),
@@ -148,13 +153,18 @@ mod tests {
     fn input_that_ends_early_gives_no_product_file() {
         for left_at in ["boat", "turbo up"] {
             let part = &ANSWERS[..ANSWERS.find(left_at).unwrap()];
-            assert_eq!(ask(&mut part.as_bytes(), &mut Vec::new()).unwrap(), None, "{left_at}");
+            assert_eq!(
+                prompt_for_product(&mut part.as_bytes(), &mut Vec::new()).unwrap(),
+                None,
+                "{left_at}"
+            );
         }
     }
 
     #[test]
     fn the_end_of_the_input_ends_the_last_answer() {
-        let ask = |answers: &str| ask(&mut answers.as_bytes(), &mut Vec::new()).unwrap();
+        let ask =
+            |answers: &str| prompt_for_product(&mut answers.as_bytes(), &mut Vec::new()).unwrap();
         let part = ANSWERS.strip_suffix(".\n").unwrap();
         let file = ask(part).unwrap();
         assert_eq!(file.common.setup.as_deref(), Some("turbo up\n  wait\n"));

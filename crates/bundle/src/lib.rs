@@ -5,8 +5,8 @@
 //! [`plan()`] maps each target (a configuration under test) in a run's `run.json` to a submission. [`product_yaml`],
 //! [`readme()`], and [`pull_request`] generate the texts that accompany the run's `e2e.log` and `junit_01.xml`.
 //!
-//! The crate opens no files and reads no clock: the same run and product file give the same bytes. It does
-//! not verify submissions; `conformance` does that, with the files as they were written.
+//! The crate opens no files and reads no clock: the same run and product file give the same bytes. It does not verify
+//! submissions; the crate `multibeam-conformance` does that once the files are written.
 
 pub mod archive;
 pub mod ask;
@@ -28,11 +28,11 @@ pub use product_file::{
     EXAMPLE, FIELDS, FieldInfo, ParsedProductFile, Product, ProductFile, is_product_file, parse,
     schema, schema_text,
 };
-pub use readme::Reproduction;
+pub use readme::ReadmeInputs;
 #[doc(hidden)]
 pub use readme::render_readme as readme_text;
 
 pub use crate::compat::root_names::*;
 
 /// The files of a submission, in the order in which they are listed.
-pub const FILES: [&str; 4] = ["PRODUCT.yaml", "README.md", "e2e.log", "junit_01.xml"];
+pub const SUBMISSION_FILES: [&str; 4] = ["PRODUCT.yaml", "README.md", "e2e.log", "junit_01.xml"];

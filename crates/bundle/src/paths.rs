@@ -1,7 +1,8 @@
 //! Strips local directories from the paths in a published submission. They are private to the vendor's machine, and of
 //! no use to others.
 
-/// The `e2e.test` flags whose values are left unchanged, because they are paths on the nodes, or patterns.
+/// The `e2e.test` flags whose values are left unchanged, because they are not local paths: they are either spec filters
+/// or paths on the cluster's nodes.
 const VERBATIM_FLAGS: [&str; 9] = [
     "cert-dir",
     "container-runtime-endpoint",
@@ -14,7 +15,8 @@ const VERBATIM_FLAGS: [&str; 9] = [
     "volume-dir",
 ];
 
-/// `./NAME` for a path that leads out of the working directory.
+/// Replaces a path that starts with `/`, `~/`, or `../` by `./` and its last component. URLs and `/dev/null` are
+/// unchanged.
 fn portable_path(path: &str) -> String {
     let is_url = path.starts_with("//") && !path.starts_with("///");
     let is_outside = !is_url && ["/", "~/", "../"].iter().any(|start| path.starts_with(start));

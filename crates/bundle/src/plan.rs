@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use multibeam_results::{RunJson, TargetJson};
 
 use crate::product_file::{EXAMPLE, Product, ProductFile, parse};
@@ -15,7 +15,7 @@ pub struct Submission<'a> {
     /// The target that it comes from.
     pub target: &'a TargetJson,
     /// The release that it is for.
-    pub release: Minor,
+    pub release: MinorRelease,
     /// The product.
     pub product: Product,
 }
@@ -34,7 +34,7 @@ pub enum PlanError {
         /// The existing targets, separated by commas.
         known: String,
     },
-    /// A target without results.
+    /// A target has no results, because its test suite was never prepared.
     #[error(
         "target {target} of run {run} has no results, because it was never prepared (hint: choose other targets with --target)"
     )]
@@ -44,15 +44,15 @@ pub enum PlanError {
         /// Its name.
         target: String,
     },
-    /// A suite without a version.
+    /// A target's suite binary reports no Kubernetes version.
     #[error(
         "expected a version such as v1.36.0 from the suite of target {target}, but it reports none (hint: only Kubernetes' own e2e.test can be used for certification)"
     )]
     NoRelease {
-        /// Its name.
+        /// The name of the target.
         target: String,
     },
-    /// Two targets for one directory.
+    /// Two targets would be written to the same submission directory.
     #[error(
         "two targets for {directory}: {first} and {second} (hint: choose one with --target, or set another directory for one of them under `targets` in the product file)"
     )]
@@ -70,7 +70,7 @@ pub enum PlanError {
 /// runs and their targets.
 ///
 /// # Errors
-/// When a target cannot become a submission, or two would be the same.
+/// When a target cannot become a submission, or two targets map to the same directory.
 pub fn plan<'a>(
     runs: &'a [RunJson],
     file: &ProductFile,
@@ -115,7 +115,7 @@ fn submission<'a>(
     let name = || target.name.clone();
     let no_suite = || PlanError::NoSuite { run: run.run.clone(), target: name() };
     let suite = target.suite.as_ref().ok_or_else(no_suite)?;
-    let release = suite.version.as_deref().and_then(Minor::parse);
+    let release = suite.version.as_deref().and_then(MinorRelease::parse);
     let release = release.ok_or_else(|| PlanError::NoRelease { target: name() })?;
     Ok(Submission { run: index, target, release, product: file.product(release, &target.name) })
 }
@@ -128,8 +128,8 @@ pub fn unused_targets<'a>(runs: &[RunJson], file: &'a ProductFile) -> Vec<&'a st
     file.targets().filter(|name| !run_targets.contains(name)).collect()
 }
 
-/// The product file keys for which any submission still has the placeholder value from [`EXAMPLE`], without duplicates.
-/// Keys that real products may share with the example are omitted.
+/// The keys of the product file that the user left at their placeholder value from [`EXAMPLE`], in any of the
+/// submissions. `type` and `version` are never reported, because a real product can have the example's values for them.
 ///
 /// # Panics
 /// If the built-in example is invalid, which a test rules out.
@@ -148,7 +148,8 @@ pub fn placeholder_keys(submissions: &[Submission<'_>]) -> Vec<&'static str> {
     keys
 }
 
-/// The top-level keys of a product file that still have the placeholder value from [`EXAMPLE`].
+/// Like [`placeholder_keys`], but needs no submissions: it checks only the product file's top-level values, and ignores
+/// overrides for releases and targets.
 ///
 /// # Panics
 /// If the built-in example is invalid, which a test rules out.
@@ -165,7 +166,7 @@ impl Submission<'_> {
         format!("{}/{}", self.release, self.product.directory)
     }
 
-    /// The base name for accompanying files: `vX.Y-PRODUCT`.
+    /// `vX.Y-PRODUCT`: the base name of files that are written next to the submission, such as its archive.
     #[must_use]
     pub fn name(&self) -> String {
         format!("{}-{}", self.release, self.product.directory)

@@ -4,7 +4,7 @@ mod table;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use multibeam_document::Diagnostics;
 use multibeam_document::yaml::Node;
 use serde_json::Value;
@@ -13,7 +13,7 @@ use table::FORMAT;
 pub use table::{FIELDS, FieldInfo};
 pub(crate) use table::{directory_hint, is_directory_name};
 
-/// An example of a product file with comments. It is valid as it is.
+/// A commented example of a product file. It is valid without changes.
 pub const EXAMPLE: &str = include_str!("../examples/product.yaml");
 
 /// A valid product file.
@@ -29,9 +29,9 @@ pub struct ParsedProductFile {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ProductFile {
     /// Releases that can be certified now; empty when the file does not say.
-    pub qualifying: BTreeSet<Minor>,
+    pub qualifying: BTreeSet<MinorRelease>,
     pub(crate) common: ProductValues,
-    releases: BTreeMap<Minor, ProductValues>,
+    releases: BTreeMap<MinorRelease, ProductValues>,
     targets: BTreeMap<String, ProductValues>,
 }
 
@@ -46,9 +46,9 @@ pub(crate) struct ProductValues {
 /// The product of one submission.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Product {
-    /// Its directory in vX.Y.
+    /// The name of the product's directory: `PRODUCT` in `vX.Y/PRODUCT`.
     pub directory: String,
-    /// How to create a cluster of it, in Markdown.
+    /// How to create a cluster with this product, in Markdown.
     pub setup: String,
     /// The fields of PRODUCT.yaml, in their order.
     pub fields: Vec<(&'static str, String)>,
@@ -66,7 +66,7 @@ pub fn parse(file_name: &str, bytes: &[u8]) -> Result<ParsedProductFile, Diagnos
     Ok(ParsedProductFile { file, warnings })
 }
 
-/// Whether a file says that it is a product file.
+/// Whether the file declares `kind: Product`.
 #[must_use]
 pub fn is_product_file(bytes: &[u8]) -> bool {
     multibeam_document::declares_kind(&FORMAT, bytes)
@@ -95,7 +95,7 @@ impl ProductFile {
 
     /// Reads the valid values. Schema validation has already reported the invalid ones.
     fn from_node(root: &Node) -> Self {
-        let minor = |text: &str| Minor::of_directory(text);
+        let minor = |text: &str| MinorRelease::of_directory(text);
         let qualifying = root.get("qualifying").map(Node::items).unwrap_or_default();
         let releases = entries(root, "releases")
             .filter_map(|(key, node)| Some((minor(key)?, ProductValues::from_node(node))));
@@ -112,7 +112,7 @@ impl ProductFile {
     /// The product of a target. Values for the release override those at the top of the file, and values for
     /// the target override both.
     #[must_use]
-    pub fn product(&self, release: Minor, target: &str) -> Product {
+    pub fn product(&self, release: MinorRelease, target: &str) -> Product {
         let mut values = self.common.clone();
         for overrides in
             [self.releases.get(&release), self.targets.get(target)].into_iter().flatten()
@@ -174,7 +174,8 @@ impl Product {
         entry.map_or("", |(_, value)| value)
     }
 
-    /// The product file keys for which both products have the same value, except those that often match by coincidence.
+    /// The product file keys for which both products have the same value. `type` and `version` are left out, because
+    /// unrelated products often share them.
     pub(crate) fn keys_with_same_value(&self, other: &Self) -> Vec<&'static str> {
         let fields = FIELDS.iter().filter(|info| info.identifies_product()).map(|info| info.name);
         let same =

@@ -2,9 +2,8 @@
 
 use crate::product_file::Product;
 
-/// The text of PRODUCT.yaml: the fields of a product, each in quotes, so that YAML does not read `1.30` as a
-/// number. A JSON string is also a YAML string. Characters for which this is not true in YAML 1.1 are refused
-/// when the product file is read.
+/// The text of PRODUCT.yaml. Each value is quoted, so that YAML does not read `1.30` as a number. JSON quoting is safe
+/// here: the few characters that YAML 1.1 would read differently are rejected when the product file is parsed.
 #[must_use]
 pub fn text(product: &Product) -> String {
     let line = |(name, value): &(&str, String)| {

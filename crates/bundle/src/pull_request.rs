@@ -6,7 +6,7 @@ use multibeam_conformance::rules::Status;
 use multibeam_conformance::{Verdict, VerificationReport};
 use multibeam_model::markdown::code;
 
-use crate::FILES;
+use crate::SUBMISSION_FILES;
 use crate::plan::Submission;
 
 /// How many findings are listed per rule.
@@ -21,7 +21,7 @@ pub fn title(submission: &Submission<'_>) -> String {
 /// The paths that the pull request adds.
 #[must_use]
 pub fn files(submission: &Submission<'_>) -> Vec<String> {
-    FILES.iter().map(|name| format!("{}/{name}", submission.directory())).collect()
+    SUBMISSION_FILES.iter().map(|name| format!("{}/{name}", submission.directory())).collect()
 }
 
 /// The body: the product, the verification result, and a checklist for the submitter.
@@ -70,7 +70,7 @@ pub fn body(submission: &Submission<'_>, verification: &VerificationReport) -> S
     out
 }
 
-/// Lists why the submission is not verified, which happens only with `--force`.
+/// Lists why the submission failed verification. Such a submission is written only with `--force`.
 fn write_problems(out: &mut String, verification: &VerificationReport) {
     let _ = writeln!(out, "**`multibeam verify` says: {}.** Found:\n", verification.verdict);
     for outcome in &verification.outcomes {
@@ -79,7 +79,7 @@ fn write_problems(out: &mut String, verification: &VerificationReport) {
         }
     }
     for outcome in
-        verification.outcomes.iter().filter(|outcome| outcome.counts(verification.strict))
+        verification.outcomes.iter().filter(|outcome| outcome.affects_verdict(verification.strict))
     {
         let findings = outcome.findings();
         for finding in findings.iter().take(MAX_FINDINGS_SHOWN) {

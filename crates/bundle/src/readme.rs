@@ -5,11 +5,11 @@
 
 use std::fmt::Write as _;
 
-use multibeam_conformance::catalog::Origin;
+use multibeam_conformance::catalog::CatalogOrigin;
 use multibeam_conformance::log::Component;
 use multibeam_conformance::{Evidence, Verdict, VerificationReport};
 use multibeam_ginkgo::report::GoTime;
-use multibeam_model::markdown::{block, cell, code};
+use multibeam_model::markdown::{cell, code, code_block};
 use multibeam_results::compat::REQUIRED_TESTS_UNKNOWN_NOTE;
 use multibeam_results::run_json::{LostAttemptJson, RunJson, SuiteJson, TargetJson};
 use multibeam_text::release::Tag;
@@ -20,7 +20,8 @@ use crate::run_file::{
     KUBECTL_PATH_FLAG, command_line, flag_values, render_run_file, with_portable_paths,
 };
 
-/// The length at which the cause of a lost attempt is truncated. The rest is process output.
+/// The length at which the cause of a lost attempt is truncated. Longer causes end in process output, which the README
+/// does not need.
 const MAX_CAUSE_CHARS: usize = 200;
 
 /// How many specs of a lost attempt the README names.
@@ -28,19 +29,19 @@ const MAX_SPECS_NAMED: usize = 3;
 
 /// The inputs for generating a README.
 #[derive(Debug, Clone, Copy)]
-pub struct Reproduction<'a> {
+pub struct ReadmeInputs<'a> {
     /// The submission.
     pub submission: &'a Submission<'a>,
-    /// Its run.
+    /// The run that produced the submission's results.
     pub run: &'a RunJson,
-    /// The content of its log and JUnit file.
+    /// The submission's parsed log and JUnit file.
     pub evidence: &'a Evidence,
 }
 
 /// The text of README.md. `is_official` is whether the run took its suite from Kubernetes' own registry.
 #[must_use]
 pub fn render_readme(
-    inputs: &Reproduction<'_>,
+    inputs: &ReadmeInputs<'_>,
     verification: &VerificationReport,
     is_official: bool,
 ) -> String {
@@ -64,8 +65,8 @@ pub fn render_readme(
         write_run_details(&mut out, inputs, suite);
     }
     write_spec_distribution(&mut out, inputs);
-    let no_repeats = notes(inputs.run, inputs.submission.target).next().is_none();
-    write_lost_attempts(&mut out, &inputs.submission.target.lost_attempts, no_repeats);
+    let has_no_caveats = caveats(inputs.run, inputs.submission.target).next().is_none();
+    write_lost_attempts(&mut out, &inputs.submission.target.lost_attempts, has_no_caveats);
     write_clean_ups(&mut out, inputs);
     out.truncate(out.trim_end().len());
     out.push('\n');
@@ -74,7 +75,7 @@ pub fn render_readme(
 
 fn write_result(out: &mut String, verification: &VerificationReport) {
     let mut verification = verification.clone();
-    if let Some(Origin::File(path)) = &mut verification.origin {
+    if let Some(CatalogOrigin::File(path)) = &mut verification.origin {
         *path = format!("the file {}", path.rsplit('/').next().unwrap_or_default());
     }
     let passed = escape_markdown(&verification.describe_passed_tests());
@@ -97,7 +98,7 @@ fn write_result(out: &mut String, verification: &VerificationReport) {
 fn provenance(suite: &SuiteJson, is_official: bool) -> String {
     let version = suite.version.as_deref().unwrap_or("unknown");
     let formatted_version = code(version);
-    match Tag::exact(version) {
+    match Tag::parse_exact(version) {
         Some(tag) if is_official => format!(
             "The suite is the unmodified `e2e.test` of Kubernetes {formatted_version}. It and `kubectl` are in \
              `/usr/local/bin` of the image `registry.k8s.io/conformance:{tag}`."
@@ -117,7 +118,7 @@ fn provenance(suite: &SuiteJson, is_official: bool) -> String {
 
 fn write_run_instructions(
     out: &mut String,
-    inputs: &Reproduction<'_>,
+    inputs: &ReadmeInputs<'_>,
     suite: &SuiteJson,
     is_official: bool,
 ) {
@@ -142,17 +143,17 @@ fn write_run_instructions(
     let _ = writeln!(
         out,
         "{}",
-        block("yaml", &render_run_file(inputs.run, inputs.submission.target, suite))
+        code_block("yaml", &render_run_file(inputs.run, inputs.submission.target, suite))
     );
     write_environment(out, suite);
     let mode = inputs.run.mode.as_ref().map(|mode| format!(" --mode {}", mode.name));
     let command = format!("multibeam run -f run.yaml{}", mode.unwrap_or_default());
-    let _ = writeln!(out, "{}", block("console", &command));
+    let _ = writeln!(out, "{}", code_block("console", &command));
     out.push_str(
         "To run the same specs without Multibeam, one after the other, start the suite like \
          this:\n\n",
     );
-    let _ = writeln!(out, "{}", block("console", &command_line(suite)));
+    let _ = writeln!(out, "{}", code_block("console", &command_line(suite)));
 }
 
 /// Lists environment variables, whose values are not in the run file: they may be secrets.
@@ -171,7 +172,7 @@ fn write_environment(out: &mut String, suite: &SuiteJson) {
     );
 }
 
-fn write_run_details(out: &mut String, inputs: &Reproduction<'_>, suite: &SuiteJson) {
+fn write_run_details(out: &mut String, inputs: &ReadmeInputs<'_>, suite: &SuiteJson) {
     let target = inputs.submission.target;
     out.push_str("## What was run\n\n| | |\n|---|---|\n");
     let mut row = |label: &str, value: String| {
@@ -209,7 +210,7 @@ fn write_run_details(out: &mut String, inputs: &Reproduction<'_>, suite: &SuiteJ
 }
 
 /// Describes which clusters ran the specs. A session is one Ginkgo run on one cluster.
-fn write_spec_distribution(out: &mut String, inputs: &Reproduction<'_>) {
+fn write_spec_distribution(out: &mut String, inputs: &ReadmeInputs<'_>) {
     let target = inputs.submission.target;
     out.push_str("## How the specs were distributed\n\n");
     let clusters: Vec<String> = target.clusters.iter().map(|cluster| code(cluster)).collect();
@@ -254,7 +255,7 @@ fn write_spec_distribution(out: &mut String, inputs: &Reproduction<'_>) {
             format_time(resumed)
         );
     }
-    for note in notes(inputs.run, target) {
+    for note in caveats(inputs.run, target) {
         let _ = writeln!(out, "Note: {}.\n", escape_markdown(&without_directories(note)));
     }
     let summary = inputs.evidence.parsed_log().and_then(|(_, log)| log.summary.as_ref()?.counts);
@@ -263,11 +264,12 @@ fn write_spec_distribution(out: &mut String, inputs: &Reproduction<'_>) {
     }
 }
 
-/// Lists the lost attempts. `no_repeats` is whether Ginkgo itself ran every spec only once.
-fn write_lost_attempts(out: &mut String, lost: &[LostAttemptJson], no_repeats: bool) {
+/// Lists the lost attempts. If there are none, the README also states that every spec ran once, but only if
+/// `has_no_caveats`: a caveat about the run may say that Ginkgo itself repeated specs.
+fn write_lost_attempts(out: &mut String, lost: &[LostAttemptJson], has_no_caveats: bool) {
     out.push_str("## Lost attempts\n\n");
     if lost.is_empty() {
-        out.push_str(if no_repeats { "None: every spec ran once.\n\n" } else { "None.\n\n" });
+        out.push_str(if has_no_caveats { "None: every spec ran once.\n\n" } else { "None.\n\n" });
         return;
     }
     out.push_str(
@@ -291,7 +293,7 @@ fn write_lost_attempts(out: &mut String, lost: &[LostAttemptJson], no_repeats: b
     out.push('\n');
 }
 
-fn write_clean_ups(out: &mut String, inputs: &Reproduction<'_>) {
+fn write_clean_ups(out: &mut String, inputs: &ReadmeInputs<'_>) {
     out.push_str("## Clean-ups\n\n");
     let clusters = &inputs.submission.target.clusters;
     let cleaned: Vec<_> =
@@ -312,9 +314,9 @@ fn write_clean_ups(out: &mut String, inputs: &Reproduction<'_>) {
     out.push('\n');
 }
 
-/// The run's notes about a target. Omits the note that the suite's own list of required tests was used, because a
-/// better list may be known by now.
-fn notes<'a>(run: &'a RunJson, target: &'a TargetJson) -> impl Iterator<Item = &'a str> {
+/// The caveats that the run recorded about a target's results. One is omitted: that the required tests were known only
+/// from the suite's own list. The results have since been verified again, possibly against a better list.
+fn caveats<'a>(run: &'a RunJson, target: &'a TargetJson) -> impl Iterator<Item = &'a str> {
     run.notes
         .iter()
         .filter_map(|note| target.strip_name_prefix(note))

@@ -1,15 +1,15 @@
-//! Generates the reproduction steps for a submission's README: a run file that selects the same specs, and the
-//! equivalent `e2e.test` command line.
+//! Generates the reproduction steps for a submission's README: a run file (Multibeam's YAML configuration) that selects
+//! the same specs, and the equivalent `e2e.test` command line.
 
-use multibeam_ginkgo::argv::given::take;
+use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_results::run_json::{RunJson, SuiteJson, TargetJson};
 
 use crate::paths::portable_arguments;
 
-/// The seed is a setting of the whole run, and each process gets it.
+/// Left out of the run file's `args`, because the seed has its own top-level key.
 const SEED_FLAG: &str = "--ginkgo.seed=";
 
-/// Flags that have settings of their own in a run file.
+/// Repeatable flags, each with the run file key that replaces it.
 const LIST_FLAGS: [(&str, &str); 2] = [("--ginkgo.focus=", "focus"), ("--ginkgo.skip=", "skip")];
 const LABEL_FILTER: &str = "--ginkgo.label-filter=";
 
@@ -19,7 +19,7 @@ pub(crate) const KUBECTL_PATH_FLAG: &str = "--kubectl-path=";
 /// A copy of the suite description whose arguments have no machine-specific paths.
 pub(crate) fn with_portable_paths(suite: &SuiteJson) -> SuiteJson {
     let mut arguments = suite.arguments.clone();
-    if let Some(path) = take(&mut arguments, &["kubectl-path"]).pop() {
+    if let Some(path) = take_flag_values(&mut arguments, &["kubectl-path"]).pop() {
         let path = if path.starts_with('/') { "./kubectl" } else { &path };
         arguments.push(format!("{KUBECTL_PATH_FLAG}{path}"));
     }
@@ -32,7 +32,7 @@ pub(crate) fn render_run_file(run: &RunJson, target: &TargetJson, suite: &SuiteJ
     let mut text = String::from("apiVersion: multibeam.dev/v1\nkind: Run\n");
     // If the run used `--mode`, that flag selects the specs, so the run file must not.
     let has_mode = run.mode.is_some();
-    if run.asks_for_certificate() && !has_mode {
+    if run.requests_certification() && !has_mode {
         text.push_str("certified: true\n");
     }
     text.push_str(&format!("seed: {}\nsuite:\n  binary: ./e2e.test\n", run.seed));

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use multibeam_bundle::ProductFile;
-use multibeam_conformance::Minor;
-use multibeam_conformance::catalog::Lists;
-use multibeam_results::run_json::timestamp;
+use multibeam_conformance::MinorRelease;
+use multibeam_conformance::catalog::KnownCatalogs;
+use multibeam_results::run_json::timestamp_from_go;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_runner::certification::{
     CertificationObstacle, covers_most_required_tests, suite_release,
@@ -20,17 +20,20 @@ pub(crate) enum RunPurpose {
     Other,
     /// A shard of a certified run, or a target whose suite did not start.
     Partial,
-    /// Enough tests for certification, in a run that did not ask for it.
+    /// A run that selected enough tests for certification, although it did not request certification.
     Complete,
-    /// Certification.
+    /// A run that requested certification, and selected enough tests for it.
     Certified,
 }
 
 impl RunPurpose {
-    pub(crate) fn classify(run: &RunJson, target: &TargetJson, lists: &Lists) -> Self {
+    pub(crate) fn classify(run: &RunJson, target: &TargetJson, lists: &KnownCatalogs) -> Self {
         let has_most_tests = covers_most_required_tests(target, |specs| specs.selected, lists);
-        match (run.asks_for_certificate(), CertificationObstacle::find(run, target), has_most_tests)
-        {
+        match (
+            run.requests_certification(),
+            CertificationObstacle::find(run, target),
+            has_most_tests,
+        ) {
             (true, Some(CertificationObstacle::Shard(_)), _) | (true, None, None) => Self::Partial,
             (true, None, Some(true)) => Self::Certified,
             (false, None, Some(true)) => Self::Complete,
@@ -45,38 +48,48 @@ struct Candidate<'a> {
     target: &'a TargetJson,
     purpose: RunPurpose,
     /// The release and the directory of its submission; `None` if its release is unknown.
-    destination: Option<(Minor, String)>,
+    destination: Option<(MinorRelease, String)>,
 }
 
 impl Candidate<'_> {
-    /// The target's labels, without version labels. A fixed build has a new version, but is still the same product.
-    fn labels(&self) -> BTreeMap<&String, &String> {
-        self.target.labels.iter().filter(|(_, value)| Minor::parse(value).is_none()).collect()
+    /// The labels that identify the target's product. Omits labels whose value is a version, because a rebuild with a
+    /// bug fix has a new version but is the same product.
+    fn product_labels(&self) -> BTreeMap<&String, &String> {
+        self.target
+            .labels
+            .iter()
+            .filter(|(_, value)| MinorRelease::parse(value).is_none())
+            .collect()
     }
 
     fn is_later_than(&self, other: &Self) -> bool {
-        timestamp(&self.run.started) > timestamp(&other.run.started)
+        timestamp_from_go(&self.run.started) > timestamp_from_go(&other.run.started)
     }
 
     /// Whether this target passed, and the previous certified run for the same submission did not.
-    fn is_fix(&self, candidates: &[Self]) -> bool {
+    fn fixes_failed_run(&self, candidates: &[Self]) -> bool {
         let has_passed = |candidate: &Self| candidate.target.verdict == Some(Verdict::Passed);
         let certified = candidates.iter().filter(|other| {
             other.purpose == RunPurpose::Certified
                 && other.destination == self.destination
                 && self.is_later_than(other)
         });
-        let last = certified.max_by_key(|other| timestamp(&other.run.started));
+        let last = certified.max_by_key(|other| timestamp_from_go(&other.run.started));
         has_passed(self) && last.is_some_and(|last| !has_passed(last))
     }
 
+    /// Whether this candidate should be submitted instead of `other`. It must be for the same submission, and have a
+    /// higher [`RunPurpose`], or the same purpose and a later start.
     fn replaces(&self, other: &Self, candidates: &[Self]) -> bool {
         let has_same_name = self.target.name == other.target.name;
         if other.destination.is_none() {
-            return has_same_name && self.labels() == other.labels() && self.is_later_than(other);
+            return has_same_name
+                && self.product_labels() == other.product_labels()
+                && self.is_later_than(other);
         }
-        let is_same_submission =
-            |a: &Self, b: &Self| a.destination == b.destination && a.labels() == b.labels();
+        let is_same_submission = |a: &Self, b: &Self| {
+            a.destination == b.destination && a.product_labels() == b.product_labels()
+        };
         // A target's name may include its cluster's version, and so change between runs. Names must match only if a run
         // has several targets for the same submission.
         let is_unique_in_run = |candidate: &Self| {
@@ -93,11 +106,12 @@ impl Candidate<'_> {
             && (self.purpose, self.is_later_than(other)) > (other.purpose, false)
     }
 
-    /// Why the target is not submitted; `None` if it is.
-    fn exclusion_note(&self, candidates: &[Self], is_named: bool) -> Option<String> {
+    /// Explains why the target is not submitted, or returns `None` if it is submitted.
+    fn exclusion_note(&self, candidates: &[Self], is_named_by_user: bool) -> Option<String> {
         let (name, run) = (&self.target.name, &self.run.run);
         let better = candidates.iter().filter(|other| other.replaces(self, candidates));
-        let best = better.max_by_key(|other| (other.purpose, timestamp(&other.run.started)));
+        let best =
+            better.max_by_key(|other| (other.purpose, timestamp_from_go(&other.run.started)));
         if let Some(best) = best.filter(|best| best.is_later_than(self)) {
             let other = Some(&best.target.name).filter(|other| *other != name);
             let other =
@@ -107,10 +121,11 @@ impl Candidate<'_> {
                 "{name}: the results of run {newer} replace those of run {run}{other}"
             ));
         }
-        // Within a run that was meant for certification, every target counts.
+        // If some runs were meant for certification, drop the targets of all other runs, unless the user named them. A
+        // run counts as meant for certification if any of its targets was.
         let for_certification =
             || candidates.iter().filter(|other| other.purpose > RunPurpose::Other);
-        let is_superfluous = !is_named
+        let is_superfluous = !is_named_by_user
             && for_certification().next().is_some()
             && for_certification().all(|entry| entry.run.run != *run);
         (best.is_some() || is_superfluous).then(|| {
@@ -125,7 +140,7 @@ pub(crate) fn choose_targets(
     runs: &[RunJson],
     product_file: &ProductFile,
     selected_targets: &[String],
-    test_lists: &Lists,
+    test_lists: &KnownCatalogs,
 ) -> (Vec<RunJson>, Vec<String>) {
     let targets = runs.iter().flat_map(|run| run.targets.iter().map(move |target| (run, target)));
     let selected = targets.filter(|(_, target)| {
@@ -143,7 +158,7 @@ pub(crate) fn choose_targets(
     }));
     for index in 0..candidates.len() {
         if candidates[index].purpose == RunPurpose::Complete
-            && candidates[index].is_fix(&candidates)
+            && candidates[index].fixes_failed_run(&candidates)
         {
             candidates[index].purpose = RunPurpose::Certified;
         }
@@ -193,7 +208,7 @@ mod tests {
                     run
                 },
             ));
-            let (mut chosen, notes) = choose_targets(&runs, &file, &[], &Lists::default());
+            let (mut chosen, notes) = choose_targets(&runs, &file, &[], &KnownCatalogs::default());
             chosen.retain(|run| !run.targets.is_empty());
             assert_eq!(chosen, [runs[expected].clone()], "{history:?}");
             assert_eq!(notes.len(), runs.len() - 1);

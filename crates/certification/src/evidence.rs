@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use multibeam_conformance::catalog::Lists;
+use multibeam_conformance::catalog::KnownCatalogs;
 use multibeam_conformance::{
-    Evidence, LinkResponses, Request, VerificationReport, urls, verify_with,
+    Evidence, LinkResponses, Request, VerificationReport, urls_to_check, verify_with,
 };
 use multibeam_results::layout::RUN_JSON;
 use multibeam_results::plugins::PLUGIN_JSON;
@@ -21,14 +21,14 @@ use multibeam_text::sanitize_line;
 use super::online;
 pub use crate::compat::evidence_names::*;
 
-/// Expands run directories into their targets' directories, and skips exported files. Also returns whether every target
-/// has results and is eligible for certification.
-pub fn result_paths(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf>, bool) {
+/// Replaces each run directory in `paths` with its targets' directories, so that the run's exported files are not
+/// verified too. Other paths are kept. Also returns whether every target has results and is eligible for certification.
+pub fn expand_result_paths(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf>, bool) {
     let mut expanded = Vec::new();
     let (mut is_complete, mut ineligible) = (true, BTreeSet::new());
     for path in paths {
-        let Some(RunResults { summary, .. }) = RunResults::of(path) else {
-            // It may be the directory of a target, or a file in it.
+        let Some(RunResults { summary, .. }) = RunResults::try_in_directory(path) else {
+            // The path is not a run directory, but it may be a target's directory or a file in one.
             let owner = owning_run_and_target(path)
                 .or_else(|| owning_run_and_target(path.canonicalize().ok()?.parent()?));
             ineligible.extend(owner.and_then(|(run, target)| ineligibility_reason(&run, &target)));
@@ -57,18 +57,19 @@ pub fn result_paths(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf>, bool
 /// The run and the target to which a directory belongs.
 fn owning_run_and_target(directory: &Path) -> Option<(RunJson, TargetJson)> {
     let directory = directory.canonicalize().ok()?;
-    let run = RunResults::of(directory.parent()?)?.summary;
+    let run = RunResults::try_in_directory(directory.parent()?)?.summary;
     let target = run.targets.iter().find(|target| directory.ends_with(&target.dir))?.clone();
     Some((run, target))
 }
 
-/// Checks whether results can be certified. If they belong to a Multibeam run, its summary is checked too.
+/// Checks whether results can be certified. If their path (`evidence.place`) is in a Multibeam run, the run's summary
+/// is checked too.
 #[doc(hidden)]
 #[must_use]
 pub fn verify_for_certification(
     evidence: &Evidence,
     request: &Request,
-    lists: &Lists,
+    lists: &KnownCatalogs,
 ) -> VerificationReport {
     match owning_run_and_target(Path::new(&evidence.place)) {
         Some((run, target)) => verify_certifiability(&run, &target, evidence, request, lists),
@@ -79,15 +80,16 @@ pub fn verify_for_certification(
 /// Verifies results that belong to a Multibeam run against that run's checksums.
 ///
 /// # Errors
-/// Names the first file that is damaged.
+/// If a file does not match its checksum. The error names the first such file.
 #[doc(hidden)]
 pub fn verify_run_checksums(evidence: &[Evidence]) -> Result<(), Error> {
     for directory in
         evidence.iter().filter_map(|evidence| Path::new(&evidence.place).canonicalize().ok())
     {
         let Some(run) = directory.parent() else { continue };
-        let is_read = |name: &str| name == RUN_JSON || run.join(name).parent() == Some(&directory);
-        Checksums::read(run)?.check(is_read)?;
+        let is_needed_for_verification =
+            |name: &str| name == RUN_JSON || run.join(name).parent() == Some(&directory);
+        Checksums::read(run)?.check(is_needed_for_verification)?;
     }
     Ok(())
 }
@@ -102,8 +104,9 @@ pub(crate) fn ineligibility_reason(run: &RunJson, target: &TargetJson) -> Option
     Some(format!("run {} cannot be used for certification: {obstacle}", sanitize_line(&run.run)))
 }
 
-/// Skips results without conformance tests, and those of plugins, unless there are no others.
-pub fn conformance_results(mut evidence: Vec<Evidence>, notices: &Notices) -> Vec<Evidence> {
+/// Drops the results of plugins, and results without conformance tests. Each filter is skipped if it would drop
+/// everything.
+pub fn keep_conformance_results(mut evidence: Vec<Evidence>, notices: &Notices) -> Vec<Evidence> {
     let is_from_plugin = |result: &Evidence| {
         Path::new(&result.place).ancestors().any(|dir| dir.join(PLUGIN_JSON).is_file())
     };
@@ -111,7 +114,7 @@ pub fn conformance_results(mut evidence: Vec<Evidence>, notices: &Notices) -> Ve
         evidence.retain(|result| !is_from_plugin(result));
     }
     let (others, evidence): (Vec<_>, Vec<_>) =
-        evidence.into_iter().partition(Evidence::is_of_other_tests);
+        evidence.into_iter().partition(Evidence::is_non_conformance_junit);
     if evidence.is_empty() {
         return others;
     }
@@ -128,7 +131,8 @@ pub fn conformance_results(mut evidence: Vec<Evidence>, notices: &Notices) -> Ve
 /// # Errors
 /// When the system's certificates cannot be read.
 pub fn check_urls(evidence: &[Evidence]) -> Result<LinkResponses, Error> {
-    let unique_urls: BTreeSet<String> = evidence.iter().flat_map(urls).map(str::to_owned).collect();
+    let unique_urls: BTreeSet<String> =
+        evidence.iter().flat_map(urls_to_check).map(str::to_owned).collect();
     block_on(online::check_urls(unique_urls))
         .or_fail(ErrorKind::Environment)?
         .or_fail(ErrorKind::Environment)

@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use multibeam_conformance::catalog::{Catalog, CatalogError, Lists, Origin};
+use multibeam_conformance::catalog::{Catalog, CatalogError, CatalogOrigin, KnownCatalogs};
 use multibeam_conformance::limits::MAX_SMALL_FILE_BYTES;
-use multibeam_conformance::{Evidence, Minor, Release, Request, release_needing_list};
+use multibeam_conformance::{Evidence, MinorRelease, Release, Request, release_needing_list};
 use multibeam_files::read_head;
-use multibeam_images::{ImageError, release_of};
+use multibeam_images::{ImageError, upstream_release};
 use multibeam_runner::blocking::block_on;
-use multibeam_runner::error::{Error, ErrorKind, OrFail as _, with_causes};
+use multibeam_runner::error::{Error, ErrorKind, OrFail as _, format_error_chain};
 use multibeam_runner::notice::Notices;
 use multibeam_runner::suites::images::{self, fetch_suite, suite_source};
 use multibeam_runner::suites::required::required_test_lists;
@@ -72,11 +72,11 @@ pub enum SourceError {
     )]
     Unknown {
         /// The requested release.
-        minor: Minor,
+        minor: MinorRelease,
         /// The oldest built-in release.
-        oldest: Minor,
+        oldest: MinorRelease,
         /// The newest built-in release.
-        newest: Minor,
+        newest: MinorRelease,
     },
     /// A directory or an archive has the suite of another release.
     #[error("expected the suite of {wanted}, but {path} is that of {found}")]
@@ -99,7 +99,7 @@ pub enum SourceError {
         release: Release,
         /// The download error.
         why: Box<ImageError>,
-        /// How old the known lists are.
+        /// A note that names the newest known release, and the source or date of that information.
         known: String,
     },
 }
@@ -108,7 +108,10 @@ pub enum SourceError {
 ///
 /// # Errors
 /// When the file or binary has no usable list.
-pub fn named_list(suite: Option<&Path>, required: Option<&Path>) -> Result<Option<Catalog>, Error> {
+pub fn load_user_supplied_list(
+    suite: Option<&Path>,
+    required: Option<&Path>,
+) -> Result<Option<Catalog>, Error> {
     let catalog = match (suite, required) {
         (Some(suite), _) => Some(self::from_binary(suite)),
         (None, Some(file)) => Some(self::from_yaml_file(file)),
@@ -117,12 +120,11 @@ pub fn named_list(suite: Option<&Path>, required: Option<&Path>) -> Result<Optio
     catalog.transpose().or_fail(ErrorKind::Input)
 }
 
-/// Makes sure that a list given by the user is used for only one release, because it says nothing about
-/// others.
+/// Fails if `releases` has more than one release. A test list that the user supplies applies to only one.
 ///
 /// # Errors
 /// When there are several releases.
-pub fn require_single_release(releases: &BTreeSet<Minor>, hint: &str) -> Result<(), Error> {
+pub fn require_single_release(releases: &BTreeSet<MinorRelease>, hint: &str) -> Result<(), Error> {
     if releases.len() <= 1 {
         return Ok(());
     }
@@ -147,25 +149,29 @@ pub fn load_list_by_name(name: &str, notices: &Notices) -> Result<Catalog, Sourc
 }
 
 /// The test lists for these results. With `online`, missing lists are first fetched from their releases' suites.
-pub fn lists_for(
+pub fn test_lists_for_results(
     evidence: &[Evidence],
     request: &Request,
     online: bool,
     notices: &Notices,
-) -> Lists {
-    let missing = evidence.iter().filter_map(|evidence| release_needing_list(evidence, request));
-    let missing = BTreeSet::from_iter(missing);
-    for &release in missing.iter().filter(|_| online) {
+) -> KnownCatalogs {
+    let releases_needing_list =
+        evidence.iter().filter_map(|evidence| release_needing_list(evidence, request));
+    let releases_needing_list = BTreeSet::from_iter(releases_needing_list);
+    for &release in releases_needing_list.iter().filter(|_| online) {
         if let Some(Err(error)) = required_test_lists()
-            .suite_to_ask(release)
+            .suite_version_to_query(release)
             .map(|tag| from_suite(release, &tag, notices))
         {
-            notices.note(sanitize_line(&with_causes(&error)));
+            notices.note(sanitize_line(&format_error_chain(&error)));
         }
     }
     let lists = required_test_lists();
-    let overruled = missing.iter().find(|release| lists.get(release.minor).is_some());
-    if let Some(Release { minor, .. }) = overruled.filter(|_| request.catalog.is_some()) {
+    let release_with_known_list =
+        releases_needing_list.iter().find(|release| lists.get(release.minor).is_some());
+    if let Some(Release { minor, .. }) =
+        release_with_known_list.filter(|_| request.catalog.is_some())
+    {
         notices.note(format_args!(
             "--suite is ignored, because the required tests of {minor} are known (hint: --required takes any list)"
         ));
@@ -173,25 +179,26 @@ pub fn lists_for(
     lists
 }
 
-/// The list of a release: a known one, or else that of its suite. `name` is what the user calls the release.
+/// Loads the list of a release. Uses a built-in or cached list if possible, and otherwise fetches the release's suite.
+/// `name` is the release as the user wrote it.
 ///
 /// # Errors
 /// If no list can be loaded.
 fn from_release(name: &str, release: Release, notices: &Notices) -> Result<Catalog, SourceError> {
     let lists = required_test_lists();
-    let Some(tag) = lists.suite_to_ask(release) else {
+    let Some(tag) = lists.suite_version_to_query(release) else {
         return lists.get(release).ok_or_else(|| not_built_in(release));
     };
-    // A release candidate has a suite of its own.
-    let tag = release_of(name).unwrap_or(tag);
+    // If the user named a release candidate, fetch that candidate's suite and not the final release's.
+    let tag = upstream_release(name).unwrap_or(tag);
     from_suite(release, &tag, notices).or_else(|error| {
-        let Some(earlier) = lists.get(release) else { return Err(error) };
+        let Some(fallback_list) = lists.get(release) else { return Err(error) };
         notices.note(format_args!(
             "using {}: {}",
-            earlier.origin,
-            sanitize_line(&with_causes(&error))
+            fallback_list.origin,
+            sanitize_line(&format_error_chain(&error))
         ));
-        Ok(earlier)
+        Ok(fallback_list)
     })
 }
 
@@ -215,7 +222,7 @@ fn from_suite(release: Release, tag: &str, notices: &Notices) -> Result<Catalog,
         });
     }
     let lists = required_test_lists();
-    let cached = lists.get(release).filter(|_| lists.suite_to_ask(release).is_none());
+    let cached = lists.get(release).filter(|_| lists.suite_version_to_query(release).is_none());
     cached.map_or_else(|| from_binary(&files.e2e_test), Ok)
 }
 
@@ -250,7 +257,7 @@ fn from_yaml_file(path: &Path) -> Result<Catalog, SourceError> {
     let bytes = File::open(path)
         .and_then(|file| read_head(file, MAX_SMALL_FILE_BYTES + 1))
         .map_err(read_error)?;
-    parse_catalog(path, Origin::File(path.display().to_string()), &bytes)
+    parse_catalog(path, CatalogOrigin::File(path.display().to_string()), &bytes)
 }
 
 /// The list that a suite binary prints. This needs no cluster.
@@ -259,7 +266,7 @@ fn from_yaml_file(path: &Path) -> Result<Catalog, SourceError> {
 /// If the binary does not print a valid list.
 fn from_binary(path: &Path) -> Result<Catalog, SourceError> {
     let start_error = |source| SourceError::Start { path: path.to_owned(), source };
-    // With the full path, so that a bare name means a file in this directory and not a program on the PATH.
+    // Use the absolute path, so that a bare name means a file in the current directory and is not looked up in `PATH`.
     let binary = std::fs::canonicalize(path).map_err(start_error)?;
     let bytes = block_on(async {
         match tokio::time::timeout(LIST_TIMEOUT, list_output(&binary)).await {
@@ -268,7 +275,7 @@ fn from_binary(path: &Path) -> Result<Catalog, SourceError> {
         }
     });
     let bytes = bytes.map_err(start_error)??;
-    parse_catalog(path, Origin::Binary(path.display().to_string()), &bytes)
+    parse_catalog(path, CatalogOrigin::Binary(path.display().to_string()), &bytes)
 }
 
 /// Runs the suite with [`LIST_FLAG`], and returns its standard output. Dropping the future kills it.
@@ -288,8 +295,8 @@ async fn list_output(binary: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-fn parse_catalog(path: &Path, origin: Origin, bytes: &[u8]) -> Result<Catalog, SourceError> {
-    let text = multibeam_conformance::text::lossy(bytes);
+fn parse_catalog(path: &Path, origin: CatalogOrigin, bytes: &[u8]) -> Result<Catalog, SourceError> {
+    let text = multibeam_conformance::text::decode_lossy(bytes);
     let failed = |source| SourceError::Content { path: path.to_owned(), source };
     Catalog::parse(origin, &text).map_err(failed)
 }

@@ -1,6 +1,6 @@
 //! Determines the newest Kubernetes release, which decides which releases qualify for certification.
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use multibeam_runner::ErrorKind;
 use multibeam_runner::blocking::block_on;
 use multibeam_runner::error::OrFail as _;
@@ -11,10 +11,10 @@ pub use crate::compat::releases_names::*;
 
 /// Returns `given`, or, with `online`, fetches the newest release. If that fails, emits a note and returns `None`.
 pub fn resolve_latest_release(
-    given: Option<Minor>,
+    given: Option<MinorRelease>,
     online: bool,
     notices: &Notices,
-) -> Option<Minor> {
+) -> Option<MinorRelease> {
     if given.is_some() || !online {
         return given;
     }

@@ -7,20 +7,22 @@ use std::path::{Path, PathBuf};
 
 use multibeam_bundle::archive::Checksums;
 use multibeam_bundle::{
-    FILES, Reproduction, Submission, archive, product_yaml, pull_request, readme_text,
+    ReadmeInputs, SUBMISSION_FILES, Submission, archive, product_yaml, pull_request, readme_text,
 };
-use multibeam_conformance::catalog::{Catalog, Lists, Origin};
-use multibeam_conformance::{Minor, PullRequest, Request, Verdict, VerificationReport, input};
+use multibeam_conformance::catalog::{Catalog, CatalogOrigin, KnownCatalogs};
+use multibeam_conformance::{
+    MinorRelease, PullRequest, Request, Verdict, VerificationReport, input,
+};
 use multibeam_reader::own::read_contexts;
-use multibeam_results::layout::{JUNIT, LOG};
-use multibeam_results::{Input, RunJson};
-use multibeam_runner::certification::{read_evidence, verify_certifiability};
+use multibeam_results::layout::{E2E_LOG, JUNIT};
+use multibeam_results::{ArchiveInput, RunJson};
+use multibeam_runner::certification::{read_certification_files, verify_certifiability};
 use multibeam_runner::error::{Error, combine_results};
-use multibeam_runner::files::{MAX_TEXT, read, write_creating_dirs, write_error};
+use multibeam_runner::files::{MAX_TEXT, read_limited, write_creating_dirs, write_error};
 use multibeam_runner::notice::Notices;
 
 use super::evidence::check_urls;
-use super::lists::lists_for;
+use super::lists::test_lists_for_results;
 
 /// The directory for pull request titles and bodies. They are not part of a submission, which has exactly four files.
 const PULL_REQUESTS_DIR: &str = "pull-requests";
@@ -47,9 +49,9 @@ pub struct Settings {
     pub strict: bool,
     /// Whether to use the network, to check URLs and fetch release information.
     pub online: bool,
-    /// The newest release, if the user names it.
-    pub latest: Option<Minor>,
-    /// A suite that prints the required tests.
+    /// The newest Kubernetes release, if the user specifies it. It determines which releases can still be certified.
+    pub latest: Option<MinorRelease>,
+    /// A suite binary to ask for the list of required tests.
     pub suite: Option<PathBuf>,
     /// A file with the required tests.
     pub required: Option<PathBuf>,
@@ -65,7 +67,7 @@ pub struct SubmissionOutcome {
 }
 
 pub(super) struct SubmissionWriter<'a> {
-    pub(super) args: &'a Settings,
+    pub(super) settings: &'a Settings,
     pub(super) notices: &'a Notices,
     /// The settings for the verification, which are the same for all submissions.
     pub(super) request: Request,
@@ -80,9 +82,10 @@ impl SubmissionWriter<'_> {
         run_dir: &Path,
         checksums: &mut Checksums,
     ) -> Result<SubmissionOutcome, Error> {
-        let output_dir = &self.args.to;
+        let output_dir = &self.settings.to;
         let destination = output_dir.join(submission.directory());
-        // Verification checks the directory's name, so stage it under its final name, inside a hidden parent.
+        // Verification checks the name of the submission's directory. So the staged directory already has its final
+        // name, inside a hidden parent directory.
         let staging = output_dir.join(format!(".{}.part", submission.name()));
         let staged = staging.join(submission.directory());
         ignore_not_found(&staging, fs::remove_dir_all(&staging))?;
@@ -96,7 +99,7 @@ impl SubmissionWriter<'_> {
                     &staged,
                     &destination,
                 )?;
-                if report.verdict != Verdict::Verified && !self.args.force {
+                if report.verdict != Verdict::Verified && !self.settings.force {
                     if destination.exists() {
                         let destination = destination.display();
                         self.notices
@@ -112,7 +115,7 @@ impl SubmissionWriter<'_> {
                 ignore_not_found(&old_archive, fs::remove_file(&old_archive))?;
                 checksums.retain(|path| path != archive && !path.starts_with(&directory_prefix));
                 self.write_pull_request_text(submission, &report)?;
-                if self.args.archive {
+                if self.settings.archive {
                     self.write_archive(submission, &destination, checksums)?;
                 }
                 Ok(SubmissionOutcome { checked: report, directory: Some(destination) })
@@ -129,43 +132,49 @@ impl SubmissionWriter<'_> {
         run: &RunJson,
         run_dir: &Path,
         staged: &Path,
-    ) -> Result<(Option<Catalog>, Lists), Error> {
+    ) -> Result<(Option<Catalog>, KnownCatalogs), Error> {
         let target_dir = run_dir.join(&submission.target.dir);
-        let evidence = &read_evidence(&target_dir)?;
+        let evidence = &read_certification_files(&target_dir)?;
         let request = Request { version: Some(submission.release.into()), ..self.request.clone() };
-        let lists =
-            lists_for(std::slice::from_ref(evidence), &request, self.args.online, self.notices);
+        let lists = test_lists_for_results(
+            std::slice::from_ref(evidence),
+            &request,
+            self.settings.online,
+            self.notices,
+        );
         let report = verify_certifiability(run, submission.target, evidence, &request, &lists);
         let contexts = read_contexts(&target_dir);
         let is_official =
             !contexts.is_empty() && contexts.iter().all(|context| context.has_official_suite);
-        let readme = readme_text(&Reproduction { submission, run, evidence }, &report, is_official);
+        let readme = readme_text(&ReadmeInputs { submission, run, evidence }, &report, is_official);
         write_text(&staged.join("README.md"), &readme)?;
         write_text(&staged.join("PRODUCT.yaml"), &product_yaml::text(&submission.product))?;
-        for name in [LOG, JUNIT] {
+        for name in [E2E_LOG, JUNIT] {
             let copied = staged.join(name);
             fs::copy(target_dir.join(name), &copied)
                 .map_err(|error| write_error(&copied, error))?;
         }
-        // The list's file is not part of a submission, so mark the list as coming from the suite binary.
+        // The run saved its suite's list of required tests in a file that is not part of the submission. So give the
+        // suite binary as the list's origin, instead of that file.
         let mut suite_list = evidence.parsed_required_tests().cloned();
         suite_list.iter_mut().for_each(|suite_list| {
-            suite_list.origin = Origin::Binary(submission.target.name.clone())
+            suite_list.origin = CatalogOrigin::Binary(submission.target.name.clone())
         });
         Ok((suite_list, lists))
     }
 
+    /// Verifies the staged files. The report shows them at `destination`, where they will be moved.
     fn verify_staged(
         &self,
         submission: &Submission<'_>,
         run: &RunJson,
         required_tests: Option<Catalog>,
-        lists: &Lists,
+        lists: &KnownCatalogs,
         staged: &Path,
         destination: &Path,
     ) -> Result<VerificationReport, Error> {
         let mut collected = input::collect(&[staged.to_owned()])?;
-        let url_responses = self.args.online.then(|| check_urls(&collected)).transpose()?;
+        let url_responses = self.settings.online.then(|| check_urls(&collected)).transpose()?;
         let evidence = collected.first_mut().ok_or_else(|| no_results_error(staged))?;
         evidence.place = destination.display().to_string();
         let pull_request = PullRequest {
@@ -184,7 +193,7 @@ impl SubmissionWriter<'_> {
         submission: &Submission<'_>,
         report: &VerificationReport,
     ) -> Result<(), Error> {
-        let directory = self.args.to.join(PULL_REQUESTS_DIR).join(submission.name());
+        let directory = self.settings.to.join(PULL_REQUESTS_DIR).join(submission.name());
         write_text(
             &directory.join("title.txt"),
             &format!("{}\n", pull_request::title(submission)),
@@ -201,18 +210,18 @@ impl SubmissionWriter<'_> {
         let read_error = |error: io::Error| {
             Error::environment(format!("cannot read {}: {error}", destination.display()))
         };
-        let opened = FILES.map(|name| File::open(destination.join(name)));
+        let opened = SUBMISSION_FILES.map(|name| File::open(destination.join(name)));
         let mut files =
             opened.into_iter().collect::<io::Result<Vec<File>>>().map_err(read_error)?;
         let mut inputs = Vec::new();
-        for (name, file) in FILES.into_iter().zip(&mut files) {
+        for (name, file) in SUBMISSION_FILES.into_iter().zip(&mut files) {
             let bytes = file.metadata().map_err(read_error)?.len();
-            inputs.push(Input { name, bytes, content: file });
+            inputs.push(ArchiveInput { name, bytes, content: file });
         }
         let name = archive_name(submission);
-        let path = self.args.to.join(&name);
+        let path = self.settings.to.join(&name);
         write_creating_dirs(&path, |out| archive::write(submission, &mut inputs, out))?;
-        let archived_files = FILES
+        let archived_files = SUBMISSION_FILES
             .map(|name| (format!("{}/{name}", submission.directory()), destination.join(name)));
         for (name, path) in archived_files.into_iter().chain([(name, path)]) {
             File::open(path).and_then(|file| checksums.add(name, file)).map_err(read_error)?;
@@ -227,7 +236,7 @@ fn move_to_destination(staged: &Path, destination: &Path) -> Result<(), Error> {
     if destination.exists() {
         for entry in fs::read_dir(destination).map_err(failed)? {
             let name = entry.map_err(failed)?.file_name();
-            if !FILES.iter().any(|expected| name == *expected) {
+            if !SUBMISSION_FILES.iter().any(|expected| name == *expected) {
                 return Err(Error::input(format!(
                     "{} contains {}, which is not part of a submission (hint: move it away, or choose another directory with --to)",
                     destination.display(),
@@ -244,7 +253,7 @@ fn move_to_destination(staged: &Path, destination: &Path) -> Result<(), Error> {
 /// Reads the checksums that earlier invocations wrote, if any.
 pub(super) fn read_checksums(output_dir: &Path) -> Result<Checksums, Error> {
     let path = output_dir.join(CHECKSUMS_FILE);
-    match read(&path, MAX_TEXT) {
+    match read_limited(&path, MAX_TEXT) {
         Ok(text) => Ok(Checksums::parse(&String::from_utf8_lossy(&text))),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Checksums::default()),
         Err(error) => Err(Error::environment(format!("cannot read {}: {error}", path.display()))),

@@ -1,6 +1,6 @@
 //! The syntax of the command line. Nothing here reads a file or a clock.
 
-pub(crate) mod added;
+pub(crate) mod added_flags;
 mod aggregator;
 mod bundle;
 mod clean;
@@ -12,8 +12,8 @@ mod coordinator;
 mod coverage;
 pub(crate) mod deploy;
 mod doctor;
+mod drop_in;
 mod files;
-mod front_end;
 mod grid;
 mod help;
 mod history;
@@ -54,8 +54,8 @@ pub use coverage::{
     SummaryArgs, TestsArgs, UntestedArgs, WatchArgs, WebhookArgs,
 };
 pub use doctor::DoctorArgs;
+pub use drop_in::RawArgs;
 pub use files::{CheckArgs, Example, InitArgs, InstallArgs, SchemaOf};
-pub use front_end::RawArgs;
 pub use grid::GridArgs;
 pub use history::{
     HistoryArgs, HistoryCommand, HistoryExportArgs, HistoryImportArgs, HistoryListArgs,
@@ -75,6 +75,9 @@ pub use shell::{CompletionsArgs, ManArgs};
 pub use snapshot::JournalArgs;
 pub use web::WebArgs;
 pub use worker::WorkerArgs;
+
+// The released name of this function.
+pub use self::parse_drop_in_command as front_end;
 
 /// Run a Ginkgo suite in parallel on several clusters, and get one report per target.
 #[derive(Debug, Parser)]
@@ -100,8 +103,8 @@ struct CommandLine {
     log: Option<String>,
 }
 
-/// A parsed command line, without the flags that were added after this type was released. Parsing into this type
-/// rejects those flags; [`run_from`](crate::run_from) accepts them.
+/// A parsed command line. New fields would break this public API, so newer flags are in `AddedFlags` instead. Parsing
+/// into this type rejects the newer flags; [`run_from`](crate::run_from) accepts them.
 #[derive(Debug)]
 pub struct Cli {
     /// The subcommand.
@@ -230,8 +233,8 @@ pub enum Command {
 /// Detects use as a drop-in replacement for `sonobuoy`, `hydrophone`, or `ginkgo`. Returns that command if the binary's
 /// name or its first argument selects one.
 #[must_use]
-pub fn front_end(args: &[std::ffi::OsString]) -> Option<Cli> {
-    let command = front_end::candidates(args).find_map(|(name, args)| match name {
+pub fn parse_drop_in_command(args: &[std::ffi::OsString]) -> Option<Cli> {
+    let command = drop_in::candidate_commands(args).find_map(|(name, args)| match name {
         "sonobuoy" => Some(Command::Sonobuoy(args)),
         "hydrophone" => Some(Command::Hydrophone(args)),
         "ginkgo" => Some(Command::Ginkgo(args)),
@@ -246,8 +249,8 @@ pub fn front_end(args: &[std::ffi::OsString]) -> Option<Cli> {
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum ParsedCommandLine {
-    /// A [`Command`], with the flags that its argument struct cannot hold.
-    Command(Box<Cli>, added::AddedFlags),
+    /// A [`Command`], and the newer flags that are not fields of its argument struct.
+    Command(Box<Cli>, added_flags::AddedFlags),
     /// `multibeam deploy`, with the values of `--color` and `--log`.
     Deploy(deploy::DeployArgs, ColorChoice, Option<String>),
 }
@@ -257,15 +260,15 @@ pub enum ParsedCommandLine {
 /// # Errors
 /// When the command line is invalid or asks for help.
 #[doc(hidden)]
-pub fn parse_line(args: Vec<std::ffi::OsString>) -> Result<ParsedCommandLine, clap::Error> {
-    if let Some(cli) = front_end(&args) {
-        return Ok(ParsedCommandLine::Command(cli.into(), added::AddedFlags::default()));
+pub fn parse_command_line(args: Vec<std::ffi::OsString>) -> Result<ParsedCommandLine, clap::Error> {
+    if let Some(cli) = parse_drop_in_command(&args) {
+        return Ok(ParsedCommandLine::Command(cli.into(), added_flags::AddedFlags::default()));
     }
     let matches = Cli::command().try_get_matches_from(without_empty_filters(args))?;
     let Some(flags) = matches.subcommand_matches("deploy") else {
         return Ok(ParsedCommandLine::Command(
             CommandLine::parse_cli(&matches)?.into(),
-            added::AddedFlags::read(&matches)?,
+            added_flags::AddedFlags::from_matches(&matches)?,
         ));
     };
     let color = matches.get_one("color").copied().unwrap_or(ColorChoice::Auto);
@@ -273,13 +276,13 @@ pub fn parse_line(args: Vec<std::ffi::OsString>) -> Result<ParsedCommandLine, cl
     Ok(ParsedCommandLine::Deploy(deploy::DeployArgs::from_arg_matches(flags)?, color, log))
 }
 
-/// Like [`parse_line`], but accepts only the subcommands in [`Command`].
+/// Like [`parse_command_line`], but accepts only the subcommands in [`Command`].
 ///
 /// # Errors
 /// When the command line is invalid, asks for help, or has another subcommand.
 #[doc(hidden)]
-pub fn parse(args: Vec<std::ffi::OsString>) -> Result<(Cli, added::AddedFlags), clap::Error> {
-    let ParsedCommandLine::Command(cli, added) = parse_line(args)? else {
+pub fn parse(args: Vec<std::ffi::OsString>) -> Result<(Cli, added_flags::AddedFlags), clap::Error> {
+    let ParsedCommandLine::Command(cli, added) = parse_command_line(args)? else {
         let message = "this binary cannot forward the command (hint: call multibeam::run_from)";
         return Err(clap::Error::raw(clap::error::ErrorKind::InvalidSubcommand, message));
     };
@@ -320,10 +323,10 @@ mod tests {
     #[test]
     fn the_usage_of_run_lists_all_forms() {
         let usage = parse_error(&["run", "--nope"]).to_string();
-        for way in
+        for form in
             ["--kubeconfig <FILE>...", "--file <FILE>", "--resume [RUN]", "--rerun-failed <RUN>"]
         {
-            assert!(usage.contains(&format!("multibeam run {way}")), "{usage}");
+            assert!(usage.contains(&format!("multibeam run {form}")), "{usage}");
         }
     }
 

@@ -31,18 +31,18 @@ mod report;
 mod results;
 mod run;
 mod runs;
+mod sonobuoy_hydrophone;
 mod status;
 mod stop;
-mod switching;
 mod verify;
 mod web;
 mod worker;
 
 use std::path::{Path, PathBuf};
 
-use crate::args::added::AddedFlags;
-use multibeam_runner::runs::find::note_failed_start;
-use multibeam_runner::runs::scrub::{scrub, scrub_tree};
+use crate::args::added_flags::AddedFlags;
+use multibeam_runner::runs::find::notify_if_newest_not_started;
+use multibeam_runner::runs::scrub::{scrub_old_secrets, scrub_old_secrets_in_tree};
 use multibeam_switching::Tool;
 
 use crate::args::{Cli, Command, HistoryCommand, ParsedCommandLine, RunLocation};
@@ -59,25 +59,27 @@ pub(crate) fn dispatch_command_line(line: ParsedCommandLine) -> Result<Exit, Cli
         ParsedCommandLine::Deploy(args, color, filter) => {
             set_stderr_color(color);
             runtime::run(
-                LogSettings { filter, level: "error", service: "multibeam" },
+                LogSettings { filter, default_level: "error", service: "multibeam" },
                 deploy::run(args),
             )
         }
     }
 }
 
-/// Runs a [`Command`], after scrubbing secrets from the results that the command will read. `added_flags` holds the
-/// flags that [`Cli`] has no fields for.
+/// Runs a [`Command`]. `added_flags` holds the flags that [`Cli`] has no fields for.
+///
+/// Results written by older versions may contain secrets, so this first scrubs the results that the command will read.
 pub(crate) fn dispatch(cli: Cli, added_flags: AddedFlags) -> Result<Exit, CliError> {
     let Cli { mut command, color, log } = cli;
     set_stderr_color(color);
     resolve_results_dir(&mut command)?;
-    let is_recursive = matches!(command, Command::Grid(_) | Command::History(_));
-    let scrub_path = if is_recursive { scrub_tree } else { scrub };
+    let reads_subdirectories = matches!(command, Command::Grid(_) | Command::History(_));
+    let scrub_path =
+        if reads_subdirectories { scrub_old_secrets_in_tree } else { scrub_old_secrets };
     input_paths(&command).into_iter().for_each(|path| scrub_path(path, &stderr_notices()));
     results_dir_of_newest_run(&command)
         .into_iter()
-        .for_each(|results| note_failed_start(results, &stderr_notices()));
+        .for_each(|results| notify_if_newest_not_started(results, &stderr_notices()));
     let (level, service) = match &command {
         Command::Coordinator(_) => ("info", "multibeam-coordinator"),
         Command::Aggregator(args) if args.command.is_none() => ("info", "multibeam-aggregator"),
@@ -86,7 +88,7 @@ pub(crate) fn dispatch(cli: Cli, added_flags: AddedFlags) -> Result<Exit, CliErr
         // The live view shows a run's progress. The log is only for debugging.
         _ => ("error", "multibeam"),
     };
-    let log = LogSettings { filter: log, level, service };
+    let log = LogSettings { filter: log, default_level: level, service };
     match command {
         Command::Init(args) => init::run(&args),
         Command::Check(args) => check::run(&args),
@@ -120,24 +122,28 @@ pub(crate) fn dispatch(cli: Cli, added_flags: AddedFlags) -> Result<Exit, CliErr
         Command::History(args) => runtime::run(log, history::run(args, color)),
         Command::Images(args) => runtime::run(log, images::run(args)),
         Command::Runs(args) => runtime::run(log, runs::run(args)),
-        Command::Sonobuoy(args) => runtime::run(log, switching::run(Tool::Sonobuoy, args)),
-        Command::Hydrophone(args) => runtime::run(log, switching::run(Tool::Hydrophone, args)),
+        Command::Sonobuoy(args) => {
+            runtime::run(log, sonobuoy_hydrophone::run(Tool::Sonobuoy, args))
+        }
+        Command::Hydrophone(args) => {
+            runtime::run(log, sonobuoy_hydrophone::run(Tool::Hydrophone, args))
+        }
         Command::Coordinator(args) => runtime::run(log, coordinator::run(args)),
         Command::Aggregator(args) => runtime::run(log, aggregator::run(*args)),
         Command::Worker(args) => runtime::run(log, worker::run(args, added_flags.registry)),
     }
 }
 
-/// The local results directory, if the command defaults to the newest run in it.
+/// The local results directory, if the user named no run and the command will therefore use the newest run there.
 fn results_dir_of_newest_run(command: &Command) -> Option<&Path> {
-    fn local_paths(location: &RunLocation) -> Option<&Path> {
-        location.endpoint.is_none().then(|| location.results())
+    fn local_results_dir(location: &RunLocation) -> Option<&Path> {
+        location.endpoint.is_none().then(|| location.results_dir())
     }
     match command {
-        Command::Status(args) if args.run.is_none() => local_paths(&args.location),
-        Command::Logs(args) if args.run.is_none() => local_paths(&args.location),
-        Command::Results(args) if args.run.is_none() => local_paths(&args.location),
-        Command::Attach(args) if args.run.is_none() => local_paths(&args.location),
+        Command::Status(args) if args.run.is_none() => local_results_dir(&args.location),
+        Command::Logs(args) if args.run.is_none() => local_results_dir(&args.location),
+        Command::Results(args) if args.run.is_none() => local_results_dir(&args.location),
+        Command::Attach(args) if args.run.is_none() => local_results_dir(&args.location),
         Command::Report(args) if args.runs.is_empty() && !args.github => Some(&args.results),
         Command::Compare(args) if args.runs.is_empty() => Some(&args.results),
         Command::Export(args) if args.run.is_none() => Some(&args.results),
@@ -146,11 +152,11 @@ fn results_dir_of_newest_run(command: &Command) -> Option<&Path> {
     }
 }
 
-/// The paths from which a command reads runs. `multibeam run` is omitted, because the runner scrubs secrets from its
-/// own results directory.
+/// The paths from which a command reads runs, which are scrubbed of secrets first. `multibeam run` is omitted, because
+/// the runner scrubs its own results directory.
 fn input_paths(command: &Command) -> Vec<&Path> {
-    fn local_paths(location: &RunLocation) -> Vec<&Path> {
-        location.endpoint.is_none().then(|| location.results()).into_iter().collect()
+    fn local_results_dir(location: &RunLocation) -> Vec<&Path> {
+        location.endpoint.is_none().then(|| location.results_dir()).into_iter().collect()
     }
     fn run_paths<'a>(
         results: &'a Path,
@@ -162,16 +168,16 @@ fn input_paths(command: &Command) -> Vec<&Path> {
         paths.iter().map(PathBuf::as_path).collect()
     }
     match command {
-        Command::Status(args) => local_paths(&args.location),
-        Command::Logs(args) => local_paths(&args.location),
-        Command::Results(args) => local_paths(&args.location),
-        Command::Runs(args) => local_paths(&args.location),
-        Command::Web(args) => local_paths(&args.location),
+        Command::Status(args) => local_results_dir(&args.location),
+        Command::Logs(args) => local_results_dir(&args.location),
+        Command::Results(args) => local_results_dir(&args.location),
+        Command::Runs(args) => local_results_dir(&args.location),
+        Command::Web(args) => local_results_dir(&args.location),
         Command::Report(args) => run_paths(&args.results, &args.runs),
         Command::Compare(args) => run_paths(&args.results, args.runs.iter().chain(&args.earlier)),
         Command::Export(args) => run_paths(&args.results, &args.run),
         Command::Bundle(args) => run_paths(&args.results, &args.runs),
-        Command::Grid(args) if args.paths.is_empty() => local_paths(&args.location),
+        Command::Grid(args) if args.paths.is_empty() => local_results_dir(&args.location),
         Command::Grid(args) => paths(&args.paths),
         Command::Verify(args) => paths(&args.paths),
         Command::History(args) => match &args.command {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_runner::run_file::disk::PathChecks;
-use multibeam_runner::run_file::load::{Source, examine, load};
+use multibeam_runner::run_file::load::{SourceFile, load_run_file, validate_run_file};
 
 use crate::args::suggest::run_file_tip;
 use crate::args::{Command, ConformanceArgs, ConformanceCommand, HistoryCommand, RunLocation};
@@ -64,8 +64,8 @@ pub(crate) fn resolve_results_dir(command: &mut Command) -> Result<(), CliError>
                 HistoryCommand::Import(args) => &mut args.location,
             };
             if let Some(file) = &args.file {
-                let run_file = load(file, None, PathChecks::NOTHING, &stderr_notices())?;
-                location.results = Some(run_file.results_at(&(&*location).into()).to_owned());
+                let run_file = load_run_file(file, None, PathChecks::NOTHING, &stderr_notices())?;
+                location.results = Some(run_file.results_dir_for(&(&*location).into()).to_owned());
             }
             resolve_location(location);
         }
@@ -74,10 +74,11 @@ pub(crate) fn resolve_results_dir(command: &mut Command) -> Result<(), CliError>
     Ok(())
 }
 
-/// The results directory of a run file. Errors in the file are ignored here; the commands that run it report them.
+/// The results directory that a run file configures, or `None` if the file is invalid. The file's errors are not
+/// reported here, but when a run uses the file.
 fn configured_results_dir(file: &Path) -> Option<PathBuf> {
-    let (run_file, _) = examine(Source::read(file).ok()?, None, PathChecks::NOTHING);
-    Some(run_file?.results_at(&Default::default()).to_owned())
+    let (run_file, _) = validate_run_file(SourceFile::read(file).ok()?, None, PathChecks::NOTHING);
+    Some(run_file?.results_dir_for(&Default::default()).to_owned())
 }
 
 /// Whether a file can be read again. Standard input and pipes cannot.
@@ -85,12 +86,14 @@ pub(crate) fn can_be_read_twice(file: &Path) -> bool {
     file != Path::new("-") && file.is_file()
 }
 
+/// Fills in the default results directory, unless the user gave `--results` or `--endpoint`.
 fn resolve_location(location: &mut RunLocation) {
     if location.endpoint.is_none() {
         location.results.get_or_insert_with(|| find_results_dir(Path::new("")));
     }
 }
 
+/// Like [`resolve_location`], for commands in which clap already gives `--results` a default value.
 fn resolve_if_default(results: &mut PathBuf) {
     if results == Path::new(DEFAULT_RESULTS_DIR) {
         *results = find_results_dir(Path::new(""));
@@ -114,13 +117,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn standard_input_is_left_for_the_run() {
+    fn standard_input_cannot_be_read_twice() {
         assert!(!can_be_read_twice(Path::new("-")));
         assert!(can_be_read_twice(tempfile::NamedTempFile::new().unwrap().path()));
     }
 
     #[test]
-    fn the_run_file_decides_when_the_usual_directory_is_missing() {
+    fn run_file_sets_the_results_directory_if_the_default_is_missing() {
         let working_dir = tempfile::tempdir().unwrap();
         let default_dir = working_dir.path().join("results");
         assert_eq!(find_results_dir(working_dir.path()), default_dir);

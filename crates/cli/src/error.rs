@@ -13,7 +13,7 @@ use multibeam_model::outcome::Verdict;
 use multibeam_reader::ReadError;
 use multibeam_results::ExportError;
 use multibeam_runner::ErrorKind;
-pub(crate) use multibeam_runner::error::with_causes;
+pub(crate) use multibeam_runner::error::format_error_chain;
 use multibeam_runner::runs::fetch::FetchError;
 use tonic::{Code, Status};
 
@@ -37,14 +37,14 @@ impl Exit {
 
     /// The status for a failure to create a directory. A file in the way counts as invalid input.
     #[must_use]
-    pub fn of_directory(error: &io::Error) -> Self {
-        ErrorKind::of_directory(error).into()
+    pub(crate) fn from_create_dir_error(error: &io::Error) -> Self {
+        ErrorKind::from_create_dir_error(error).into()
     }
 
     /// The status for a gRPC error from a service: invalid input, or an environment error.
     #[must_use]
-    pub fn of_answer(code: Code) -> Self {
-        ErrorKind::of_answer(code).into()
+    pub(crate) fn from_grpc_code(code: Code) -> Self {
+        ErrorKind::from_grpc_code(code).into()
     }
 }
 
@@ -79,7 +79,8 @@ pub enum CliError {
     Findings(String),
     /// One error, and others after it. The first one decides the exit status.
     Several(Box<Self>, Vec<Self>),
-    /// The output pipe was closed, as by `| head`. This is not printed, and the exit status is success.
+    /// The output went unread because its pipe was closed, as by `| head`. No message is printed, and the exit status
+    /// is 0.
     Unread,
     /// Already printed by [`CliError::print_now`].
     Printed(Exit),
@@ -116,7 +117,7 @@ impl CliError {
 
     /// An error and its causes.
     pub(crate) fn from_error(exit: Exit, error: &dyn Error) -> Self {
-        let message = with_causes(error);
+        let message = format_error_chain(error);
         // Strip a trailing newline, which would print as an empty line.
         Self::new(exit, message.strip_suffix('\n').unwrap_or(&message))
     }
@@ -141,7 +142,7 @@ impl CliError {
 
     /// Adds an error that happened after this one.
     #[must_use]
-    pub(crate) fn and(self, later: Self) -> Self {
+    pub(crate) fn followed_by(self, later: Self) -> Self {
         match self {
             Self::Several(first, mut others) => {
                 others.push(later);
@@ -153,22 +154,22 @@ impl CliError {
 
     /// The exit status for this error.
     #[must_use]
-    pub fn exit(&self) -> Exit {
+    pub(crate) fn exit_status(&self) -> Exit {
         match self {
             Self::Failed(failure) => failure.exit,
             Self::Findings(_) => Exit::INPUT,
-            Self::Several(first, _) => first.exit(),
+            Self::Several(first, _) => first.exit_status(),
             Self::Unread => Exit::SUCCESS,
             Self::Printed(exit) => *exit,
         }
     }
 
-    /// Prints the error before the command ends. This is for errors that are followed by a clean-up that
-    /// may take long. The error is not printed again at the end.
+    /// Prints the error immediately, so that the user sees it before a slow clean-up. Returns [`CliError::Printed`],
+    /// which keeps the exit status and prints nothing when the command ends.
     #[must_use]
     pub(crate) fn print_now(self) -> Self {
         print_stderr(&self);
-        Self::Printed(self.exit())
+        Self::Printed(self.exit_status())
     }
 }
 
@@ -191,8 +192,11 @@ impl fmt::Display for CliError {
 /// The error as a web page.
 impl IntoResponse for CliError {
     fn into_response(self) -> Response {
-        let kind =
-            if self.exit() == Exit::INPUT { ErrorKind::Input } else { ErrorKind::Environment };
+        let kind = if self.exit_status() == Exit::INPUT {
+            ErrorKind::Input
+        } else {
+            ErrorKind::Environment
+        };
         multibeam_web::error_page(kind, &self.to_string().replacen("error: ", "", 1))
     }
 }
@@ -216,12 +220,12 @@ impl From<&multibeam_runner::Error> for CliError {
             Some(diagnostics) => Self::Findings(diagnostics.render(&diagnostic_styles())),
             None => Self::Failed(Failure {
                 exit,
-                context: error.place().map(str::to_owned),
+                context: error.context().map(str::to_owned),
                 message: error.message().to_owned(),
                 hints: error.hints().to_vec(),
             }),
         };
-        error.later().iter().map(Self::from).fold(first, Self::and)
+        error.later_errors().iter().map(Self::from).fold(first, Self::followed_by)
     }
 }
 
@@ -254,13 +258,13 @@ impl From<OutputError> for CliError {
 }
 
 /// Turns errors of other crates into a [`CliError`].
-pub(crate) trait OrFail<T> {
+pub(crate) trait OrExitStatus<T> {
     /// Fails with this exit status, and with the error and its causes as text.
-    fn or_fail(self, exit: Exit) -> Result<T, CliError>;
+    fn or_exit_status(self, exit: Exit) -> Result<T, CliError>;
 }
 
-impl<T, E: Error> OrFail<T> for Result<T, E> {
-    fn or_fail(self, exit: Exit) -> Result<T, CliError> {
+impl<T, E: Error> OrExitStatus<T> for Result<T, E> {
+    fn or_exit_status(self, exit: Exit) -> Result<T, CliError> {
         self.map_err(|error| CliError::from_error(exit, &error))
     }
 }
@@ -271,7 +275,7 @@ pub(crate) fn combine_results<T>(
     cleanup_result: Result<(), CliError>,
 ) -> Result<T, CliError> {
     match (task_result, cleanup_result) {
-        (Err(first), Err(later)) => Err(first.and(later)),
+        (Err(first), Err(later)) => Err(first.followed_by(later)),
         (task_result, cleanup_result) => cleanup_result.and(task_result),
     }
 }
@@ -289,19 +293,26 @@ mod tests {
     }
 
     #[test]
-    fn an_error_of_a_clean_up_does_not_hide_the_one_before_it() {
-        let (wrong, full) = (|| CliError::input("wrong"), || CliError::environment("full"));
-        let error = combine_results::<()>(Err(wrong()), Err(full())).unwrap_err();
+    fn a_cleanup_error_does_not_hide_the_task_error() {
+        let (input_error, disk_full_error) =
+            (|| CliError::input("wrong"), || CliError::environment("full"));
+        let error = combine_results::<()>(Err(input_error()), Err(disk_full_error())).unwrap_err();
         assert_eq!(
-            (error.exit(), &*error.to_string()),
+            (error.exit_status(), &*error.to_string()),
             (Exit::INPUT, "error: wrong\nerror: full\n")
         );
-        assert_eq!(combine_results(Ok(1), Err(full())).unwrap_err().exit(), Exit::ENVIRONMENT);
-        assert_eq!(combine_results::<()>(Err(wrong()), Ok(())).unwrap_err().exit(), Exit::INPUT);
+        assert_eq!(
+            combine_results(Ok(1), Err(disk_full_error())).unwrap_err().exit_status(),
+            Exit::ENVIRONMENT
+        );
+        assert_eq!(
+            combine_results::<()>(Err(input_error()), Ok(())).unwrap_err().exit_status(),
+            Exit::INPUT
+        );
     }
 
     #[tokio::test]
-    async fn an_error_is_a_web_page() {
+    async fn an_error_renders_as_a_web_page() {
         assert_eq!(CliError::environment("full").into_response().status(), 503);
         let response = CliError::input("no run <b>").into_response();
         assert_eq!(response.status(), 404);
@@ -313,7 +324,7 @@ mod tests {
     fn a_cause_is_printed_once() {
         let cause = || io::Error::other("no such host");
         for error in [WrappingError::OmitsSource(cause()), WrappingError::IncludesSource(cause())] {
-            assert_eq!(with_causes(&error), "cannot connect: no such host");
+            assert_eq!(format_error_chain(&error), "cannot connect: no such host");
             let printed = CliError::from_error(Exit::INPUT, &error).to_string();
             assert_eq!(printed, "error: cannot connect: no such host\n");
         }
@@ -323,7 +334,7 @@ mod tests {
     fn an_error_has_context_message_and_hints() {
         let error = CliError::environment("no results").context("in run r").hint("wait");
         assert_eq!(error.to_string(), "in run r:\nerror: no results\n  (hint: wait)\n");
-        assert_eq!(error.exit(), Exit::ENVIRONMENT);
+        assert_eq!(error.exit_status(), Exit::ENVIRONMENT);
     }
 
     #[test]
@@ -342,9 +353,12 @@ mod tests {
     #[test]
     fn a_closed_output_pipe_is_not_reported() {
         let closed_pipe = CliError::from(OutputError(io::ErrorKind::BrokenPipe.into()));
-        assert_eq!((closed_pipe.exit(), closed_pipe.to_string().as_str()), (Exit::SUCCESS, ""));
+        assert_eq!(
+            (closed_pipe.exit_status(), closed_pipe.to_string().as_str()),
+            (Exit::SUCCESS, "")
+        );
         let disk_full = CliError::from(OutputError(io::ErrorKind::StorageFull.into()));
-        assert_eq!(disk_full.exit(), Exit::ENVIRONMENT);
+        assert_eq!(disk_full.exit_status(), Exit::ENVIRONMENT);
         assert!(disk_full.to_string().starts_with("error: cannot write the output: "));
     }
 }

@@ -38,7 +38,10 @@ pub use compat::run;
 #[doc(hidden)]
 pub use compat::run_with_added;
 use error::{CliError, Exit};
-pub use running::background::leave_terminal;
+pub use running::background::detach_if_background;
+
+// The released names of renamed functions.
+pub use self::{detach_if_background as leave_terminal, report_fatal_error as failed};
 
 /// Runs a command line, whose first element is the binary's name. If the command fails, this prints the error.
 ///
@@ -46,15 +49,15 @@ pub use running::background::leave_terminal;
 /// When the command line is invalid or asks for help. Nothing has been printed in that case.
 pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString>>) -> Result<Exit, clap::Error> {
     let argv: Vec<OsString> = args.into_iter().map(Into::into).collect();
-    let line = args::parse_line(argv.clone())
+    let line = args::parse_command_line(argv.clone())
         .map_err(|error| args::suggest::add_suggestions(error, &argv))?;
-    Ok(commands::dispatch_command_line(line).unwrap_or_else(failed))
+    Ok(commands::dispatch_command_line(line).unwrap_or_else(report_fatal_error))
 }
 
 /// Prints a fatal error, and returns the exit status.
 #[must_use]
-pub fn failed(error: CliError) -> Exit {
-    error.print_now().exit()
+pub fn report_fatal_error(error: CliError) -> Exit {
+    error.print_now().exit_status()
 }
 
 /// Prints the help, the version, or a usage error, and returns the exit status.

@@ -7,9 +7,9 @@ fn main() -> ExitCode {
     if let Some(exit_code) = multibeam_runner::run_as_guard() {
         return exit_code;
     }
-    let args = match multibeam::leave_terminal(std::env::args_os().collect()) {
+    let args = match multibeam::detach_if_background(std::env::args_os().collect()) {
         Ok(args) => args,
-        Err(error) => return multibeam::failed(error).into(),
+        Err(error) => return multibeam::report_fatal_error(error).into(),
     };
     multibeam::run_from(args).unwrap_or_else(|error| multibeam::print_parse_error(&error)).into()
 }

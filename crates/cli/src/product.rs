@@ -53,7 +53,7 @@ pub(crate) fn require_valid_product(
 
 /// Asks at the terminal, and saves the answers as a product file for the next time.
 fn prompt_and_save(path: &Path) -> Result<ProductFile, Error> {
-    let answers = ask::ask(&mut io::stdin().lock(), &mut io::stderr())
+    let answers = ask::prompt_for_product(&mut io::stdin().lock(), &mut io::stderr())
         .map_err(|error| Error::environment("cannot ask about the product").caused_by(error))?;
     let Some(file) = answers else {
         // The cursor is still in the line of the last question.

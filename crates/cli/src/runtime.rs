@@ -21,7 +21,7 @@ pub(crate) struct LogSettings {
     /// The filter that the user gave.
     pub(crate) filter: Option<String>,
     /// The level without a filter.
-    pub(crate) level: &'static str,
+    pub(crate) default_level: &'static str,
     /// The service name in traces.
     pub(crate) service: &'static str,
 }
@@ -43,7 +43,9 @@ pub(crate) fn run(
         let collector = Collector::from_variables(|name| std::env::var(name).ok());
         let telemetry = Telemetry {
             service: log.service,
-            filter: log.filter.unwrap_or_else(|| format!("{},{MUTED_LOG_TARGETS}", log.level)),
+            filter: log
+                .filter
+                .unwrap_or_else(|| format!("{},{MUTED_LOG_TARGETS}", log.default_level)),
             format: LogFormat::Human,
             otlp_endpoint: collector.endpoint,
         };

@@ -9,10 +9,12 @@ pub(crate) use multibeam_pages::{precise_duration, short_duration};
 pub(crate) use multibeam_runner::clock::now;
 pub(crate) use multibeam_runner::shown_path::shown_path;
 pub(crate) use multibeam_text::{
-    count, pad, sanitize_line, sanitize_lines, size, width, without_colours,
+    count, format_byte_size, pad, sanitize_line, sanitize_lines, width, without_colours,
 };
 pub use multibeam_view::Style;
-pub(crate) use multibeam_view::{Line, Role, between, fit_apart, offset, paint_table};
+pub(crate) use multibeam_view::{
+    Line, Role, elapsed_between, format_elapsed, paint_table, shorten_keeping_distinct,
+};
 pub(crate) use notice::{
     diagnostic_styles, print_message, print_note, print_stderr, set_stderr_color, stderr_style,
     warn,

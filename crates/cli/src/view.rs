@@ -11,15 +11,15 @@ mod display_options;
 pub(crate) mod doctor;
 pub(crate) mod grid;
 pub(crate) mod history;
-pub(crate) mod job;
+pub(crate) mod job_summary;
 mod json;
 mod live;
 pub(crate) mod members;
-pub(crate) mod pieces;
 mod plain;
 pub(crate) mod plan;
+mod run_view;
+pub(crate) mod styled_spans;
 pub(crate) mod verdict;
-mod watch;
 
 #[cfg(test)]
 mod tests;
@@ -28,4 +28,4 @@ pub(crate) use display_options::DisplayOptions;
 pub use live::{LiveView, Size};
 pub use multibeam_view::summary::summary;
 pub use plain::PlainView;
-pub use watch::View;
+pub use run_view::View;

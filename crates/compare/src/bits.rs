@@ -1,6 +1,6 @@
 //! A bitset of targets (configurations under test), indexed by their position in a comparison of test results.
 
-/// A set of targets. Sets can only be combined if they have the same size.
+/// A set of targets. Two sets can only be combined if both were created for the same total number of targets.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct TargetSet(Vec<u64>);
 

@@ -1,10 +1,10 @@
 //! Compares spec outcomes across targets (configurations under test), and defines the result of the comparison.
 
 mod failures;
+mod partially_run;
 mod table;
 #[cfg(test)]
 mod tests;
-mod uneven;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,24 +60,25 @@ fn label_hint(labels: &[String]) -> String {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Comparison {
-    /// [`FORMAT`].
+    /// The version of the JSON format: [`FORMAT`].
     pub format: u32,
     /// The compared runs, the oldest first.
     pub runs: Vec<String>,
     /// The earlier runs, oldest first. They distinguish flaky from consistent failures.
     pub earlier: Vec<String>,
-    /// The label keys that explanations may use. With several runs, `run` is one of them.
+    /// The label keys, such as `cni`, that may be used to explain why a spec fails in only some targets. With several
+    /// runs, `run` is one of them.
     pub labels: Vec<String>,
     /// The targets, by run and name.
     pub targets: Vec<TargetSummary>,
-    /// How many specs have a result in at least one target. Includes suite nodes that failed in one.
+    /// How many specs have a result in at least one target. A suite node counts too if it failed in any target.
     pub specs: usize,
     /// How many specs fail in some targets and pass in others.
     pub differing: usize,
     /// How many specs fail in all targets that have a result for them.
     pub failing_everywhere: usize,
     /// The failing specs, grouped by targets and message. Groups with an explanation come first.
-    pub groups: Vec<Group>,
+    pub groups: Vec<FailureGroup>,
     /// Specs that pass now, but failed earlier or needed retries.
     pub unsteady: Vec<UnstableSpec>,
     /// Specs with a result in only some of the targets.
@@ -107,7 +108,8 @@ pub struct TargetSummary {
 /// Specs that fail in the same targets, pass in the same targets, and have the same failure message.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Group {
+#[serde(rename = "Group")]
+pub struct FailureGroup {
     /// What distinguishes the failing from the passing targets.
     pub explanation: Explanation<String>,
     /// The targets where the specs fail.
@@ -126,7 +128,7 @@ pub struct Group {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FailingSpec {
-    /// The spec's full text: the newest one, if it differs between targets.
+    /// The spec's full text. If the spec was renamed between the targets' suite versions, this is the newest text.
     pub spec: String,
     /// The spec's texts in other targets, where they differ.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -135,7 +137,7 @@ pub struct FailingSpec {
     pub states: Vec<String>,
     /// How many different messages it has in all targets.
     pub messages: usize,
-    /// How its failures compare with earlier runs; empty if there are none.
+    /// How its failures compare with earlier runs; empty if no earlier runs were given.
     pub history: Vec<TargetHistory>,
 }
 
@@ -166,7 +168,7 @@ pub struct UnstableSpec {
 pub struct PartiallyRunSpecs {
     /// The targets where the specs have a result.
     pub ran: Vec<String>,
-    /// The targets where only other specs have a result.
+    /// The targets that ran other specs, but have no result for these.
     pub absent: Vec<String>,
     /// The specs, by text.
     pub specs: Vec<String>,
@@ -197,7 +199,7 @@ pub fn compare(
         failing_everywhere,
         groups,
         unsteady: failures::unstable_specs(&table),
-        uneven: uneven::partially_run_specs(&table),
+        uneven: partially_run::partially_run_specs(&table),
         labels: keys,
     })
 }

@@ -1,4 +1,5 @@
-//! Finds the labels that distinguish the targets where a spec fails from those where it passes.
+//! Finds the labels that distinguish the targets (configurations under test) where a spec fails from those where it
+//! passes.
 //!
 //! An explanation is a condition that is true of all failing targets and of no passing one, with as few
 //! terms as possible: `kube-proxy=ipvs` is better than `cni=cilium and kubernetes≥1.35`. Each term is about
@@ -33,8 +34,8 @@ const MAX_ALTERNATIVES: usize = 3;
 /// each needs far fewer.
 const MAX_COMBINATIONS: usize = 100_000;
 
-/// If a condition has counter-examples, a second term must at least halve their number. Otherwise it would
-/// describe a coincidence rather than a cause.
+/// When no exact condition exists, a two-term condition is preferred only if it has at most half the counter-examples
+/// of the best single term. A smaller gain is probably a coincidence.
 const MIN_IMPROVEMENT_FACTOR: usize = 2;
 
 /// Terms that must all be true.
@@ -51,8 +52,8 @@ pub enum Explanation<T> {
         condition: Condition,
         /// Other conditions of the same length that are true of the same targets.
         also: Vec<Condition>,
-        /// How easily the match could be a coincidence: the fraction of equally large target sets that conditions of
-        /// this length could also explain. Near 0, a coincidence is unlikely. `None` if it was not computed.
+        /// The probability of a match by chance: if the same number of targets had failed at random, how often a
+        /// condition of this length would fit them exactly. `None` if it was not computed.
         coincidence: Option<f64>,
     },
     /// No condition separates the failing from the passing targets, but one comes close.
@@ -108,8 +109,8 @@ impl<T> Explanation<T> {
     pub(crate) fn map<U>(self, name: impl Fn(T) -> U) -> Explanation<U> {
         let names = |targets: Vec<T>| targets.into_iter().map(&name).collect();
         match self {
-            Self::Separated { condition, also, coincidence } => {
-                Explanation::Separated { condition, also, coincidence }
+            Self::Separated { condition, also: alternatives, coincidence } => {
+                Explanation::Separated { condition, also: alternatives, coincidence }
             }
             Self::Partly {
                 condition,
@@ -155,8 +156,8 @@ fn exact_explanation(
     passing: &TargetSet,
     budget: &mut usize,
 ) -> Option<Explanation<usize>> {
-    // Every term must match all failing targets. A term is redundant if another term about the same label matches fewer
-    // targets.
+    // Keep only terms that match all failing targets. Among those, drop a term if a narrower term about the same label
+    // exists, because the narrower one excludes more passing targets.
     let covering: Vec<&EquivalentTerms> =
         choices.iter().filter(|choice| choice.targets.is_superset(failing)).collect();
     let is_dominated = |choice: &EquivalentTerms| {
@@ -234,8 +235,8 @@ fn for_each_combination<'c>(
     }
 }
 
-/// The conditions for a combination of choices, the best first. There are none if its terms cannot all be
-/// about different labels.
+/// Builds conditions by picking one term from each of the `chosen` sets, the best condition first. Picks that use a
+/// label twice are skipped, so the result may be empty.
 fn expand_conditions(chosen: &[&EquivalentTerms]) -> Vec<Condition> {
     let mut conditions = vec![Condition::new()];
     for choice in chosen {
@@ -252,9 +253,9 @@ fn expand_conditions(chosen: &[&EquivalentTerms]) -> Vec<Condition> {
 /// How well a condition distinguishes failing from passing targets.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Fit {
-    /// Youden's index (W. J. Youden, "Index for rating diagnostic tests", 1950): the fraction of the
-    /// failing targets of which the condition is true, minus that of the passing ones. It is multiplied by
-    /// the numbers of failing and of passing targets, which makes it a whole number.
+    /// Youden's index (W. J. Youden, "Index for rating diagnostic tests", 1950): the true positive rate minus the false
+    /// positive rate, where a failing target is a positive. It is scaled by `failing.len() * passing.len()` to make it
+    /// an integer.
     youden: i64,
     counter_examples: usize,
 }
@@ -285,7 +286,7 @@ fn closest_explanation(
     let mut budget = MAX_COMBINATIONS;
     let mut best: Option<(Fit, Condition, TargetSet)> = None;
     for term_count in 1..=2 {
-        let previous_misses = best.as_ref().map(|(fit, _, _)| fit.counter_examples);
+        let previous_counter_examples = best.as_ref().map(|(fit, _, _)| fit.counter_examples);
         for_each_combination(
             &choices,
             term_count,
@@ -294,8 +295,8 @@ fn closest_explanation(
             &mut budget,
             &mut |chosen, matched| {
                 let fit = Fit::new(matched, failing, passing);
-                let justifies_term = previous_misses.is_none_or(|b| {
-                    fit.counter_examples.saturating_mul(MIN_IMPROVEMENT_FACTOR) <= b
+                let justifies_term = previous_counter_examples.is_none_or(|previous| {
+                    fit.counter_examples.saturating_mul(MIN_IMPROVEMENT_FACTOR) <= previous
                 });
                 let is_better =
                     best.as_ref().is_none_or(|(best_fit, _, _)| fit.is_better_than(*best_fit));

@@ -14,7 +14,7 @@ mod stopped;
 mod tests;
 
 use multibeam_reader::roster::{SkipWithReason, SkippedSpecs};
-use multibeam_reader::trend::Rules;
+use multibeam_reader::trend::TrendThresholds;
 pub use reasons::skipped_by_reason;
 pub use run_coverage::{RunCoverage, SelectedOutcome, pack_names, unpack_names};
 pub use runs::compare_runs;
@@ -29,8 +29,8 @@ pub struct TargetTimeline<'a> {
     pub runs: Vec<RunCoverage<'a>>,
 }
 
-/// Takes the index of a timeline and spec names. Returns, for each spec, the reason in the note that accepts its gap,
-/// if there is such a note.
+/// Looks up specs in the known-failures file. Takes the index of a target's timeline, and spec names. Returns one entry
+/// per spec: the user's stated reason if a note accepts that the spec does not run, or else `None`.
 pub type NoteLookup<'a> = &'a dyn Fn(usize, &[&str]) -> Vec<Option<String>>;
 
 /// The specs that did not run in the targets' newest runs.
@@ -55,10 +55,12 @@ pub struct StoppedSpecGroup {
     pub targets: Vec<String>,
     /// The first run in which the specs did not run.
     pub since: String,
-    /// The last run in which the specs ran; empty if they were always [held back](NotRunCause::HeldBack).
+    /// The last run in which the specs ran. Empty if they never ran, because an earlier spec of their Ordered container
+    /// always failed.
     pub last_run: String,
     /// Why the specs did not run in the newest run.
-    pub why: NotRunCause,
+    #[serde(rename = "why")]
+    pub cause: NotRunCause,
     /// The skip message, or the skip pattern that matches the specs; may be empty.
     pub reason: String,
     /// The reason of the note that accepts this gap, if there is one.
@@ -92,7 +94,8 @@ pub enum NotRunCause {
     /// An earlier spec of its Ordered container keeps failing.
     HeldBack,
     /// The spec was removed from the suite.
-    Gone,
+    #[serde(rename = "gone")]
+    Removed,
 }
 
 /// The skips that a run file adds for a target.
@@ -114,7 +117,8 @@ pub struct Rerun {
     /// How many specs it selects.
     pub selected: usize,
     /// How many specs the run before it selects.
-    pub usual: usize,
+    #[serde(rename = "usual")]
+    pub usual_size: usize,
 }
 
 impl CoverageGaps {
@@ -122,23 +126,24 @@ impl CoverageGaps {
     #[must_use]
     pub fn new(
         timelines: &[TargetTimeline<'_>],
-        rules: &Rules,
+        thresholds: &TrendThresholds,
         find_notes: NoteLookup<'_>,
     ) -> Self {
         let mut gaps = Self::default();
         let mut newest = Vec::new();
         for (index, timeline) in timelines.iter().enumerate() {
-            let (runs, rerun) = heuristics::without_reruns(timeline, rules);
+            let (runs, rerun) = heuristics::without_reruns(timeline, thresholds);
             gaps.reruns.extend(rerun);
-            for group in stopped::find_stopped_specs(timeline.target, &runs, rules, &|names| {
+            for group in stopped::find_stopped_specs(timeline.target, &runs, thresholds, &|names| {
                 find_notes(index, names)
             }) {
                 gaps.add(group);
             }
             let last_complete = runs.iter().rfind(|run| run.is_complete).or(runs.last());
             newest.extend(last_complete.copied());
-            if let Some(run) = runs.last().filter(|run| !run.filters.explained.is_empty()) {
-                let (target, skips) = (timeline.target.to_owned(), run.filters.explained.clone());
+            if let Some(run) = runs.last().filter(|run| !run.filters.explained_skips.is_empty()) {
+                let (target, skips) =
+                    (timeline.target.to_owned(), run.filters.explained_skips.clone());
                 gaps.skips.push(TargetSkips { target, skips });
             }
         }
@@ -177,14 +182,14 @@ impl CoverageGaps {
                 && (
                     &existing.since,
                     &existing.last_run,
-                    existing.why,
+                    existing.cause,
                     &existing.reason,
                     &existing.note,
                     &existing.specs,
                 ) == (
                     &group.since,
                     &group.last_run,
-                    group.why,
+                    group.cause,
                     &group.reason,
                     &group.note,
                     &group.specs,
@@ -198,10 +203,10 @@ impl CoverageGaps {
 }
 
 impl StoppedSpecGroup {
-    /// Whether the group fails a strict gate. It does not if a note accepts it, or if the specs were removed while most
-    /// of the suite remains.
+    /// Whether the group fails `grid --gate` in strict mode. There are two exemptions: a note accepts the gap, or the
+    /// specs were deleted from the suite while most other specs remain.
     #[must_use]
     pub fn is_coverage_loss(&self) -> bool {
-        (self.why != NotRunCause::Gone || self.has_suite_shrunk) && self.note.is_none()
+        (self.cause != NotRunCause::Removed || self.has_suite_shrunk) && self.note.is_none()
     }
 }

@@ -1,6 +1,8 @@
 //! Classifies a spec's failures against earlier runs as new, consistent, flaky, or fixed.
 
-use multibeam_reader::trend::{Mark, Rules, TestObservation, Trend, judge, marks};
+use multibeam_reader::trend::{
+    CountedResult, TestObservation, Trend, TrendThresholds, classify_history, counted_results,
+};
 use serde::Serialize;
 
 pub use crate::compat::history_names::*;
@@ -66,17 +68,20 @@ impl FailureTrend {
 /// ends with the current run. Returns `None` if the spec simply passes.
 pub(crate) fn classify_trend(runs: &[SpecRunResult<'_>]) -> Option<FailureTrend> {
     let outcomes = Vec::from_iter(runs.iter().map(|run| (run.outcome, run.passed)));
-    let (run_indices, marks): (Vec<usize>, Vec<Mark>) = marks(&outcomes).into_iter().unzip();
-    let count = |expected| marks.iter().filter(|mark| **mark == expected).count();
-    let (failed, rules) = (count(Mark::Failed), Rules::default());
-    let first_recent = run_indices.partition_point(|index| index + rules.recent < runs.len());
-    Some(match judge(&marks, first_recent, &rules).trend {
+    let (run_indices, history): (Vec<usize>, Vec<CountedResult>) =
+        counted_results(&outcomes).into_iter().unzip();
+    let count = |expected| history.iter().filter(|result| **result == expected).count();
+    let (failed, thresholds) = (count(CountedResult::Failed), TrendThresholds::default());
+    let first_recent = run_indices.partition_point(|index| index + thresholds.recent < runs.len());
+    Some(match classify_history(&history, first_recent, &thresholds).trend {
         Trend::Passing => return None,
-        Trend::Flaky => {
-            FailureTrend::Flaky { failed, results: marks.len(), retried: count(Mark::Retried) }
-        }
-        Trend::New { .. } if marks.len() == 1 => FailureTrend::Unknown,
-        Trend::New { failures } => FailureTrend::New { passed: marks.len() - failures },
+        Trend::Flaky => FailureTrend::Flaky {
+            failed,
+            results: history.len(),
+            retried: count(CountedResult::Retried),
+        },
+        Trend::New { .. } if history.len() == 1 => FailureTrend::Unknown,
+        Trend::New { failures } => FailureTrend::New { passed: history.len() - failures },
         Trend::Steady { first: 0, failures } => FailureTrend::Steady { failed: failures },
         Trend::Steady { first, failures } => {
             FailureTrend::Since { run: runs[run_indices[first]].run.to_owned(), failed: failures }
@@ -95,9 +100,9 @@ mod tests {
         let results = names.iter().zip(results.chars()).map(|(run, letter)| SpecRunResult {
             run,
             outcome: match letter {
-                'P' => TestObservation::Result(Mark::Passed),
-                'R' => TestObservation::Result(Mark::Retried),
-                'F' => TestObservation::Result(Mark::Failed),
+                'P' => TestObservation::Result(CountedResult::Passed),
+                'R' => TestObservation::Result(CountedResult::Retried),
+                'F' => TestObservation::Result(CountedResult::Failed),
                 _ => TestObservation::Absent,
             },
             passed: 5,

@@ -2,7 +2,7 @@
 //! labels, such as `cni=cilium`, that explain the differences.
 //!
 //! [`compare()`] turns plain [`input`] into a [`Comparison`], which [`show`] renders as text, Markdown, JSON, or HTML.
-//! [`multibeam_reader::comparable`] converts the reader crate's runs into that input.
+//! [`multibeam_reader::into_run_outcomes`] converts the reader crate's runs into that input.
 //!
 //! This crate does not open files, and uses neither clocks nor randomness: the same outcomes give the same
 //! bytes, in whatever order they come.
@@ -24,7 +24,7 @@ pub use multibeam_reader::formats::ginkgo as report;
 pub use multibeam_reader::outcomes as input;
 
 pub use compare::{
-    CompareError, Comparison, FORMAT, FailingSpec, Group, PartiallyRunSpecs, TargetHistory,
+    CompareError, Comparison, FORMAT, FailingSpec, FailureGroup, PartiallyRunSpecs, TargetHistory,
     TargetSummary, UnstableSpec, compare,
 };
 

@@ -4,8 +4,10 @@ use std::borrow::Cow;
 use std::net::Ipv6Addr;
 use std::sync::LazyLock;
 
-pub use multibeam_text::{cut, without_colours};
+pub use multibeam_text::{truncate_to_bytes, without_colours};
 use regex::{Captures, Regex};
+
+pub use crate::compat::message_names::*;
 
 /// How many bytes of a message are compared. What follows is usually a dump of objects.
 const MAX_BYTES: usize = 8 << 10;
@@ -13,9 +15,9 @@ const MAX_BYTES: usize = 8 << 10;
 /// Matches the parts to mask, the most specific first. [`PLACEHOLDERS`] has the replacements for all groups except
 /// `colons`.
 ///
-/// Generated suffixes have the letters of Kubernetes' `rand.String` (apimachinery, `util/rand`), which
-/// leaves out vowels and characters that look like them. Deployments add a hash of 8 to 10 such letters
-/// before the 5 of the pod.
+/// `suffix` matches the random ending of a generated name. It uses the alphabet of Kubernetes' `rand.String`
+/// (apimachinery, `util/rand`), which has no vowels or digits that resemble vowels. A pod name ends in 5 such
+/// characters; for a Deployment's pod, they follow a hash of 8 to 10.
 static VARIABLE_PARTS: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(
         r"(?x)
@@ -52,8 +54,8 @@ const PLACEHOLDERS: [(&str, &str); 8] = [
 /// Replaces numbers, times, durations, addresses, UUIDs, hashes, and generated suffixes of names by
 /// placeholders, and any white space by a single space.
 #[must_use]
-pub fn normalise(message: &str) -> String {
-    let plain = without_colours(cut(message, MAX_BYTES));
+pub fn mask_variable_parts(message: &str) -> String {
+    let plain = without_colours(truncate_to_bytes(message, MAX_BYTES));
     let replaced =
         VARIABLE_PARTS.replace_all(&plain, |captures: &Captures<'_>| -> Cow<'static, str> {
             let group = PLACEHOLDERS.iter().find(|(name, _)| captures.name(name).is_some());
@@ -68,7 +70,7 @@ pub fn normalise(message: &str) -> String {
 /// Masks text with colons, which can be an IPv6 address, a line and column, or part of a name.
 fn mask_colon_separated(text: &str) -> String {
     let bare = text.trim_end_matches(':');
-    // "::" and "a::b" are also valid addresses, but usually something else.
+    // Require a digit. "::" and "a::b" are valid IPv6 addresses, but in a message they are usually something else.
     let has_digit = bare.bytes().any(|byte| byte.is_ascii_digit());
     for (candidate, rest) in [(text, ""), (bare, &text[bare.len()..])] {
         if has_digit && candidate.parse::<Ipv6Addr>().is_ok() {
@@ -110,7 +112,7 @@ mod tests {
             ("node2 in v1.36.0, ipv4", "node2 in <n>, ipv4"),
             ("", ""),
         ] {
-            assert_eq!(normalise(message), expected, "{message}");
+            assert_eq!(mask_variable_parts(message), expected, "{message}");
         }
     }
 
@@ -119,7 +121,7 @@ mod tests {
         let different = ["connection refused", "i/o timeout", "no such host", "pods not ready"];
         for (index, one) in different.iter().enumerate() {
             for other in &different[index + 1..] {
-                assert_ne!(normalise(one), normalise(other));
+                assert_ne!(mask_variable_parts(one), mask_variable_parts(other));
             }
         }
     }
@@ -127,8 +129,8 @@ mod tests {
     #[test]
     fn a_long_message_is_cut_between_characters() {
         let long = "ä".repeat(MAX_BYTES);
-        assert!(normalise(&long).len() <= MAX_BYTES);
+        assert!(mask_variable_parts(&long).len() <= MAX_BYTES);
         let shifted = format!("x{long}");
-        assert!(normalise(&shifted).len() <= MAX_BYTES);
+        assert!(mask_variable_parts(&shifted).len() <= MAX_BYTES);
     }
 }

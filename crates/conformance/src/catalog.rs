@@ -2,7 +2,7 @@
 //!
 //! Kubernetes has the list in `test/conformance/testdata/conformance.yaml`, and `e2e.test --list-conformance-tests`
 //! prints the list that it was built with. A test is identified by its *text*, the full name of its spec. The lists of
-//! v1.15 to v1.37 are built in, copied from each release branch. Patch releases can drop tests. [`Lists`] adds the
+//! v1.15 to v1.37 are built in, copied from each release branch. Patch releases can drop tests. [`KnownCatalogs`] adds the
 //! lists of newer releases.
 
 mod age;
@@ -20,7 +20,7 @@ use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
 
 pub use age::{OutdatedLists, outdated};
-pub use lists::Lists;
+pub use lists::KnownCatalogs;
 #[doc(hidden)]
 pub use lists::RequiredTests;
 pub use parse::CatalogError;
@@ -28,15 +28,15 @@ pub use test::Test;
 pub(crate) use test::{CONFORMANCE_TAG, SIG_PREFIX};
 
 pub use crate::compat::catalog_names::*;
-use crate::{Minor, Release};
+use crate::{MinorRelease, Release};
 
 /// The conformance tests of one build of Kubernetes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Catalog {
     /// Where the list comes from.
-    pub origin: Origin,
+    pub origin: CatalogOrigin,
     tests: BTreeMap<String, Test>,
-    /// Maps the text of each test that a patch release dropped to that patch release.
+    /// For each test that was dropped, by its text: the patch release that dropped it.
     dropped: BTreeMap<String, Release>,
     /// Test descriptions, keyed by test text.
     descriptions: BTreeMap<String, String>,
@@ -44,7 +44,7 @@ pub struct Catalog {
 
 /// Where a list of tests comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Origin {
+pub enum CatalogOrigin {
     /// The suite binary's own list.
     Binary(String),
     /// A conformance.yaml.
@@ -59,7 +59,7 @@ impl Catalog {
     #[must_use]
     pub fn built_in(release: impl Into<Release>) -> Option<Self> {
         let release = release.into();
-        let mut catalog = Self::new(Origin::BuiltIn(release), []);
+        let mut catalog = Self::new(CatalogOrigin::BuiltIn(release), []);
         for (test, dropped) in built_in::tests_of_release(release) {
             if let Some(dropped_in) = dropped.filter(|_| release.patch.is_none()) {
                 catalog.dropped.insert(test.text.clone(), dropped_in);
@@ -71,7 +71,7 @@ impl Catalog {
 
     /// The releases with built-in lists, oldest first.
     #[must_use]
-    pub fn built_in_minors() -> Vec<Minor> {
+    pub fn built_in_minors() -> Vec<MinorRelease> {
         built_in::minor_releases()
     }
 
@@ -79,7 +79,7 @@ impl Catalog {
     ///
     /// # Errors
     /// If the text is not YAML, or not a list of tests.
-    pub fn parse(origin: Origin, text: &str) -> Result<Self, CatalogError> {
+    pub fn parse(origin: CatalogOrigin, text: &str) -> Result<Self, CatalogError> {
         let (tests, descriptions): (Vec<Test>, Vec<String>) =
             parse::parse_tests(text)?.into_iter().unzip();
         let descriptions = tests.iter().map(|test| test.text.clone()).zip(descriptions).collect();
@@ -89,14 +89,14 @@ impl Catalog {
     /// A list of these tests.
     #[doc(hidden)]
     #[must_use]
-    pub fn new(origin: Origin, tests: impl IntoIterator<Item = Test>) -> Self {
+    pub fn new(origin: CatalogOrigin, tests: impl IntoIterator<Item = Test>) -> Self {
         let tests = tests.into_iter().map(|test| (test.text.clone(), test)).collect();
         Self { origin, tests, dropped: BTreeMap::new(), descriptions: BTreeMap::new() }
     }
 
     /// Whether the list was printed by a suite binary.
     pub(crate) fn is_from_binary(&self) -> bool {
-        matches!(self.origin, Origin::Binary(_))
+        matches!(self.origin, CatalogOrigin::Binary(_))
     }
 
     /// All tests, sorted by text.
@@ -130,12 +130,12 @@ impl Catalog {
 
     /// The tests that a release requires. The list can also have tests that were promoted later. Without a
     /// release, all tests are required.
-    pub fn required(&self, minor: Option<Minor>) -> impl Iterator<Item = &Test> {
+    pub fn required_tests(&self, minor: Option<MinorRelease>) -> impl Iterator<Item = &Test> {
         self.tests().filter(move |test| minor.is_none_or(|minor| test.is_required(minor)))
     }
 }
 
-impl fmt::Display for Origin {
+impl fmt::Display for CatalogOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Binary(name) => write!(f, "the list of the suite {name}"),
@@ -145,7 +145,7 @@ impl fmt::Display for Origin {
     }
 }
 
-impl Serialize for Origin {
+impl Serialize for CatalogOrigin {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(None)?;
         let (kind, source) = match self {
@@ -177,9 +177,9 @@ mod tests {
         let lengths: Vec<_> =
             minors.iter().map(|minor| Catalog::built_in(*minor).unwrap().len()).collect();
         assert_eq!(lengths, expected);
-        assert_eq!(minors[0], Minor::new(1, 15));
-        assert_eq!(Catalog::built_in(Minor::new(1, 14)), None);
-        assert_eq!(Catalog::built_in(Minor::new(1, 99)), None);
+        assert_eq!(minors[0], MinorRelease::new(1, 15));
+        assert_eq!(Catalog::built_in(MinorRelease::new(1, 14)), None);
+        assert_eq!(Catalog::built_in(MinorRelease::new(1, 99)), None);
     }
 
     #[test]
@@ -206,12 +206,12 @@ mod tests {
     #[test]
     fn a_release_requires_what_was_promoted_by_then() {
         // The list of the v1.33 branch has two tests of v1.34.
-        let minor = Minor::new(1, 33);
+        let minor = MinorRelease::new(1, 33);
         let catalog = Catalog::built_in(minor).unwrap();
-        assert_eq!(catalog.required(Some(minor)).count(), 417);
+        assert_eq!(catalog.required_tests(Some(minor)).count(), 417);
         for minor in Catalog::built_in_minors().into_iter().filter(|m| *m != minor) {
             let catalog = Catalog::built_in(minor).unwrap();
-            assert_eq!(catalog.required(Some(minor)).count(), catalog.len(), "{minor}");
+            assert_eq!(catalog.required_tests(Some(minor)).count(), catalog.len(), "{minor}");
         }
     }
 }

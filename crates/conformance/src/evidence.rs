@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::Minor;
+use crate::MinorRelease;
 use crate::catalog::{Catalog, CatalogError};
 use crate::junit::{Case, Junit, JunitError};
 use crate::log::{Log, LogError};
@@ -31,7 +31,7 @@ pub enum FileKind {
 /// An entry in the file listing of an [`Evidence`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListedFile {
-    /// The path, relative to [`Evidence::place`].
+    /// The path, relative to the directory of the evidence.
     pub name: String,
     /// The file type.
     pub kind: FileKind,
@@ -51,25 +51,27 @@ pub struct Readme {
 pub struct Evidence {
     /// The path of the directory, as the user wrote it.
     pub place: String,
-    /// Detects a directory that is given twice. Empty for files that were named individually.
+    /// The canonical path of the directory, used to detect that it was given twice. Empty if the user named individual
+    /// files.
     pub(crate) canonical_path: PathBuf,
     /// Whether the directory is a submission or only results.
     pub kind: EvidenceKind,
     /// Release and product, if the directory is called `vX.Y/PRODUCT`.
-    pub folder: Option<(Minor, String)>,
+    pub folder: Option<(MinorRelease, String)>,
     /// All files in the directory and its subdirectories.
     pub files: Vec<ListedFile>,
-    /// junit_01.xml, with its actual name.
+    /// The name under which junit_01.xml was found, and its parsed content.
     pub junit: Option<(String, Result<Junit, JunitError>)>,
-    /// The JUnit files after the first one. Only [`input::results`](crate::input::results) reads them.
+    /// The JUnit files after the first one. Only [`crate::input::read_for_display`] reads them.
     pub more_junit: Vec<(String, Result<Junit, JunitError>)>,
-    /// e2e.log, with its actual name.
+    /// The name under which e2e.log was found, and its parsed content.
     pub log: Option<(String, Result<Log, LogError>)>,
-    /// PRODUCT.yaml, with its actual name.
+    /// The name under which PRODUCT.yaml was found, and its parsed content.
     pub product: Option<(String, Result<Product, ProductError>)>,
-    /// README.md, with its actual name.
+    /// The name under which README.md was found, and its content.
     pub readme: Option<(String, Readme)>,
-    /// conformance.yaml, with its actual name: the tests that are required according to the suite that ran.
+    /// The name under which conformance.yaml was found, and its parsed content: the required tests according to the
+    /// suite that ran.
     pub required: Option<(String, Result<Catalog, CatalogError>)>,
 }
 
@@ -100,10 +102,10 @@ impl Evidence {
         }
     }
 
-    /// Whether the evidence is only a JUnit file without conformance tests. These are results of something else, such as
-    /// another plugin in a Sonobuoy tarball.
+    /// Whether the directory has no log, and its JUnit file has no conformance tests. Such a file comes from another
+    /// test suite, for example another plugin in a Sonobuoy tarball.
     #[must_use]
-    pub fn is_of_other_tests(&self) -> bool {
+    pub fn is_non_conformance_junit(&self) -> bool {
         self.kind == EvidenceKind::Results
             && self.log.is_none()
             && self

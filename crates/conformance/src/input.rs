@@ -17,11 +17,13 @@ use std::path::{Path, PathBuf};
 
 pub use error::{EntryFault, InputError};
 
+pub use crate::compat::input_names::*;
 use crate::evidence::Evidence;
 use collector::{EvidenceCollector, JunitMode};
 
-/// Reads all paths, and returns the evidence for each results directory, in the order of the paths. Single files in the
-/// same directory are combined. A directory that several paths lead to is returned only for the first.
+/// Reads all paths, and returns the evidence for each results directory, in the order of the paths. Individually named
+/// files that share a directory become one [`Evidence`]. A directory that is reached through several paths is returned
+/// only once.
 ///
 /// # Errors
 /// If a path cannot be read, is of an unknown kind, or has nothing to verify.
@@ -34,14 +36,16 @@ pub fn collect(paths: &[PathBuf]) -> Result<Vec<Evidence>, InputError> {
 ///
 /// # Errors
 /// As [`collect`].
-pub fn results(path: &Path) -> Result<Vec<Evidence>, InputError> {
+pub fn read_for_display(path: &Path) -> Result<Vec<Evidence>, InputError> {
     read(&[path.to_owned()], JunitMode::AllResults)
 }
 
+/// Reads each path as a directory tree, an archive, or a single file. Special files, such as devices and pipes, are an
+/// error.
 fn read(paths: &[PathBuf], mode: JunitMode) -> Result<Vec<Evidence>, InputError> {
     let mut all_evidence = Vec::new();
     let mut seen = BTreeSet::new();
-    let mut add = |batch: Vec<Evidence>| {
+    let mut add_unless_duplicate = |batch: Vec<Evidence>| {
         let is_new = |evidence: &Evidence| seen.insert(evidence.canonical_path.clone());
         all_evidence.extend(batch.into_iter().filter(is_new));
     };
@@ -50,7 +54,7 @@ fn read(paths: &[PathBuf], mode: JunitMode) -> Result<Vec<Evidence>, InputError>
         let io_error = |source| InputError::Io { path: path.display().to_string(), source };
         let metadata = fs::metadata(path).map_err(io_error)?;
         if metadata.is_dir() {
-            add(directory::read(path, mode)?);
+            add_unless_duplicate(directory::read(path, mode)?);
         } else if !metadata.is_file() {
             return Err(InputError::Special { path: path.display().to_string() });
         } else if let Some(mut batch) =
@@ -60,7 +64,7 @@ fn read(paths: &[PathBuf], mode: JunitMode) -> Result<Vec<Evidence>, InputError>
             for evidence in &mut batch {
                 evidence.canonical_path = file.join(&evidence.canonical_path);
             }
-            add(batch);
+            add_unless_duplicate(batch);
         } else {
             let canonical = fs::canonicalize(path).map_err(io_error)?;
             let parent = canonical.parent().unwrap_or(Path::new("/")).to_owned();
@@ -81,25 +85,28 @@ fn read(paths: &[PathBuf], mode: JunitMode) -> Result<Vec<Evidence>, InputError>
 /// stream is not an archive.
 ///
 /// # Errors
-/// If it is damaged, refused, or has nothing to verify.
-pub fn archive(input: impl Read, display_path: &str) -> Result<Option<Vec<Evidence>>, InputError> {
+/// If the archive is damaged, has an unsafe entry, exceeds a limit, or has nothing to verify.
+pub fn read_archive(
+    input: impl Read,
+    display_path: &str,
+) -> Result<Option<Vec<Evidence>>, InputError> {
     archive::read(input, display_path, JunitMode::Strict)
 }
 
 /// Calls `visit_file` with the path and content of every file in a tar archive, with the same limits and checks as
-/// [`archive`]. Returns false if the stream is not an archive.
+/// [`read_archive`]. Returns false if the stream is not an archive.
 ///
 /// # Errors
-/// If it is damaged or refused.
-pub fn archive_files(
+/// If the archive is damaged, has an unsafe entry, or exceeds a limit.
+pub fn visit_archive_files(
     input: impl Read,
     display_path: &str,
     visit_file: &mut dyn FnMut(&str, &mut dyn Read),
 ) -> Result<bool, InputError> {
-    let mut counter = EvidenceCollector::new(display_path.to_owned(), JunitMode::AllResults);
+    let mut limit_checker = EvidenceCollector::new(display_path.to_owned(), JunitMode::AllResults);
     archive::visit_entries(input, display_path, &mut |entry| {
-        let Some((path, _, content)) = entry else { return counter.count_entry() };
-        counter.count_file(path)?;
+        let Some((path, _, content)) = entry else { return limit_checker.count_entry() };
+        limit_checker.count_file(path)?;
         visit_file(path, content);
         Ok(())
     })

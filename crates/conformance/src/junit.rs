@@ -19,9 +19,9 @@ use std::io::Read;
 use multibeam_ginkgo::report::GoTime;
 
 pub use case_text::{Excerpt, FailedCaseText};
-pub use elements::{Elements, Step};
+pub use elements::{ElementEvent, XmlElementReader};
 pub use error::JunitError;
-pub use facts::{Junit, JunitCaseCounts, SuiteFacts, is_spec, required_name};
+pub use facts::{Junit, JunitCaseCounts, SuiteFacts, conformance_name, is_spec};
 use xml::{Tag, Token, XmlParser};
 
 pub use crate::compat::junit_names::*;
@@ -81,9 +81,9 @@ pub struct Header {
     pub failures: Option<u64>,
 }
 
-/// A part of a file, in the order of the file.
+/// An element of a JUnit file. [`JunitReader`] returns the items in document order.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Item {
+pub enum JunitItem {
     /// The root.
     Root(Header),
     /// The start of a suite.
@@ -140,7 +140,7 @@ impl<R: Read> JunitReader<R> {
         }
     }
 
-    /// A reader for files that the CNCF's bot never sees: a suite may also be the root, or be nested in another suite.
+    /// A reader that is more lenient than the CNCF's bot: a suite may also be the root, or be nested in another suite.
     pub fn tolerant(input: R) -> Self {
         Self { is_tolerant: true, ..Self::new(input) }
     }
@@ -148,8 +148,8 @@ impl<R: Read> JunitReader<R> {
     /// The next item; `None` after the last one.
     ///
     /// # Errors
-    /// If the bot cannot read the file.
-    pub fn next_item(&mut self) -> Result<Option<Item>, JunitError> {
+    /// If the file cannot be read, exceeds a limit, or would be rejected by the CNCF's bot.
+    pub fn next_item(&mut self) -> Result<Option<JunitItem>, JunitError> {
         if self.xml.is_at_start() {
             self.reject_utf16()?;
         }
@@ -179,13 +179,13 @@ impl<R: Read> JunitReader<R> {
         }
     }
 
-    fn count_case(&mut self, case: Case) -> Result<Item, JunitError> {
+    fn count_case(&mut self, case: Case) -> Result<JunitItem, JunitError> {
         self.case_count += 1;
         if self.case_count > MAX_CASES {
             let description = format!("more than {MAX_CASES} cases");
             return Err(JunitError::Limit { line: case.line, what: description });
         }
-        Ok(Item::Case(case))
+        Ok(JunitItem::Case(case))
     }
 
     /// Rejects UTF-16 with a specific error, because "not XML" would not explain what is wrong with the file.
@@ -199,23 +199,23 @@ impl<R: Read> JunitReader<R> {
     }
 
     /// Handles the start tag that was just read.
-    fn handle_start_tag(&mut self) -> Result<Option<Item>, JunitError> {
+    fn handle_start_tag(&mut self) -> Result<Option<JunitItem>, JunitError> {
         let tag = &self.xml.tag;
         let line = tag.line;
         let text = |name| tag.attribute(name).to_owned();
         let (element, item) = match (self.open_elements.last(), tag.name()) {
-            (None, "testsuites") => (Element::Root, Some(Item::Root(parse_header(tag)))),
+            (None, "testsuites") => (Element::Root, Some(JunitItem::Root(parse_header(tag)))),
             (None | Some(Element::Suite), "testsuite") if self.is_tolerant => {
-                (Element::Suite, Some(Item::Suite(parse_header(tag))))
+                (Element::Suite, Some(JunitItem::Suite(parse_header(tag))))
             }
             (None, name) => return Err(JunitError::Root { line, name: name.to_owned() }),
             (Some(Element::Root), "testsuite") => {
                 validate_numeric_attributes(tag)?;
-                (Element::Suite, Some(Item::Suite(parse_header(tag))))
+                (Element::Suite, Some(JunitItem::Suite(parse_header(tag))))
             }
             (Some(Element::Suite), "properties") => (Element::Properties, None),
             (Some(Element::Properties), "property") => {
-                let item = Item::Property { name: text("name"), value: text("value"), line };
+                let item = JunitItem::Property { name: text("name"), value: text("value"), line };
                 (Element::Other, Some(item))
             }
             (Some(Element::Suite), "testcase") => {
@@ -262,7 +262,7 @@ fn parse_header(tag: &Tag) -> Header {
     }
 }
 
-/// Refuses attributes that must be numbers for the bot's decoder, but are not.
+/// Fails if `tests`, `failures`, or `time` is not a number, as the XML decoder of the CNCF's bot does.
 fn validate_numeric_attributes(tag: &Tag) -> Result<(), JunitError> {
     for (key, value) in tag.attributes() {
         let (name, is_number) = match key {

@@ -35,11 +35,12 @@ mod verify;
 mod yaml;
 
 pub use evidence::{Evidence, EvidenceKind, FileKind, ListedFile, Readme};
-pub use multibeam_text::release::{Minor, Release};
-pub use request::{Claim, ClaimSource, LinkResponses, PullRequest, Request, UrlAnswer};
-pub use rules::qualifying_with;
+pub use multibeam_text::release::{MinorRelease, Release};
+pub use request::{ClaimSource, ClaimedRelease, LinkResponses, PullRequest, Request, UrlAnswer};
+pub use rules::certifiable_releases;
 pub use verify::{
-    Verdict, VerificationReport, claim, release_needing_list, urls, verify, verify_with,
+    Verdict, VerificationReport, claimed_release, release_needing_list, urls_to_check, verify,
+    verify_with,
 };
 
 pub use crate::compat::root_names::*;

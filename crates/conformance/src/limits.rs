@@ -2,11 +2,11 @@
 
 pub use crate::compat::limits_names::*;
 
-/// Bytes of an XML tag with its attributes, and of the names of all open elements.
+/// Bytes of an XML tag with its attributes. Also limits the total length of the names of all open elements.
 pub const MAX_XML_TAG_BYTES: u64 = 16 << 20;
 
-/// Depth of nested XML elements. JUnit files have four levels, and Go reads no more than this many.
-pub const XML_DEPTH: usize = 10_000;
+/// Depth of nested XML elements. This is the limit of Go's XML decoder; real JUnit files have four levels.
+pub const MAX_XML_DEPTH: usize = 10_000;
 
 /// Cases of a JUnit file.
 pub const MAX_CASES: u64 = 1_000_000;
@@ -26,7 +26,7 @@ pub const MAX_OUTPUT_TEXT_BYTES: usize = 128 << 10;
 /// Total bytes that are kept of the failure texts and logs in one JUnit file.
 pub const MAX_TOTAL_TEXT_BYTES: usize = 8 << 20;
 
-/// Suites of a JUnit file, and kept properties of each of them.
+/// Suites of a JUnit file. Also limits how many properties are kept for each suite.
 pub const MAX_SUITES: usize = 1_000;
 
 /// Bytes of a log line that are read; the rest of the line is skipped.
@@ -36,10 +36,10 @@ pub const MAX_LINE_BYTES: usize = 64 << 10;
 pub const MAX_SMALL_FILE_BYTES: u64 = 4 << 20;
 
 /// YAML nodes of one file.
-pub const YAML_NODES: usize = 100_000;
+pub const MAX_YAML_NODES: usize = 100_000;
 
 /// Depth of nested YAML.
-pub const YAML_DEPTH: usize = 16;
+pub const MAX_YAML_DEPTH: usize = 16;
 
 /// Entries of one archive or directory tree.
 pub const MAX_ENTRIES: usize = 100_000;
@@ -48,16 +48,17 @@ pub const MAX_ENTRIES: usize = 100_000;
 pub const MAX_TOTAL_PATH_BYTES: usize = 16 << 20;
 
 /// Depth of a directory tree.
-pub const TREE_DEPTH: usize = 24;
+pub const MAX_TREE_DEPTH: usize = 24;
 
 /// Bytes of an archive after decompression.
 pub const MAX_ARCHIVE_BYTES: u64 = 8 << 30;
 
-/// The compression ratio of an archive, once more than [`RATIO_EXEMPT_BYTES`] are decompressed. Logs reach about 30.
+/// The compression ratio of an archive, once more than [`RATIO_EXEMPT_BYTES`] are decompressed. Real logs compress by a
+/// factor of about 30.
 pub const MAX_COMPRESSION_RATIO: u64 = 250;
 
 /// Decompressed bytes up to which the ratio is not checked.
 pub const RATIO_EXEMPT_BYTES: u64 = 64 << 20;
 
-/// Bytes of the header of an archive's entry. Long names, for example, are read into memory.
+/// Bytes of the header of an archive's entry. Headers, including long file names, are read into memory.
 pub const MAX_ENTRY_HEADER_BYTES: u64 = 1 << 20;

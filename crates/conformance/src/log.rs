@@ -1,8 +1,8 @@
 //! Parses `e2e.log` as a stream, and extracts its spec names, component versions, and final summary.
 //!
-//! Ginkgo 2 prints the full text of a spec at the start of a line: before the spec in the live log of a single process,
-//! and after it in the log of several processes. Colour codes, carriage returns, and the timestamps that log collectors
-//! prepend are removed first.
+//! Specs are recognised by their full text, which Ginkgo 2 prints at the start of a line: before the spec runs if there
+//! is one process, and after it has run if there are several. Colour codes, carriage returns, and the timestamps that
+//! log collectors prepend are removed first.
 
 mod line;
 mod summary;
@@ -19,7 +19,7 @@ use crate::catalog::{CONFORMANCE_TAG, SIG_PREFIX};
 use crate::limits::MAX_TOTAL_NAME_BYTES;
 use line::Lines;
 
-/// How many versions are kept, and how many lines with flakes.
+/// The maximum length of [`Log::versions`] and of [`Log::flaked`].
 const MAX_KEPT_LINES: usize = 64;
 
 /// Node types that Ginkgo puts into the text of a failed spec, to show where it failed.
@@ -102,12 +102,12 @@ pub struct Log {
     pub summary: Option<Summary>,
     /// Versions, without duplicates.
     pub versions: Vec<VersionLine>,
-    /// The specs that it names, as written: labels may follow the text. Only conformance tests and specs of
-    /// a SIG can be recognised.
+    /// The specs in the log, keyed by their text as printed, which may end with labels. Only texts that contain
+    /// `[Conformance]` or start with `[sig-` are recognised as specs.
     pub specs: BTreeMap<String, Mention>,
     /// The line of the first spec after the last summary.
     pub after_summary: Option<u64>,
-    /// Lines that say that a spec passed only at a later attempt, up to a limit.
+    /// The numbers of the lines that report a spec that passed only on a retry. The length is capped.
     pub flaked: Vec<u64>,
 }
 
@@ -165,7 +165,7 @@ impl LogScanner {
     fn scan_line(&mut self, number: u64, text: &[u8]) -> Result<(), LogError> {
         self.log.lines = number;
         if let Some(summary) = self.pending_summary.take() {
-            self.log.summary = Some(summary.with_counts_of(&lossy(text)));
+            self.log.summary = Some(summary.with_counts_from_line(&lossy(text)));
         }
         let heading = self.heading_outcome.take();
         match text.first() {
@@ -215,7 +215,7 @@ impl LogScanner {
         if !(text.starts_with(b"SUCCESS! -") || text.starts_with(b"FAIL! -")) {
             return;
         }
-        let summary = Summary::read(number, &lossy(text));
+        let summary = Summary::parse(number, &lossy(text));
         self.log.after_summary = None;
         if summary.counts.is_none() {
             self.pending_summary = Some(summary.clone());

@@ -1,4 +1,5 @@
-//! Parses and validates the PRODUCT.yaml of a conformance submission, a flat mapping of strings, like the CNCF's bot.
+//! Parses and validates the PRODUCT.yaml of a conformance submission, which is a flat mapping of strings. The rules are
+//! those of the bot that checks submissions for the CNCF.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +12,7 @@ use crate::yaml::{
 };
 
 /// The required fields.
-pub const REQUIRED: [&str; 8] = [
+pub const REQUIRED_FIELDS: [&str; 8] = [
     "vendor",
     "name",
     "version",
@@ -23,10 +24,10 @@ pub const REQUIRED: [&str; 8] = [
 ];
 
 /// The optional fields.
-pub const OPTIONAL: [&str; 2] = ["repo_url", "product_logo_url"];
+pub const OPTIONAL_FIELDS: [&str; 2] = ["repo_url", "product_logo_url"];
 
 /// The possible values of `type`.
-pub const TYPES: [&str; 3] = ["distribution", "hosted platform", "installer"];
+pub const PRODUCT_TYPES: [&str; 3] = ["distribution", "hosted platform", "installer"];
 
 /// The schemes of web pages.
 const HTTP_SCHEMES: [&str; 2] = ["http", "https"];
@@ -87,7 +88,8 @@ pub enum FieldValue {
     Text {
         /// The text as written.
         text: String,
-        /// Whether it is a number or a boolean in YAML 1.1, because it is not in quotes.
+        /// Whether YAML 1.1 reads the value as a number or a boolean instead of a string, as with an unquoted `1.30` or
+        /// `yes`.
         retyped: bool,
     },
     /// A list or a mapping.
@@ -110,8 +112,8 @@ impl Product {
         Ok(product)
     }
 
-    /// Adds fields, and expands YAML merge keys (`<<`). If several mappings are merged, the first has priority, so it
-    /// is added last.
+    /// Adds fields, and expands YAML merge keys (`<<`). Fields that are added later override earlier ones. In a list of
+    /// merged mappings, YAML gives priority to the first, so the list is added in reverse.
     fn add_fields(&mut self, pairs: Vec<(Node, Node)>) -> Result<(), ProductError> {
         for (key, value) in pairs {
             let line = key.line;
@@ -146,7 +148,7 @@ impl Product {
     /// Whether this is Multibeam's `product.yaml`, from which `multibeam bundle` generates a PRODUCT.yaml. The two file
     /// names differ only by case.
     #[must_use]
-    pub fn is_product_file(&self) -> bool {
+    pub fn is_multibeam_format(&self) -> bool {
         self.text("apiVersion").is_some_and(|version| version.starts_with("multibeam.dev/"))
     }
 
@@ -197,16 +199,16 @@ impl FieldValue {
         match value {
             Value::Scalar { text, plain: true } if is_null(&text) => Self::Null,
             Value::Scalar { text, plain } => {
-                let retyped = plain && (is_boolean(&text) || is_number(&text));
-                Self::Text { text, retyped }
+                let is_non_string = plain && (is_boolean(&text) || is_number(&text));
+                Self::Text { text, retyped: is_non_string }
             }
             Value::List(_) | Value::Map(_) => Self::Nested,
         }
     }
 }
 
-/// Whether the bot accepts a text as a URL, which it requires for fields that end in `_url`. It accepts any scheme, and
-/// also an absolute path.
+/// Whether the bot accepts `text` as the value of a field whose name ends in `_url`: a URL with any scheme, or an
+/// absolute path.
 #[must_use]
 pub fn is_url(text: &str) -> bool {
     go::is_request_uri(text)
@@ -233,8 +235,7 @@ pub fn is_email(text: &str) -> bool {
     go::is_email_address(text)
 }
 
-/// The file extension in a logo's URL, in lower case, unless it is that of a vector graphic. `None` for a URL without
-/// an extension, whose format is unknown.
+/// The file extension in a logo's URL, in lower case. `None` for a vector graphic, or if the URL has no extension.
 #[must_use]
 pub fn non_vector_extension(url: &str) -> Option<String> {
     let scheme = go::url_scheme(url)?;
@@ -266,7 +267,7 @@ mod tests {
 
     #[test]
     fn a_product_file_is_not_a_product_yaml() {
-        let is = |text: &str| Product::parse(text.as_bytes()).unwrap().is_product_file();
+        let is = |text: &str| Product::parse(text.as_bytes()).unwrap().is_multibeam_format();
         assert!(is("apiVersion: multibeam.dev/v1\nkind: Product\n"));
         assert!(!is("vendor: Yoyodyne\n") && !is("apiVersion: v1\n"));
     }

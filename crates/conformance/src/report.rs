@@ -14,21 +14,22 @@ use std::io::{self, Write};
 pub use conformance::{
     diff_json, diff_text, list_json, list_text, releases_json, stats_json, stats_text,
 };
-pub use json::document;
+pub use json::json_document;
 pub use paint::Paint;
 use paint::TextStyle;
 pub use text::rules_text;
 
 use crate::catalog::OutdatedLists;
+pub use crate::compat::report_names::*;
 use crate::rules::{Outcome, Rule, Status};
 use crate::verify::{Verdict, VerificationReport};
 
 /// The output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
-    /// Human-readable text.
+    /// Human-readable text. [`Paint`] says whether to use colours.
     Text(Paint),
-    /// A JSON object with a format number.
+    /// A JSON object, which includes the version of its schema.
     Json,
     /// JUnit, with a suite for each verified directory and a case for each rule.
     Junit,
@@ -56,11 +57,11 @@ pub fn write(
     }
 }
 
-/// Prints a warning if a result depends on built-in lists that lack a release.
+/// Prints the warning, if there is one, that the built-in test lists do not cover the newest Kubernetes release.
 ///
 /// # Errors
 /// If the output cannot be written.
-pub fn outdated_text(
+pub fn write_outdated_warning(
     out: &mut impl Write,
     paint: Paint,
     outdated: Option<&OutdatedLists>,
@@ -75,7 +76,7 @@ pub fn outdated_text(
 
 /// The worst verdict; [`Verdict::CouldNotTell`] if there are no results.
 #[must_use]
-pub fn verdict(verifications: &[VerificationReport]) -> Verdict {
+pub fn worst_verdict(verifications: &[VerificationReport]) -> Verdict {
     verifications.iter().map(|report| report.verdict).max().unwrap_or(Verdict::CouldNotTell)
 }
 

@@ -6,22 +6,23 @@ use jiff::civil::Date;
 use serde::Serialize;
 
 use crate::catalog::Catalog;
-use crate::{Minor, Release};
+use crate::{MinorRelease, Release};
 
-/// The requirements and context that evidence is checked against.
+/// The requirements and context that conformance results are checked against.
 #[derive(Debug, Clone, Default)]
 pub struct Request {
     /// The release that the results are claimed for. Defaults to the release in the directory name, or else to the
     /// suite version in the log.
     pub version: Option<Release>,
-    /// The newest release, if it is known. By default, the newest one that [`crate::catalog::Lists`] knows of.
-    pub latest: Option<Minor>,
+    /// The newest release, if it is known. By default, the newest one that [`crate::catalog::KnownCatalogs`] knows of.
+    pub latest: Option<MinorRelease>,
     /// The releases that can be certified. By default, the newest one and the two before it.
-    pub qualifying: BTreeSet<Minor>,
+    pub qualifying: BTreeSet<MinorRelease>,
     /// The current date, which shows whether the built-in lists are outdated.
     pub today: Option<Date>,
-    /// The list of required tests. Defaults to the release's built-in or cached list, or else to the list beside the
-    /// results. A list from a suite binary is used only if the release's list is unknown.
+    /// The list of required tests. Defaults to the release's built-in or cached list, or else to the conformance.yaml
+    /// in the results directory. If the list given here was printed by a suite binary, the built-in or cached list
+    /// takes precedence.
     pub catalog: Option<Catalog>,
     /// The pull request of the submission.
     pub pull_request: PullRequest,
@@ -67,20 +68,21 @@ pub enum UrlAnswer {
 
 /// The release that results are claimed for, and where that comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Claim {
+#[serde(rename = "Claim")]
+pub struct ClaimedRelease {
     /// The release.
-    pub minor: Minor,
+    pub minor: MinorRelease,
     /// How the release was determined.
     pub by: ClaimSource,
 }
 
-/// Where a claim comes from.
+/// How the claimed release was determined.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClaimSource {
-    /// The request.
+    /// It was given in [`Request::version`].
     Request,
-    /// The names of the directories: those in the pull request, if its files are known.
+    /// From the `vX.Y` directory in the submission's path. The pull request's file paths are used if they are known.
     Directory,
     /// The version of the suite in the log.
     Log,

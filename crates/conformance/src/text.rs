@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+pub use crate::compat::text_names::*;
+
 /// The text of a file in UTF-8, or in UTF-16 with a byte order mark. The mark is left out.
 #[must_use]
 pub fn decode(bytes: &[u8]) -> Option<Cow<'_, str>> {
@@ -19,7 +21,7 @@ pub fn decode(bytes: &[u8]) -> Option<Cow<'_, str>> {
 
 /// Like [`decode`], but replaces damaged characters.
 #[must_use]
-pub fn lossy(bytes: &[u8]) -> Cow<'_, str> {
+pub fn decode_lossy(bytes: &[u8]) -> Cow<'_, str> {
     decode(bytes).unwrap_or_else(|| String::from_utf8_lossy(bytes))
 }
 
@@ -38,9 +40,9 @@ mod tests {
             [text.as_bytes().to_vec(), marked, utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)]
         {
             assert_eq!(decode(&bytes).as_deref(), Some(text));
-            assert_eq!(lossy(&bytes), text);
+            assert_eq!(decode_lossy(&bytes), text);
         }
         assert_eq!(decode(b"P\xf6d"), None);
-        assert_eq!(lossy(b"P\xf6d"), "P\u{fffd}d");
+        assert_eq!(decode_lossy(b"P\xf6d"), "P\u{fffd}d");
     }
 }

@@ -4,12 +4,12 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::catalog::{Catalog, Lists, Origin, OutdatedLists};
+use crate::catalog::{Catalog, CatalogOrigin, KnownCatalogs, OutdatedLists};
 use crate::evidence::{Evidence, EvidenceKind};
 use crate::log::Component;
-use crate::request::{Claim, ClaimSource, Request};
+use crate::request::{ClaimSource, ClaimedRelease, Request};
 use crate::rules::{self, Finding, Level, Outcome, Rule, RuleContext, Status};
-use crate::{Minor, Release};
+use crate::{MinorRelease, Release};
 
 /// The result of a verification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -28,20 +28,21 @@ pub enum Verdict {
 pub struct VerificationReport {
     /// The path of the verified directory, as the user wrote it.
     pub place: String,
-    /// Whether it is a submission.
+    /// Whether the directory is a complete CNCF submission, and not only test results.
     pub submission: bool,
     /// The product, from the name of the directory.
     pub product: Option<String>,
-    /// The release that it was checked for.
-    pub claim: Option<Claim>,
+    /// The Kubernetes release that the results were checked against.
+    pub claim: Option<ClaimedRelease>,
     /// Where the list of required tests comes from.
-    pub origin: Option<Origin>,
-    /// Set if the verdict depends on built-in lists that lack a release.
+    pub origin: Option<CatalogOrigin>,
+    /// Set if the verdict depends on the built-in test lists, and Kubernetes has, or is due to have, a newer release
+    /// than they cover.
     pub outdated: Option<OutdatedLists>,
     /// How many tests the release requires.
     pub required: usize,
-    /// How many required tests passed, or how many conformance tests if the required ones are unknown. `None` without a
-    /// JUnit file that can be read.
+    /// How many required tests passed. If the required tests are unknown, all passed conformance tests are counted.
+    /// `None` without a readable JUnit file.
     pub passed: Option<usize>,
     /// Whether warnings were treated as errors.
     pub strict: bool,
@@ -54,19 +55,28 @@ pub struct VerificationReport {
 /// Checks evidence against all rules, with the built-in lists of required tests.
 #[must_use]
 pub fn verify(evidence: &Evidence, request: &Request) -> VerificationReport {
-    verify_with(evidence, request, &Lists::default())
+    verify_with(evidence, request, &KnownCatalogs::default())
 }
 
 /// Checks evidence against all rules. `lists` supplies the required tests and the newest release, unless the request
 /// sets them.
 #[must_use]
-pub fn verify_with(evidence: &Evidence, request: &Request, lists: &Lists) -> VerificationReport {
-    let claim = claim(evidence, request);
+pub fn verify_with(
+    evidence: &Evidence,
+    request: &Request,
+    lists: &KnownCatalogs,
+) -> VerificationReport {
+    let claim = claimed_release(evidence, request);
     let minor = claim.map(|claim| claim.minor);
-    let required = lists.choose(minor, request.catalog.as_ref(), evidence.parsed_required_tests());
+    let required = lists.choose_authoritative(
+        minor,
+        request.catalog.as_ref(),
+        evidence.parsed_required_tests(),
+    );
     let catalog = required.as_ref().map(|required| &required.catalog);
     let release = minor.map(|minor| with_patch_release(evidence, request, minor));
-    let context = RuleContext::new(evidence, request, release, required.as_ref(), lists.newest());
+    let context =
+        RuleContext::new(evidence, request, release, required.as_ref(), lists.newest_release());
     let outcomes = rules::check(&context);
     VerificationReport {
         place: evidence.place.clone(),
@@ -74,11 +84,12 @@ pub fn verify_with(evidence: &Evidence, request: &Request, lists: &Lists) -> Ver
         product: evidence.folder.as_ref().map(|(_, product)| product.clone()),
         claim,
         origin: catalog.map(|catalog| match (&catalog.origin, release) {
-            // The warning `tests-dropped` depends on the patch release.
-            (Origin::BuiltIn(list_release), Some(release))
+            // Record the suite's patch release in the origin, because the findings of the rule `tests-dropped` depend
+            // on it.
+            (CatalogOrigin::BuiltIn(list_release), Some(release))
                 if *list_release == release.minor.into() =>
             {
-                Origin::BuiltIn(release)
+                CatalogOrigin::BuiltIn(release)
             }
             (origin, _) => origin.clone(),
         }),
@@ -97,13 +108,13 @@ pub fn verify_with(evidence: &Evidence, request: &Request, lists: &Lists) -> Ver
 #[must_use]
 pub fn release_needing_list(evidence: &Evidence, request: &Request) -> Option<Release> {
     let needs_list = request.catalog.as_ref().is_none_or(Catalog::is_from_binary);
-    claim(evidence, request)
+    claimed_release(evidence, request)
         .filter(|_| needs_list)
         .map(|claim| with_patch_release(evidence, request, claim.minor))
 }
 
 /// Adds a patch number to `minor`: from the suite version in the log, or else from the request.
-fn with_patch_release(evidence: &Evidence, request: &Request, minor: Minor) -> Release {
+fn with_patch_release(evidence: &Evidence, request: &Request, minor: MinorRelease) -> Release {
     let logged = evidence.parsed_log().into_iter().flat_map(|(_, log)| &log.versions);
     let mut suites = logged
         .filter(|line| line.component == Component::Suite)
@@ -114,10 +125,10 @@ fn with_patch_release(evidence: &Evidence, request: &Request, minor: Minor) -> R
     suite.or(request.version.filter(|requested| requested.minor == minor)).unwrap_or(minor.into())
 }
 
-/// Whether the qualifying releases or the required tests come from the built-in lists.
+/// Whether the set of certifiable releases, or the list of required tests, comes from built-in data.
 fn depends_on_built_in_lists(request: &Request, catalog: Option<&Catalog>) -> bool {
     request.latest.is_none() && request.qualifying.is_empty()
-        || catalog.is_none_or(|catalog| matches!(catalog.origin, Origin::BuiltIn(_)))
+        || catalog.is_none_or(|catalog| matches!(catalog.origin, CatalogOrigin::BuiltIn(_)))
 }
 
 fn count_passed_required_tests(context: &RuleContext<'_>) -> Option<usize> {
@@ -129,9 +140,10 @@ fn count_passed_required_tests(context: &RuleContext<'_>) -> Option<usize> {
     })
 }
 
-/// The URLs that the caller should request to fill in [`Request::online`].
+/// The URLs in PRODUCT.yaml. To check links, the caller requests each URL and puts the responses in
+/// [`Request::online`].
 #[must_use]
-pub fn urls(evidence: &Evidence) -> Vec<&str> {
+pub fn urls_to_check(evidence: &Evidence) -> Vec<&str> {
     evidence
         .parsed_product()
         .map_or_else(Vec::new, |(_, product)| rules::product_urls(product).collect())
@@ -139,30 +151,30 @@ pub fn urls(evidence: &Evidence) -> Vec<&str> {
 
 /// The release that the results are claimed for, and how it was determined; `None` if it is unknown.
 #[must_use]
-pub fn claim(evidence: &Evidence, request: &Request) -> Option<Claim> {
+pub fn claimed_release(evidence: &Evidence, request: &Request) -> Option<ClaimedRelease> {
     let requested = request.version;
-    let requested =
-        requested.map(|requested| Claim { minor: requested.minor, by: ClaimSource::Request });
+    let requested = requested
+        .map(|requested| ClaimedRelease { minor: requested.minor, by: ClaimSource::Request });
     let from_pull_request = || {
         let files = request.pull_request.files.as_ref()?;
-        let (minor, _) = files.iter().find_map(|file| Minor::of_path(file))?;
-        Some(Claim { minor, by: ClaimSource::Directory })
+        let (minor, _) = files.iter().find_map(|file| MinorRelease::parse_submission_path(file))?;
+        Some(ClaimedRelease { minor, by: ClaimSource::Directory })
     };
     let from_directory = || {
         let (minor, _) = evidence.folder.as_ref()?;
-        Some(Claim { minor: *minor, by: ClaimSource::Directory })
+        Some(ClaimedRelease { minor: *minor, by: ClaimSource::Directory })
     };
     let from_log = || {
         let (_, log) = evidence.parsed_log()?;
         let suite = log.versions.iter().find(|line| line.component == Component::Suite)?;
-        Some(Claim { minor: Minor::parse(&suite.version)?, by: ClaimSource::Log })
+        Some(ClaimedRelease { minor: MinorRelease::parse(&suite.version)?, by: ClaimSource::Log })
     };
     requested.or_else(from_pull_request).or_else(from_directory).or_else(from_log)
 }
 
 fn verdict(outcomes: &[Outcome], strict: bool) -> Verdict {
     let verdict_of = |outcome: &Outcome| match &outcome.status {
-        Status::Broken(_) if outcome.counts(strict) => Verdict::NotVerified,
+        Status::Broken(_) if outcome.affects_verdict(strict) => Verdict::NotVerified,
         Status::CouldNotTell(_) => Verdict::CouldNotTell,
         _ => Verdict::Verified,
     };
@@ -192,10 +204,10 @@ impl VerificationReport {
     /// A human-readable description of where the list of required tests comes from.
     #[doc(hidden)]
     #[must_use]
-    pub fn describe_list(&self) -> Option<String> {
+    pub fn describe_test_list(&self) -> Option<String> {
         match self.origin.as_ref()? {
-            Origin::BuiltIn(list_release) => {
-                return Some(Origin::BuiltIn(list_release.minor.into()).to_string());
+            CatalogOrigin::BuiltIn(list_release) => {
+                return Some(CatalogOrigin::BuiltIn(list_release.minor.into()).to_string());
             }
             origin if !self.uses_suite_list() => return Some(origin.to_string()),
             _ => {}
@@ -208,7 +220,7 @@ impl VerificationReport {
     #[doc(hidden)]
     #[must_use]
     pub fn describe_passed_tests(&self) -> String {
-        let Some(list) = self.describe_list() else {
+        let Some(list) = self.describe_test_list() else {
             return "the required tests are unknown".to_owned();
         };
         let passed = self.passed.map_or("unknown how many".to_owned(), |passed| passed.to_string());
@@ -220,7 +232,7 @@ impl VerificationReport {
     #[must_use]
     pub fn rejection_reasons(&self) -> Vec<String> {
         let reason = |outcome: &Outcome| match &outcome.status {
-            Status::Broken(findings) if outcome.counts(self.strict) => {
+            Status::Broken(findings) if outcome.affects_verdict(self.strict) => {
                 let more = findings.len().checked_sub(1).filter(|more| *more > 0);
                 let more = more.map(|more| format!(", and {more} more")).unwrap_or_default();
                 Some(format!("{}{more} (rule {})", findings.first()?.message, outcome.rule))
@@ -235,7 +247,8 @@ impl VerificationReport {
         reasons
     }
 
-    /// Records a violation that the files do not show, unless the rule already has findings.
+    /// Records a violation that the caller detected by other means than reading the files, and updates the verdict. The
+    /// violation is ignored if the rule already has findings.
     #[doc(hidden)]
     pub fn add_violation(&mut self, rule: Rule, message: String) {
         let status = Status::Broken(vec![Finding { file: None, line: None, message }]);

@@ -1,6 +1,6 @@
-//! Parses small YAML documents into a tree with line numbers, like the library of the CNCF's bot: by libyaml's rules,
-//! and only the first of several documents. Scalars stay text, with a flag for whether YAML could resolve them to
-//! another type.
+//! Parses small YAML documents into a tree with line numbers. It behaves like the Go library that the CNCF's
+//! conformance bot uses: it follows libyaml's rules, and reads only the first document of a file. Scalars stay text,
+//! with a flag for whether YAML could resolve them to another type.
 //!
 //! Multibeam's own configuration files use the YAML 1.2 parser in `multibeam-document` instead. The two parsers differ
 //! on input such as `%YAML 1.2` or `\/`, and PRODUCT.yaml must be read as the bot reads it.
@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use libyaml_safer::{Event, EventData, Parser, ScalarStyle};
 
-use crate::limits::{YAML_DEPTH, YAML_NODES};
+use crate::limits::{MAX_YAML_DEPTH, MAX_YAML_NODES};
 pub(crate) use tag::{MERGE_KEY, fits_only_u64, is_boolean, is_non_finite, is_null, is_number};
 
 /// Why a YAML document cannot be read.
@@ -87,8 +87,9 @@ fn check_go_compatibility(event: &Event, text: &str) -> Result<(), YamlError> {
     Err(YamlError { line: event.start_mark.line + 1, message })
 }
 
-/// Replaces commas in tags, because `libyaml_safer` panics on them, while Go accepts them. In text that only looks like
-/// a tag, a space is inserted before the comma instead. No value that is used changes.
+/// Works around a panic of `libyaml_safer` on a comma in a YAML tag, such as `!a,b`, which Go accepts. Such a comma
+/// becomes a dot. In a word that contains `!` but is not a tag, a space is inserted before the comma instead. Neither
+/// change affects the values that verification uses.
 fn without_commas_in_tags(text: &str) -> Cow<'_, str> {
     if !text.contains('!') {
         return Cow::Borrowed(text);
@@ -104,7 +105,7 @@ fn without_commas_in_tags(text: &str) -> Cow<'_, str> {
             out.push_str(word);
             continue;
         };
-        // Between angle brackets, a comma has no special meaning.
+        // Commas inside a verbatim tag, `!<...>`, are harmless, so only the text after `>` is changed.
         let rest = match tag.strip_prefix('<') {
             Some(tag) => tag.split_once('>').map_or("", |(_, rest)| rest),
             None => tag,
@@ -155,7 +156,7 @@ impl Loader {
                     return Err(YamlError { line, message });
                 };
                 let value = node.value.clone();
-                self.node_count += value.size();
+                self.node_count += value.descendant_count();
                 self.add_node(Node { line, value }, None)
             }
             EventData::Scalar { anchor, tag, value, plain_implicit, .. } => {
@@ -176,8 +177,11 @@ impl Loader {
     }
 
     fn open(&mut self, line: u64, is_map: bool, anchor: Option<String>) -> Result<(), YamlError> {
-        if self.open_collections.len() >= YAML_DEPTH {
-            return Err(YamlError { line, message: format!("nested deeper than {YAML_DEPTH}") });
+        if self.open_collections.len() >= MAX_YAML_DEPTH {
+            return Err(YamlError {
+                line,
+                message: format!("nested deeper than {MAX_YAML_DEPTH}"),
+            });
         }
         self.open_collections.push(OpenCollection { line, is_map, anchor, items: Vec::new() });
         Ok(())
@@ -185,8 +189,8 @@ impl Loader {
 
     fn add_node(&mut self, node: Node, anchor: Option<String>) -> Result<(), YamlError> {
         self.node_count += 1;
-        if self.node_count > YAML_NODES {
-            let message = format!("more than {YAML_NODES} values");
+        if self.node_count > MAX_YAML_NODES {
+            let message = format!("more than {MAX_YAML_NODES} values");
             return Err(YamlError { line: node.line, message });
         }
         if let Some(anchor) = anchor {
@@ -230,14 +234,17 @@ impl Node {
 // === impl Value ===
 
 impl Value {
-    /// How many values this value contains.
-    fn size(&self) -> usize {
+    /// The number of nodes nested in this value, at any depth.
+    fn descendant_count(&self) -> usize {
         match self {
             Self::Scalar { .. } => 0,
-            Self::List(items) => items.iter().map(|item| 1 + item.value.size()).sum(),
-            Self::Map(pairs) => {
-                pairs.iter().map(|(key, value)| 2 + key.value.size() + value.value.size()).sum()
-            }
+            Self::List(items) => items.iter().map(|item| 1 + item.value.descendant_count()).sum(),
+            Self::Map(pairs) => pairs
+                .iter()
+                .map(|(key, value)| {
+                    2 + key.value.descendant_count() + value.value.descendant_count()
+                })
+                .sum(),
         }
     }
 }
@@ -275,10 +282,10 @@ mod tests {
         assert!(load(&bomb).unwrap_err().message.contains("more than"));
         assert!(load("a: &a [*a]\n").unwrap_err().message.contains("no anchor"));
         let deep = |depth: usize| format!("{}{}", "[".repeat(depth), "]".repeat(depth));
-        assert!(load(&deep(YAML_DEPTH)).is_ok());
-        assert!(load(&deep(YAML_DEPTH + 1)).unwrap_err().message.contains("deeper"));
+        assert!(load(&deep(MAX_YAML_DEPTH)).is_ok());
+        assert!(load(&deep(MAX_YAML_DEPTH + 1)).unwrap_err().message.contains("deeper"));
         assert!(load(&"[".repeat(100_000)).is_err());
-        let long = format!("[{}]", "x,".repeat(YAML_NODES + 1));
+        let long = format!("[{}]", "x,".repeat(MAX_YAML_NODES + 1));
         assert!(load(&long).unwrap_err().message.contains("more than"));
         assert!(load("a: [1\n").is_err());
     }

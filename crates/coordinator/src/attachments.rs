@@ -1,12 +1,12 @@
 //! Writes a run's attachments, such as failure evidence and its timeline, to the ledger, and reads them back.
 //!
-//! The ledger is served by aggregators. Those of earlier releases do not support attachments, so until all are
+//! The ledger is served by aggregators. Aggregators of earlier releases do not support attachments, so until all are
 //! upgraded, evidence and timelines stay on the coordinator that received them.
 
 use std::time::Duration;
 
 use multibeam_model::attachment::{
-    ATTACHMENTS_FILE_NAME, Attachment, AttachmentSubject, MAX_PAYLOAD_BYTES, RUN_ATTACHMENT_QUOTA,
+    ATTACHMENTS_FILE_NAME, Attachment, AttachmentKey, MAX_PAYLOAD_BYTES, RUN_ATTACHMENT_QUOTA,
 };
 use multibeam_model::command::{Refusal, Reply};
 use multibeam_model::timeline::Timeline;
@@ -29,7 +29,8 @@ const MAX_CONTENT_BYTES: usize = MAX_FILE_BYTES + (4 << 10);
 /// An attachment that is waiting to be compressed and stored.
 #[derive(Debug)]
 pub(crate) struct UncompressedAttachment {
-    pub(crate) subject: AttachmentSubject,
+    /// Identifies the attachment within its run.
+    pub(crate) subject: AttachmentKey,
     pub(crate) version: u64,
     pub(crate) bytes: Vec<u8>,
 }
@@ -45,7 +46,7 @@ pub(crate) enum AttachOutcome {
 
 impl Ledger {
     /// Stores an attachment, but gives up after `LEDGER_TIMEOUT`.
-    pub(crate) async fn try_attach(
+    pub(crate) async fn attach_with_timeout(
         &self,
         run: &RunId,
         content: UncompressedAttachment,
@@ -53,8 +54,8 @@ impl Ledger {
         timeout(LEDGER_TIMEOUT, self.attach(run, content)).await.unwrap_or(AttachOutcome::NotStored)
     }
 
-    /// Stores an attachment, waiting until an aggregator answers. Does nothing if the run cannot outlive this
-    /// coordinator.
+    /// Stores an attachment, waiting until an aggregator answers. Does nothing if attachments are turned off, which
+    /// they are when no other coordinator could take over the run and read them.
     pub(crate) async fn attach(
         &self,
         run: &RunId,
@@ -70,7 +71,7 @@ impl Ledger {
         if payload.len() > MAX_PAYLOAD_BYTES {
             return AttachOutcome::NoSpace;
         }
-        let entry = Attachment { run: run.clone(), subject, version, payload }.encode();
+        let entry = Attachment { run: run.clone(), key: subject, version, payload }.encode();
         let replies = self.propose_encoded(vec![entry.into()]).await;
         match replies.as_deref() {
             Ok([Reply::Done | Reply::Duplicate]) => AttachOutcome::Stored,
@@ -105,20 +106,20 @@ impl Ledger {
         let mut attachments = Vec::new();
         let mut undecoded = &bytes[..];
         while !undecoded.is_empty() {
-            let (attachment, after) =
+            let (attachment, remainder) =
                 Attachment::decode(undecoded).map_err(attachment_read_error)?;
             attachments.push(attachment);
-            undecoded = after;
+            undecoded = remainder;
         }
         Ok(attachments)
     }
 
     async fn fetch_attachments(&self, request: FetchRequest) -> Result<Vec<u8>, Status> {
-        let mut chunks = self.results.clone().fetch(request).await?.into_inner();
+        let mut chunks = self.results_client.clone().fetch(request).await?.into_inner();
         let mut bytes = Vec::new();
         while let Some(chunk) = chunks.message().await? {
             bytes.extend_from_slice(&chunk.data);
-            // Each attachment also has a header.
+            // The limit is twice the quota, to leave room for the attachments' headers.
             if bytes.len() > 2 * RUN_ATTACHMENT_QUOTA {
                 return Err(attachment_read_error("there are too many"));
             }
@@ -138,7 +139,7 @@ impl Ledger {
 
 /// Decompresses an attachment's payload.
 pub(crate) fn decompress_attachment(attachment: &Attachment) -> Result<Vec<u8>, Status> {
-    multibeam_rt::packed::unpack(&attachment.payload, MAX_CONTENT_BYTES)
+    multibeam_rt::packed::decompress_bounded(&attachment.payload, MAX_CONTENT_BYTES)
         .map_err(attachment_read_error)
 }
 

@@ -6,8 +6,9 @@ use multibeam_model::event::{Event, EventKind};
 use multibeam_model::{Moment, Timestamp};
 use multibeam_rt::clock::{Stopwatch, wall_ns};
 
-/// Monotonic time since the hub started. It stops while the process is suspended or the in-process ledger waits for the
-/// disk, so neither counts against a timeout. That is safe for leases: they can only expire later, never earlier.
+/// Monotonic time since this coordinator became active. The clock stops while the process is suspended or the
+/// in-process ledger waits for the disk, so neither counts against a timeout. Stopping is safe for leases: they can
+/// only expire later, never earlier.
 #[derive(Debug)]
 pub(crate) struct Clock {
     stopwatch: Stopwatch,
@@ -18,7 +19,7 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    /// When this coordinator became active, or a moment later.
+    /// The clock's first reading, taken no earlier than this coordinator became active.
     pub(crate) const START: Moment = Moment(0);
 
     pub(crate) fn start() -> Self {
@@ -36,12 +37,13 @@ impl Clock {
     }
 
     fn elapsed(&mut self) -> Duration {
-        let total = self.stopwatch.read();
+        let total = self.stopwatch.elapsed();
         self.skipped = self.stopped_at.map_or(self.skipped, |at| total.saturating_sub(at));
         total.saturating_sub(self.skipped)
     }
 
-    /// Sleeps until `moment`, or forever if it is `None`. Returns early if the clock was paused meanwhile.
+    /// Sleeps until `moment`. Sleeps forever if `moment` is `None`, or if the clock is stopped before `moment`. If the
+    /// clock stops during the sleep, this returns before the clock reads `moment`.
     pub(crate) async fn sleep_until(&mut self, moment: Option<Moment>) {
         let now = self.now();
         match moment.filter(|moment| self.stopped_at.is_none() || *moment <= now) {

@@ -16,12 +16,12 @@ use crate::ledger::Ledger;
 use crate::messages::HubMessage;
 use crate::reconcile::{self, LedgerReplies};
 
-/// The maximum number of decisions per request. Larger batches would only delay the first ones.
+/// The maximum number of decisions per request. A larger batch would only delay its first decisions.
 const MAX_BATCH_DECISIONS: usize = 256;
 
 /// Commits a run's effects (decisions, with the messages that depend on them), and reports each outcome to the hub, the
 /// coordinator's event loop. Returns when the hub drops the run or the ledger rejects this coordinator.
-pub(crate) async fn run(
+pub(crate) async fn commit_effects(
     ledger: Ledger,
     run: RunId,
     epoch: Epoch,
@@ -79,25 +79,27 @@ struct Committer {
 }
 
 impl Committer {
-    /// Commits a batch.
+    /// Writes a batch to the ledger, after correcting its verdicts against the ledger's record of the run. If a reply
+    /// says that an attempt is already sealed (its results are complete), the record is read again to get those
+    /// results.
     ///
     /// # Errors
-    /// If the ledger will never accept it.
+    /// If the ledger will never accept the batch.
     async fn commit(&self, mut batch: Vec<Effect>) -> Result<CommitOutcome, Status> {
         for effect in &mut batch {
-            self.propose_records(std::mem::take(&mut effect.records)).await;
+            self.propose_best_effort(std::mem::take(&mut effect.best_effort_commands)).await;
             for content in std::mem::take(&mut effect.attachments) {
                 self.ledger.attach(&self.run, content).await;
             }
         }
-        let mut record = None;
+        let mut run_record = None;
         if batch.iter().any(reconcile::contains_verdict) {
             let mut current_record = self.read_run_record().await?;
             batch
                 .iter_mut()
                 .for_each(|effect| reconcile::correct_verdicts(effect, &current_record));
             batch.iter().for_each(|effect| reconcile::add_target_ends(effect, &mut current_record));
-            record = Some(current_record);
+            run_record = Some(current_record);
         }
         let decisions = batch.iter().flat_map(|effect| &effect.decisions);
         let commands: Vec<Command> = decisions
@@ -115,19 +117,20 @@ impl Committer {
         };
         let (mut outcome, ledger_replies) = process_replies(batch, replies);
         if outcome.newer_epoch.is_none() {
-            if ledger_replies.reveal_sealed_attempts() {
-                record = Some(self.read_run_record().await?);
+            if ledger_replies.mentions_sealed_attempts() {
+                run_record = Some(self.read_run_record().await?);
             }
-            outcome.scheduler_inputs = ledger_replies.into_scheduler_inputs(record.as_ref());
+            outcome.scheduler_inputs = ledger_replies.into_scheduler_inputs(run_record.as_ref());
         }
-        outcome.record = record.map(Arc::new);
+        outcome.run_record = run_record.map(Arc::new);
         Ok(outcome)
     }
 
-    /// Proposes records one by one, because they are large. Ledgers of earlier releases reject them.
-    async fn propose_records(&self, records: Vec<Command>) {
-        for record in records {
-            if let Err(status) = self.ledger.propose(&[record]).await {
+    /// Proposes an effect's best-effort commands one by one, because they are large. Ledgers of earlier releases reject
+    /// them.
+    async fn propose_best_effort(&self, commands: Vec<Command>) {
+        for command in commands {
+            if let Err(status) = self.ledger.propose(&[command]).await {
                 let message = status.message();
                 tracing::warn!(run = %self.run, message, "the ledger did not accept a record");
                 return;
@@ -141,36 +144,39 @@ impl Committer {
 }
 
 /// Matches the ledger's replies with a batch's decisions, and collects the messages and events to release.
+///
+/// `HandOut` assigns an attempt to a worker, `Lose` declares the attempt lost, and `Return` takes it back unstarted. If
+/// the ledger refuses an assignment, that effect's messages to workers are dropped.
 fn process_replies(batch: Vec<Effect>, replies: Vec<Reply>) -> (CommitOutcome, LedgerReplies) {
     let mut outcome = CommitOutcome::default();
     let mut ledger_replies = LedgerReplies::default();
     let mut replies = replies.into_iter();
     for effect in batch {
-        let refused_before = ledger_replies.refused.len();
+        let refused_before = ledger_replies.refused_assignments.len();
         for decision in effect.decisions {
             match (replies.next(), &decision) {
                 (Some(Reply::Refused(Refusal::OldEpoch { newest })), _) => {
                     outcome.newer_epoch = Some(newest);
                 }
                 (Some(Reply::Refused(refusal)), Decision::HandOut { attempt, .. }) => {
-                    ledger_replies.refused.push((*attempt, refusal));
+                    ledger_replies.refused_assignments.push((*attempt, refusal));
                 }
                 (
                     Some(Reply::AlreadySealed),
                     Decision::Lose { attempt, .. } | Decision::Return { attempt },
                 ) => ledger_replies.already_sealed.push(*attempt),
-                // The assignment of this attempt was itself refused.
+                // The ledger had already refused to assign this attempt, so the attempt is over either way.
                 (
                     Some(Reply::Refused(_)),
                     Decision::Lose { attempt, .. } | Decision::Return { attempt },
-                ) => ledger_replies.ended.push(*attempt),
+                ) => ledger_replies.lost_or_returned.push(*attempt),
                 (Some(Reply::Refused(refusal)), decision) => {
                     let kind = decision_kind(decision);
                     tracing::error!(kind, why = %refusal, "the ledger refused a decision");
                 }
-                (Some(_), Decision::HandOut { .. }) => outcome.assignments += 1,
+                (Some(_), Decision::HandOut { .. }) => outcome.assignment_count += 1,
                 (Some(_), Decision::Lose { attempt, .. } | Decision::Return { attempt }) => {
-                    ledger_replies.ended.push(*attempt);
+                    ledger_replies.lost_or_returned.push(*attempt);
                     outcome.ended_attempts.push(decision);
                 }
                 _ => {}
@@ -179,7 +185,7 @@ fn process_replies(batch: Vec<Effect>, replies: Vec<Reply>) -> (CommitOutcome, L
         if outcome.newer_epoch.is_some() {
             break;
         }
-        if ledger_replies.refused.len() == refused_before {
+        if ledger_replies.refused_assignments.len() == refused_before {
             outcome.worker_messages.extend(effect.worker_messages);
         }
         outcome.events.extend(effect.events);

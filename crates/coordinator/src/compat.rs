@@ -1,5 +1,7 @@
 //! Compatibility for resuming runs that earlier releases started.
 
+mod methods;
+
 use std::collections::BTreeMap;
 
 use multibeam_model::TargetId;
@@ -29,4 +31,22 @@ pub(crate) fn enable_version_queries(
 
 pub(crate) mod plan_names {
     pub use crate::plan::forecast_scenario as scene;
+    pub use crate::plan::{
+        ConcurrencyBounds as Bounds, assumed_load_conditions as conditions,
+        plan_with_built_in_limits as plan_in_run, relative_duration_spreads as target_spread,
+    };
+}
+
+pub(crate) mod root_names {
+    pub use crate::service::spec_filter::CatalogFilter as Narrow;
+}
+
+pub(crate) mod files_folder_names {
+    pub use crate::files::folder::{
+        SUITE_FILES_DIRECTORY as SUITE_FILES, TargetFileWriter as TargetFolder,
+    };
+}
+
+pub(crate) mod spec_names {
+    pub use crate::spec::parse_run_spec as read_spec;
 }

@@ -19,8 +19,8 @@ use crate::workers::ShutdownAck;
 /// Ledger writes, with the messages and events that must wait for them. Effects are performed in order.
 #[derive(Debug, Default)]
 pub(crate) struct Effect {
-    /// Records for the ledger, sent first. Nothing depends on whether it accepts them.
-    pub(crate) records: Vec<Command>,
+    /// Ledger commands that are sent first. Nothing depends on whether the ledger accepts them.
+    pub(crate) best_effort_commands: Vec<Command>,
     /// Attachments for the ledger. Nothing depends on whether it accepts them.
     pub(crate) attachments: Vec<UncompressedAttachment>,
     /// Decisions that must be durable before any message or event is released.
@@ -53,7 +53,7 @@ impl EffectSender {
     }
 
     /// Aborts the committer, even while it waits for the ledger.
-    pub(crate) fn stop(&self) {
+    pub(crate) fn abort_committer(&self) {
         self.committer.abort();
     }
 }
@@ -69,11 +69,11 @@ pub(crate) struct CommitOutcome {
     /// lost or returned, and refused assignments.
     pub(crate) scheduler_inputs: Vec<Input>,
     /// The ledger's record of the run, if it was read.
-    pub(crate) record: Option<Arc<RunRecord>>,
+    pub(crate) run_record: Option<Arc<RunRecord>>,
     /// The `Lose` and `Return` decisions that took effect.
     pub(crate) ended_attempts: Vec<Decision>,
     /// How many assignments took effect.
-    pub(crate) assignments: u64,
+    pub(crate) assignment_count: u64,
     /// The epoch of a newer coordinator, if there is one.
     pub(crate) newer_epoch: Option<Epoch>,
     /// Why the aggregator permanently refuses this coordinator, if it does.

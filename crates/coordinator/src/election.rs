@@ -1,11 +1,12 @@
 //! Leader election among coordinators. The ledger admits one active coordinator at a time. The others are on standby,
 //! and keep trying to claim the role.
 //!
-//! The active coordinator regularly tells the ledger that it is alive, and grants leases only if the ledger
-//! has confirmed that a short while ago. So a coordinator that is cut off from the ledger, or was paused for
-//! a minute, stops granting leases before another one can take over. The new one can then rely on this: if a
-//! worker does not connect to it within a lease, all processes of that worker are dead. A coordinator that
-//! shuts down cleanly tells the ledger, so that the next one can take over at once.
+//! The active coordinator sends heartbeats to the ledger, and grants leases to workers only while its last heartbeat
+//! was confirmed recently. A coordinator that is paused or cut off from the ledger therefore stops granting leases
+//! before a successor can take over. So if a worker does not connect to the successor within one lease period, the
+//! worker's lease has expired and its suite processes are dead.
+//!
+//! A coordinator that shuts down cleanly resigns, so that a successor can take over at once.
 
 use std::time::Duration;
 
@@ -30,13 +31,13 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// How often a standby tries to become active.
 const CLAIM_INTERVAL: Duration = Duration::from_secs(3);
 
-/// How long a coordinator that shuts down tries to tell the ledger. If that fails, the next one has to wait
-/// until this one has been silent for long enough.
+/// Timeout for resigning at shutdown. If resigning fails, a successor must wait until the ledger notices the missing
+/// heartbeats.
 const RESIGN_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How long a coordinator grants leases after the ledger has confirmed that it is the active one. This is
-/// shorter than the 15 s of silence after which the ledger admits another one.
-pub(crate) const CONFIRMATION_VALIDITY: Duration = Duration::from_secs(10);
+/// How long a coordinator may grant leases after the ledger confirms its active role. Shorter than the 15 s without
+/// heartbeats after which the ledger admits a successor.
+pub(crate) const ROLE_CONFIRMATION_TTL: Duration = Duration::from_secs(10);
 
 /// Why a coordinator cannot serve.
 #[derive(Debug, thiserror::Error)]
@@ -61,7 +62,7 @@ pub struct Hub {
 #[derive(Clone, Debug)]
 enum Role {
     Active(ActiveHub),
-    /// Holds the name of the active coordinator, or the reason why it is unknown.
+    /// Holds the name of the active coordinator, or a placeholder text if the name is unknown.
     Standby(String),
 }
 
@@ -78,7 +79,7 @@ impl Hub {
         spawner: &Spawner,
     ) -> Result<Self, HubError> {
         let ledger = Ledger::new(aggregator);
-        let claimed = ledger.claim(name, true).await;
+        let claimed = ledger.claim_active_role(name, true).await;
         let claimed = claimed.map_err(|status| HubError::Claim(status.message().to_owned()))?;
         let epoch = claimed.map_err(|other| HubError::Claim(format!("{} is active", other.0)))?;
         let (inbox, messages) = mpsc::channel(HubTask::INBOX_CAPACITY);
@@ -86,7 +87,7 @@ impl Hub {
         let metrics = CoordinatorMetrics::default();
         let task = HubTask::new(ledger.clone(), &active, None, metrics.clone());
         let (role_tx, role) = watch::channel(Role::Active(active));
-        let drain = spawner.drain();
+        let drain = spawner.drain_signal();
         spawner.spawn("hub", async move {
             let stop_signals =
                 StopSignals { fenced: std::future::pending(), shutdown: drain.requested() };
@@ -119,7 +120,7 @@ impl Hub {
             role: role_tx,
             metrics: metrics.clone(),
         };
-        let drain = spawner.drain();
+        let drain = spawner.drain_signal();
         spawner.spawn("hub", async move {
             candidate.run(drain).await;
         });
@@ -127,12 +128,14 @@ impl Hub {
     }
 
     /// Registers the `coordinator_*` metrics: work in progress, and counts of assigned and lost attempts.
-    pub fn register(&self, registry: &mut Registry) {
+    #[doc(hidden)]
+    pub fn register_metrics(&self, registry: &mut Registry) {
         self.metrics.register(registry);
     }
 
-    /// Waits until this coordinator becomes active or goes on standby. Returns `None` if it is active, and
-    /// otherwise the name of the active one, or why that is not known. The first call returns at once.
+    /// Waits until this coordinator becomes active or goes on standby. Returns `None` if this coordinator is active.
+    /// Otherwise returns the active coordinator's name, or a placeholder text if the name is unknown. The first call
+    /// returns at once.
     pub async fn role_changed(&mut self) -> Option<String> {
         // The sender lives as long as the hub's task. After that, nothing changes.
         if self.has_reported_role && self.role.changed().await.is_err() {
@@ -153,7 +156,8 @@ impl Hub {
 
     /// Waits until the reason why the ledger is unreachable differs from `previous`, and returns the new reason. `None`
     /// means that the ledger is reachable.
-    pub async fn ledger_trouble(&self, previous: Option<&str>) -> Option<String> {
+    #[doc(hidden)]
+    pub async fn ledger_outage_changed(&self, previous: Option<&str>) -> Option<String> {
         self.ledger.outage_changed(previous).await
     }
 
@@ -189,7 +193,7 @@ impl Hub {
     ///
     /// # Errors
     /// If this coordinator is on standby.
-    pub(crate) fn active(&self) -> Result<ActiveHub, Status> {
+    pub(crate) fn require_active(&self) -> Result<ActiveHub, Status> {
         match &*self.role.borrow() {
             Role::Active(active) => Ok(active.clone()),
             Role::Standby(active_name) => {
@@ -202,7 +206,7 @@ impl Hub {
                     ),
                 });
                 let flag = tonic::metadata::MetadataValue::from_static("true");
-                status.metadata_mut().insert(multibeam_proto::STANDBY, flag);
+                status.metadata_mut().insert(multibeam_proto::STANDBY_METADATA_KEY, flag);
                 Err(status)
             }
         }
@@ -213,7 +217,7 @@ impl Hub {
         &self,
         make_request: impl FnOnce(oneshot::Sender<T>) -> HubMessage,
     ) -> Result<T, Status> {
-        self.active()?.ask(make_request).await
+        self.require_active()?.ask(make_request).await
     }
 }
 
@@ -222,17 +226,19 @@ struct Candidate {
     ledger: Ledger,
     name: String,
     host: String,
+    /// Whether the next claim replaces even a live coordinator.
     take_over: bool,
     role: watch::Sender<Role>,
     metrics: CoordinatorMetrics,
 }
 
 impl Candidate {
+    /// Repeatedly claims the active role and serves while holding it, until shutdown.
     async fn run(mut self, drain: Drain) {
         let shutdown = drain.clone().requested();
         tokio::pin!(shutdown);
         loop {
-            let claim = self.ledger.claim(&self.name, self.take_over);
+            let claim = self.ledger.claim_active_role(&self.name, self.take_over);
             let claimed = tokio::select! {
                 () = &mut shutdown => return,
                 claimed = claim => claimed,
@@ -245,7 +251,8 @@ impl Candidate {
                         self.resign(epoch).await;
                         return;
                     }
-                    // Another coordinator took over on purpose, so do not force it out in turn.
+                    // This coordinator was replaced. Only its first claim may be forced, or it would now evict its
+                    // successor.
                     self.take_over = false;
                     self.stand_by("another one, since a moment ago");
                 }
@@ -296,7 +303,7 @@ impl Candidate {
         let heartbeats = send_heartbeats(&self.ledger, epoch, confirmed_tx);
         tokio::pin!(heartbeats);
         // After a forced takeover, the previous coordinator may have granted leases a moment ago.
-        let margin = if self.take_over { CONFIRMATION_VALIDITY } else { Duration::ZERO };
+        let margin = if self.take_over { ROLE_CONFIRMATION_TTL } else { Duration::ZERO };
         task.set_predecessor_lease_margin(margin);
         let unfinished_runs = retry(Backoff::SERVICE, random, || {
             takeover::load_unfinished_runs(&self.ledger, &self.host, margin)
@@ -351,10 +358,10 @@ mod tests {
     async fn an_active_coordinator_that_shuts_down_tells_the_ledger() {
         let (servers, tasks) = (TaskGroup::new(), TaskGroup::new());
         let ledger = FakeLedger::default();
-        let (aggregator, name) = (ledger.serve_at(&servers.spawner()), "one".to_owned());
+        let (aggregator, name) = (ledger.spawn_server(&servers.spawner()), "one".to_owned());
         let mut hub = Hub::stand_by(aggregator, name, "host".to_owned(), false, &tasks.spawner());
         while hub.role_changed().await.is_some() {}
-        assert_eq!(hub.active().unwrap().epoch, Epoch(1));
+        assert_eq!(hub.require_active().unwrap().epoch, Epoch(1));
         assert_eq!(
             ledger.resigned_epochs(),
             Vec::<u64>::new(),
@@ -362,6 +369,6 @@ mod tests {
         );
         let forced = tasks.shutdown(Duration::from_secs(60)).await.unwrap();
         assert_eq!((ledger.resigned_epochs(), forced), (vec![1], vec![]));
-        assert!(hub.active().is_err());
+        assert!(hub.require_active().is_err());
     }
 }

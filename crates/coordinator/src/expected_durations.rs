@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use multibeam_history::{Durations, History, Labels};
+use multibeam_history::{DurationEstimator, History, Labels};
 use multibeam_model::TargetId;
 use multibeam_model::idle_waits::are_skipped;
 use multibeam_model::run::RunSpec;
@@ -14,20 +14,20 @@ use crate::ledger::Ledger;
 /// The expected spec durations of each target of a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ExpectedDurations {
-    targets: Vec<Arc<Durations>>,
-    /// Why the history could not be read, if it could not.
+    targets: Vec<Arc<DurationEstimator>>,
+    /// The warning to show if the ledger's timing history could not be read.
     pub(crate) warning: Option<String>,
 }
 
 impl ExpectedDurations {
-    /// Merges the ledger's timing history with `extra_history`. If the ledger's cannot be read, the run still starts,
-    /// with a warning.
+    /// Estimates durations from the ledger's timing history plus `extra_history`. If the ledger's history cannot be
+    /// read, it is left out and `warning` is set.
     pub(crate) async fn load(
         ledger: &Ledger,
         extra_history: &Arc<History>,
         spec: &RunSpec,
     ) -> Self {
-        let result = retry(Backoff::SERVICE, random, || ledger.history()).await;
+        let result = retry(Backoff::SERVICE, random, || ledger.timing_history()).await;
         let (ledger_history, warning) = match result {
             Ok(history) => (history, None),
             Err(status) => {
@@ -50,25 +50,25 @@ impl ExpectedDurations {
         Self { targets: durations.unwrap_or_default(), warning }
     }
 
-    pub(crate) fn for_target(&self, target: TargetId) -> &Durations {
+    pub(crate) fn for_target(&self, target: TargetId) -> &DurationEstimator {
         let durations = self.targets.get(target.0 as usize);
-        durations.map_or_else(|| Durations::built_in(), Arc::as_ref)
+        durations.map_or_else(|| DurationEstimator::built_in(), Arc::as_ref)
     }
 }
 
-/// Estimates durations for each target. A target is given as its labels and whether it skips idle waits (periods in
-/// which a spec only waits for a timeout).
+/// Builds an estimator for each target. Each entry of `targets` holds a target's labels, and whether its idle waits are
+/// skipped. An idle wait is a period in which a spec only waits for a timeout.
 fn durations_by_target(
     mut history: History,
     extra_history: &History,
     targets: Vec<(Labels, bool)>,
-) -> Vec<Arc<Durations>> {
+) -> Vec<Arc<DurationEstimator>> {
     for measurement in extra_history.measurements() {
-        history.learn(&measurement);
+        history.add_measurement(&measurement);
     }
     let mut cache = BTreeMap::new();
     let estimate = |(labels, skips_idle_waits): &(Labels, bool)| {
-        Arc::new(Durations::of(&history, labels).skipping_idle_waits(*skips_idle_waits))
+        Arc::new(DurationEstimator::of(&history, labels).skipping_idle_waits(*skips_idle_waits))
     };
     targets
         .into_iter()

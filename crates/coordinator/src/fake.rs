@@ -27,11 +27,11 @@ struct Inner {
     state: State,
     /// How often a run was read.
     reads: u64,
-    /// The fake ledger accepts only the first format, as if not all of its members were upgraded.
+    /// Whether only version 1 of the command format is accepted, as if some aggregators were not yet upgraded.
     is_old_version: bool,
-    /// The epochs whose coordinators have said that they shut down.
+    /// The epochs whose coordinators have resigned.
     resigned_epochs: Vec<u64>,
-    /// How many more proposals find no leader.
+    /// How many of the next proposals fail with "no leader".
     failing_proposals: u32,
     /// How many attachments have arrived.
     attachments: usize,
@@ -39,21 +39,22 @@ struct Inner {
 
 impl FakeLedger {
     /// Serves the fake ledger in the background, and returns its endpoints.
-    pub(crate) fn serve_at(&self, spawner: &Spawner) -> Endpoints {
+    pub(crate) fn spawn_server(&self, spawner: &Spawner) -> Endpoints {
         let (connector, incoming) = memory::duplex();
         let server = memory::server().add_service(LedgerServer::new(self.clone()));
-        let served = server.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
-        spawner.spawn("ledger", async move { served.await.unwrap() });
+        let serving =
+            server.serve_with_incoming_shutdown(incoming, spawner.drain_signal().requested());
+        spawner.spawn("ledger", async move { serving.await.unwrap() });
         connector.channel().into()
     }
 
     /// Applies a command directly, as if another client had proposed it.
     pub(crate) fn apply(&self, command: &Command) -> Reply {
         let state = &mut self.inner().state;
-        state.apply(state.applied() + 1, command)
+        state.apply(state.applied_index() + 1, command)
     }
 
-    /// Makes the ledger accept only commands in the first format.
+    /// Makes the ledger accept only version 1 of the command format.
     pub(crate) fn simulate_old_version(&self) {
         self.inner().is_old_version = true;
     }
@@ -68,7 +69,7 @@ impl FakeLedger {
     }
 
     pub(crate) fn specs_in_history(&self) -> usize {
-        self.inner().state.history().specs()
+        self.inner().state.history().spec_count()
     }
 
     pub(crate) fn run_read_count(&self) -> u64 {
@@ -79,7 +80,7 @@ impl FakeLedger {
         self.inner().resigned_epochs.clone()
     }
 
-    pub(crate) fn record(&self, run: &RunId) -> Arc<RunRecord> {
+    pub(crate) fn run_record(&self, run: &RunId) -> Arc<RunRecord> {
         self.inner().state.run(run).unwrap().clone()
     }
 
@@ -122,6 +123,7 @@ impl Service for FakeLedger {
         Err(Status::unimplemented("workers report through `apply`"))
     }
 
+    /// Returns a run's record. The request's `reads` field is the newest record format that the client can decode.
     async fn read_run(
         &self,
         request: Request<wire::ReadRunRequest>,
@@ -159,6 +161,7 @@ impl Service for FakeLedger {
         Ok(Response::new(wire::ListRunsResponse::default()))
     }
 
+    /// Handles the active coordinator's heartbeat, or its resignation if `leaves` is set.
     async fn attend(
         &self,
         request: Request<wire::AttendRequest>,

@@ -24,7 +24,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use self::durable::LocalOnlyFiles;
-use self::folder::{AddError, SUBDIRECTORIES, TargetFolder, is_acceptable_file};
+use self::folder::{AddError, SUBDIRECTORIES, TargetFileWriter, is_acceptable_file};
 use crate::attachments::UncompressedAttachment;
 use crate::service::CoordinatorService;
 
@@ -38,20 +38,23 @@ pub struct FilesService {
     store: Arc<Mutex<Store>>,
 }
 
+/// The files that this coordinator keeps on its own disk.
 #[derive(Debug, Default)]
 struct Store {
     /// In a single-run coordinator, each target's results directory. If empty, files are kept in `temporary`.
     results_directories: Vec<PathBuf>,
     /// Created when the first file arrives.
     temporary: Option<TempDir>,
-    /// Sorted oldest run first, because run ids start with a timestamp.
-    directories: BTreeMap<(RunId, TargetId), (TargetFolder, LocalOnlyFiles)>,
+    /// Each target's file writer, and the list of its files that are not in the ledger. The oldest run sorts first,
+    /// because run ids start with a timestamp.
+    directories: BTreeMap<(RunId, TargetId), (TargetFileWriter, LocalOnlyFiles)>,
 }
 
 impl FilesService {
     /// The service for a coordinator of one run, which writes the files into the directories of its targets.
     #[must_use]
-    pub fn into_results(
+    #[doc(hidden)]
+    pub fn writing_to_directories(
         coordinator: CoordinatorService,
         results: Vec<PathBuf>,
     ) -> FilesServer<Self> {
@@ -65,8 +68,9 @@ impl FilesService {
     /// The service for a long-running coordinator. Files that the ledger does not accept are kept in a temporary
     /// directory until the process exits.
     #[must_use]
-    pub fn temporary(coordinator: CoordinatorService) -> FilesServer<Self> {
-        Self::into_results(coordinator, Vec::new())
+    #[doc(hidden)]
+    pub fn with_temporary_storage(coordinator: CoordinatorService) -> FilesServer<Self> {
+        Self::writing_to_directories(coordinator, Vec::new())
     }
 
     async fn with_store<T: Send + 'static>(
@@ -101,12 +105,12 @@ impl Files for FilesService {
         match self.with_store(move |store| store.add(key, &file)).await? {
             Ok(local_file_list) => {
                 if let Some(local_file_list) = local_file_list {
-                    hub.ledger.try_attach(&run, local_file_list).await;
+                    hub.ledger.attach_with_timeout(&run, local_file_list).await;
                 }
                 Ok(Response::new(PutFileResponse {}))
             }
             Err(error @ AddError::Path { .. }) => Err(Status::invalid_argument(error.to_string())),
-            // Another attempt would not help.
+            // Use a status that the worker does not retry, because the upload would fail again.
             Err(error) => Err(Status::failed_precondition(error.to_string())),
         }
     }
@@ -145,7 +149,8 @@ fn read_target_files(directory: &Path) -> impl Iterator<Item = Result<TargetFile
 }
 
 impl Store {
-    /// Adds a file. If it is new, returns an attachment that lists the target's local-only files.
+    /// Writes a file to the local disk, evicting older runs if temporary storage is full. If the file is new, returns a
+    /// ledger attachment that lists the target's files that exist only on this coordinator.
     fn add(
         &mut self,
         key: (RunId, TargetId),
@@ -157,14 +162,10 @@ impl Store {
                 None => self.new_directory()?,
             };
             self.directories
-                .insert(key.clone(), (TargetFolder::at(directory), LocalOnlyFiles::new()));
+                .insert(key.clone(), (TargetFileWriter::open(directory), LocalOnlyFiles::new()));
         }
         while self.temporary.is_some()
-            && self
-                .directories
-                .values()
-                .map(|(target_directory, _)| target_directory.total_bytes())
-                .sum::<u64>()
+            && self.directories.values().map(|(writer, _)| writer.total_bytes()).sum::<u64>()
                 > MAX_LOCAL_BYTES
         {
             let oldest = self.directories.keys().find(|other| other.0 != key.0).cloned();
@@ -172,12 +173,12 @@ impl Store {
                 oldest.and_then(|key| self.directories.remove(&key)).ok_or(AddError::Full)?;
             fs::remove_dir_all(oldest.0.directory())?;
         }
-        let Some((target_directory, local_files)) = self.directories.get_mut(&key) else {
+        let Some((writer, local_files)) = self.directories.get_mut(&key) else {
             return Ok(None);
         };
-        let before = target_directory.file_count();
-        target_directory.add(&file.path, &file.data)?;
-        Ok((target_directory.file_count() > before).then(|| local_files.add(key.1, file)))
+        let previous_file_count = writer.file_count();
+        writer.add(&file.path, &file.data)?;
+        Ok((writer.file_count() > previous_file_count).then(|| local_files.add(key.1, file)))
     }
 
     /// Creates a directory for files. Its name is random, because run ids are user input.
@@ -188,10 +189,10 @@ impl Store {
         Ok(TempDir::new_in(self.temporary.insert(root))?.keep())
     }
 
-    /// The local directory with a target's files, and the id by which the ledger knows this coordinator as their
-    /// holder.
+    /// Returns the local directory of a target's files, and the holder id, which tells the ledger which coordinator has
+    /// those files.
     fn directory_and_holder(&self, key: &(RunId, TargetId)) -> Option<(PathBuf, u64)> {
-        let (directory, local_files) = self.directories.get(key)?;
-        Some((directory.directory().to_owned(), local_files.holder))
+        let (writer, local_files) = self.directories.get(key)?;
+        Some((writer.directory().to_owned(), local_files.holder_id))
     }
 }

@@ -28,7 +28,7 @@ use crate::run::{ActiveRun, RunSetup};
 use crate::survivors::PendingResumes;
 use crate::workers::Workers;
 
-/// How many ended runs can still be watched. The ledger has all of them.
+/// How many ended runs stay in memory for watchers. Older runs remain in the ledger.
 const MAX_ENDED_RUNS: usize = 32;
 
 const LEASE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -41,6 +41,7 @@ pub(crate) struct HubTask {
     inbox: mpsc::Sender<HubMessage>,
     workers: Workers,
     runs: BTreeMap<RunId, ActiveRun>,
+    /// Resume requests that wait for survivors (suite processes left from before the resume) to exit.
     pending_resumes: PendingResumes,
     ended_runs: broadcast::Sender<RunId>,
     /// The runs' committer and forecast tasks.
@@ -67,7 +68,7 @@ impl HubTask {
     pub(crate) fn new(
         ledger: Ledger,
         active: &ActiveHub,
-        confirmed: Option<watch::Receiver<Instant>>,
+        role_confirmed_at: Option<watch::Receiver<Instant>>,
         metrics: CoordinatorMetrics,
     ) -> Self {
         Self {
@@ -80,7 +81,7 @@ impl HubTask {
             pending_resumes: PendingResumes::default(),
             ended_runs: broadcast::Sender::new(Self::INBOX_CAPACITY),
             tasks: JoinSet::new(),
-            role_confirmed_at: confirmed,
+            role_confirmed_at,
             fenced: false,
             metrics,
         }
@@ -91,8 +92,8 @@ impl HubTask {
         self.workers.set_predecessor_lease_margin(margin);
     }
 
-    /// Takes over the runs of an earlier coordinator. Runs whose suite is already running keep their clusters ahead of
-    /// queued runs, and cancelled runs end.
+    /// Takes over the runs of an earlier coordinator. Two kinds of run bypass the queue: runs whose suite is already
+    /// running, so that they keep their clusters, and cancelled runs, so that they can end.
     pub(crate) fn take_over(&mut self, runs: Vec<RunSetup>) {
         let now = self.clock.now();
         let skip_queue = runs.iter().filter(|setup| setup.skips_queue());
@@ -103,7 +104,7 @@ impl HubTask {
         for run in skip_queue {
             self.activate(&run, now);
         }
-        self.activate_runs(now);
+        self.activate_queued_runs(now);
     }
 
     pub(crate) async fn run(
@@ -115,8 +116,8 @@ impl HubTask {
         let StopSignals { fenced, shutdown } = stop_signals;
         tokio::pin!(shutdown, fenced);
         while !self.fenced {
-            let waiting = self.inbox.max_capacity() - self.inbox.capacity();
-            self.metrics.update(self.epoch, self.workers.count(), &self.runs, waiting);
+            let inbox_length = self.inbox.max_capacity() - self.inbox.capacity();
+            self.metrics.update(self.epoch, self.workers.count(), &self.runs, inbox_length);
             let deadline = self.runs.values().filter_map(ActiveRun::next_deadline).min();
             tokio::select! {
                 () = &mut shutdown => break,
@@ -141,8 +142,8 @@ impl HubTask {
             }
         }
         self.metrics.clear();
-        // No worker is told to forget a run: the next coordinator adopts the processes. Tasks are awaited,
-        // because they hold spans that must be closed before the last traces are sent.
+        // Workers are not released from their runs, because the next coordinator adopts their suite processes. The
+        // tasks are awaited because their spans must close before the last traces are sent.
         self.tasks.shutdown().await;
     }
 
@@ -150,9 +151,9 @@ impl HubTask {
         let now = self.clock.now();
         match message {
             HubMessage::Connected { hello, stream, sender } => {
-                self.connect(hello, stream, sender, now)
+                self.on_worker_connected(hello, stream, sender, now)
             }
-            HubMessage::FromWorker { worker, number, acknowledged, message } => {
+            HubMessage::FromWorker { worker, sequence_number: number, acknowledged, message } => {
                 if self.workers.accept_message(&worker, number, acknowledged, now) {
                     self.on_worker_message(&worker, message, now);
                 }
@@ -168,7 +169,7 @@ impl HubTask {
             }
             HubMessage::ForecastDone { run, forecast } => {
                 self.with_run(&run, |run| run.on_forecast_done(forecast, now));
-                // Even a short run should get its plan before it ends.
+                // Start the next forecast now if it is due: a short run could end before the next periodic check.
                 self.update_forecast(&run, now);
             }
             HubMessage::TargetClusters { run, target, reply } => {
@@ -176,10 +177,10 @@ impl HubTask {
                     .send(self.runs.get(&run).and_then(|run| run.target_cluster_names(target)));
             }
             HubMessage::Notice { run, target, notice } => self.with_run(&run, |run| match notice {
-                WorkerNotice::Remark(remark) => run.show_remark(target, remark, false),
-                WorkerNotice::Cause { cause } => run.show_remark(target, cause, true),
+                WorkerNotice::Remark(remark) => run.show_worker_remark(target, remark, false),
+                WorkerNotice::Cause { cause } => run.show_worker_remark(target, cause, true),
                 WorkerNotice::Finding { cluster, finding } => {
-                    run.on_finding(target, &cluster, finding, now)
+                    run.on_cluster_finding(target, &cluster, finding, now)
                 }
             }),
             HubMessage::ClusterVersion { run, target, reply } => {
@@ -198,15 +199,15 @@ impl HubTask {
             }
             HubMessage::LedgerStalled(is_stalled) => self.clock.set_stopped(is_stalled),
             HubMessage::Abandon { run } => self.abandon(&run, now),
-            HubMessage::AwaitSurvivors { survivors, reply } => {
+            HubMessage::AwaitSurvivorsExit { survivors, reply } => {
                 self.pending_resumes.add(survivors, reply);
-                self.pending_resumes.release_ready(now, &self.workers);
+                self.pending_resumes.reply_if_survivors_exited(now, &self.workers);
             }
-            HubMessage::Queue { reply } => {
-                let waiting = self.runs.iter();
-                let waiting =
-                    waiting.filter_map(|(id, run)| Some((id.clone(), run.blocking_run()?)));
-                let _ = reply.send(waiting.collect());
+            HubMessage::ListQueuedRuns { reply } => {
+                let queued_runs = self.runs.iter();
+                let queued_runs =
+                    queued_runs.filter_map(|(id, run)| Some((id.clone(), run.blocking_run()?)));
+                let _ = reply.send(queued_runs.collect());
             }
             HubMessage::Timeline { run, reply } => {
                 let _ = reply.send(self.runs.get(&run).map(ActiveRun::timeline));
@@ -215,7 +216,7 @@ impl HubTask {
                 drop(reply.send(self.ended_runs.subscribe()))
             }
             HubMessage::Watch { run, reply } => {
-                let _ = reply.send(self.runs.get(&run).map(ActiveRun::watch));
+                let _ = reply.send(self.runs.get(&run).map(ActiveRun::subscribe));
             }
         }
     }
@@ -226,14 +227,14 @@ impl HubTask {
             return Err(Status::already_exists("this run is in progress"));
         }
         self.add_run(setup);
-        self.activate_runs(now);
+        self.activate_queued_runs(now);
         Ok(())
     }
 
     fn add_run(&mut self, setup: RunSetup) {
         let id = setup.run.clone();
         let (effects, receiver) = mpsc::unbounded_channel();
-        let committer = self.tasks.spawn(committer::run(
+        let committer = self.tasks.spawn(committer::commit_effects(
             self.ledger.clone(),
             id.clone(),
             self.epoch,
@@ -245,7 +246,7 @@ impl HubTask {
 
     /// Starts every queued run whose clusters are free. Runs are considered in id order, which is submission order, so
     /// none starves.
-    fn activate_runs(&mut self, now: Moment) {
+    fn activate_queued_runs(&mut self, now: Moment) {
         let mut holders: BTreeMap<String, RunId> = BTreeMap::new();
         let mut startable = Vec::new();
         let is_running = |run: &ActiveRun| !run.is_queued() && !run.has_published_end();
@@ -275,6 +276,7 @@ impl HubTask {
         }
     }
 
+    /// Starts a queued run, and tells it about the workers that are already connected for its clusters.
     fn activate(&mut self, id: &RunId, now: Moment) {
         self.with_run(id, |run| run.activate(now));
         let clusters = self.runs.get(id).into_iter().flat_map(ActiveRun::cluster_names);
@@ -283,12 +285,13 @@ impl HubTask {
             .map(|(hello, unready_reason)| (hello.clone(), unready_reason.map(str::to_owned)));
         for (hello, unready_reason) in workers.collect::<Vec<_>>() {
             self.with_run(id, |run| run.on_worker_joined(&hello, unready_reason.as_deref(), now));
-            if let Some(load) = self.workers.load(&hello.worker) {
+            if let Some(load) = self.workers.measured_load(&hello.worker) {
                 self.with_run(id, |run| run.on_load_measured(&hello.worker, load, now));
             }
         }
     }
 
+    /// Handles the outcome of a ledger write: sends the messages and publishes the events that waited for it.
     fn on_committed(&mut self, run: &RunId, outcome: CommitOutcome, now: Moment) {
         self.metrics.count_committed(&outcome);
         if let Some(newest) = outcome.newer_epoch {
@@ -298,8 +301,8 @@ impl HubTask {
         }
         if let Some(reason) = &outcome.permanent_refusal {
             tracing::error!(%run, %reason, "the ledger accepts no more decisions for this run");
-            // For watchers, the stream ends before the run does. The processes are killed, because a
-            // coordinator that resumes the run counts their attempts as lost.
+            // Abandoning the run closes its watchers' streams without an end event. It also kills the run's suite
+            // processes, because a coordinator that resumes the run counts their attempts as lost.
             return self.abandon(run, now);
         }
         for (worker, message) in outcome.worker_messages {
@@ -307,7 +310,11 @@ impl HubTask {
             self.workers.send(&worker, message, contexts.unwrap_or_default());
         }
         let CommitOutcome {
-            events, scheduler_inputs: inputs, ended_attempts: ended, record, ..
+            events,
+            scheduler_inputs: inputs,
+            ended_attempts: ended,
+            run_record: record,
+            ..
         } = outcome;
         if events.iter().any(|event| matches!(event, EventKind::RunEnded { .. })) {
             // There may be no subscribers.
@@ -319,7 +326,7 @@ impl HubTask {
         });
         if self.runs.get(run).is_some_and(ActiveRun::has_published_end) {
             self.retire_run(run);
-            self.activate_runs(now);
+            self.activate_queued_runs(now);
         }
     }
 
@@ -327,19 +334,19 @@ impl HubTask {
     fn release_clusters(&mut self) {
         let now = self.clock.now();
         for run in self.runs.keys().cloned().collect::<Vec<_>>() {
-            self.release_workers(&run, |run| run.take_spare_workers(now));
+            self.release_workers(&run, |run| run.take_unneeded_workers(now));
         }
-        self.activate_runs(now);
+        self.activate_queued_runs(now);
     }
 
     /// Drops a run that has not ended. It can be resumed.
     fn abandon(&mut self, run: &RunId, now: Moment) {
         self.release_workers(run, ActiveRun::take_workers);
         if let Some(run) = self.runs.remove(run) {
-            // None of its remaining decisions may reach the ledger after a resume.
+            // The run's uncommitted decisions must not reach the ledger after a later resume.
             run.stop_committing();
         }
-        self.activate_runs(now);
+        self.activate_queued_runs(now);
     }
 
     /// Releases the workers of a run that has ended. The run can still be watched for a while.
@@ -383,7 +390,7 @@ impl HubTask {
 
     /// Starts a forecast for a run if one is due.
     fn update_forecast(&mut self, id: &RunId, now: Moment) {
-        let request = self.runs.get_mut(id).and_then(|run| run.next_forecast(now));
+        let request = self.runs.get_mut(id).and_then(|run| run.take_due_forecast(now));
         let Some(request) = request else { return };
         let (run, inbox) = (id.clone(), self.inbox.clone());
         self.tasks.spawn(async move {

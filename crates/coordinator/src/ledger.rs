@@ -17,7 +17,7 @@ use multibeam_proto::aggregator::v1::{
 };
 use multibeam_rt::backoff::{Backoff, random, retry, root_cause_message};
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_rt::trace::Inject;
+use multibeam_rt::trace::InjectTraceContext;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tonic::{Code, Status, Streaming};
@@ -27,12 +27,12 @@ use crate::clock::wall_time;
 /// How long calls must fail before the aggregators count as unreachable. It is longer than a leader election.
 const OUTAGE_THRESHOLD: Duration = Duration::from_secs(5);
 
-/// A client of the ledger that retries until it has an answer.
+/// A client of the ledger. Writes are retried until an aggregator answers; reads are not.
 #[derive(Clone, Debug)]
 pub(crate) struct Ledger {
-    client: LedgerClient<Inject<Endpoints>>,
+    client: LedgerClient<InjectTraceContext<Endpoints>>,
     failure_streak: Arc<watch::Sender<FailureStreak>>,
-    pub(crate) results: ResultsClient<Endpoints>,
+    pub(crate) results_client: ResultsClient<Endpoints>,
     /// False for a single-process run, whose files go straight into its results directory.
     pub(crate) stores_attachments: bool,
 }
@@ -46,7 +46,7 @@ struct FailureStreak {
     is_outage: bool,
 }
 
-/// A claim was refused, because the coordinator with this name is active.
+/// The name of the active coordinator, returned when a claim to the active role is refused.
 pub(crate) struct ActiveCoordinatorName(pub(crate) String);
 
 impl FailureStreak {
@@ -59,10 +59,15 @@ impl Ledger {
     pub(crate) fn new(channel: Endpoints) -> Self {
         let limit = multibeam_proto::MAX_MESSAGE_BYTES;
         let results = ResultsClient::new(channel.clone()).max_decoding_message_size(limit);
-        let client = LedgerClient::new(Inject::new(channel))
+        let client = LedgerClient::new(InjectTraceContext::new(channel))
             .max_decoding_message_size(limit)
             .max_encoding_message_size(limit);
-        Self { client, failure_streak: Arc::default(), results, stores_attachments: false }
+        Self {
+            client,
+            failure_streak: Arc::default(),
+            results_client: results,
+            stores_attachments: false,
+        }
     }
 
     /// A client for a long-running coordinator service, which also stores attachments.
@@ -135,9 +140,9 @@ impl Ledger {
         }
     }
 
-    /// Asks to become the active coordinator; with `take_over` even if another one is active and alive. The
-    /// error of the inner result names the active one.
-    pub(crate) async fn claim(
+    /// Asks to become the active coordinator. With `take_over`, the claim replaces even a live coordinator. The inner
+    /// result holds the new epoch or, if another coordinator is active (`InOffice`), that coordinator's name.
+    pub(crate) async fn claim_active_role(
         &self,
         coordinator: &str,
         take_over: bool,
@@ -155,7 +160,7 @@ impl Ledger {
         }
     }
 
-    /// Reports that the coordinator of this epoch is alive. Returns the newest epoch.
+    /// Sends a heartbeat (the `attend` RPC) for the coordinator of this epoch. Returns the newest epoch.
     pub(crate) async fn heartbeat(&self, epoch: Epoch) -> Result<Epoch, Status> {
         let request = AttendRequest { epoch: epoch.0, leaves: false };
         let response = self.track_availability(self.client.clone().attend(request).await)?;
@@ -169,7 +174,7 @@ impl Ledger {
         self.client.clone().attend(request).await.map(drop)
     }
 
-    /// The ledger's record of a run, with everything that it acknowledged before the call.
+    /// Reads a run's record, which includes every write that the ledger acknowledged before this call.
     pub(crate) async fn read_run_record(&self, run: &RunId) -> Result<RunRecord, Status> {
         let request =
             ReadRunRequest { run: run.0.clone(), stale: false, reads: RECORD_FORMAT.into() };
@@ -178,7 +183,7 @@ impl Ledger {
         RunRecord::decode(&bytes).map_err(|error| Status::internal(error.to_string()))
     }
 
-    /// The catalog of a target, as stored.
+    /// Reads a target's catalog (its list of specs), still encoded.
     pub(crate) async fn catalog(&self, run: &RunId, target: TargetId) -> Result<Vec<u8>, Status> {
         let request = ReadCatalogRequest { run: run.0.clone(), target: target.0 };
         concatenate_chunks(
@@ -188,13 +193,13 @@ impl Ledger {
     }
 
     /// How long specs took in earlier runs.
-    pub(crate) async fn history(&self) -> Result<History, Status> {
-        let bytes = self.history_encoded().await?;
+    pub(crate) async fn timing_history(&self) -> Result<History, Status> {
+        let bytes = self.encoded_timing_history().await?;
         History::decode(&bytes).map_err(|error| Status::internal(error.to_string()))
     }
 
     /// How long specs took in earlier runs, still encoded.
-    pub(crate) async fn history_encoded(&self) -> Result<Vec<u8>, Status> {
+    pub(crate) async fn encoded_timing_history(&self) -> Result<Vec<u8>, Status> {
         let request = ReadHistoryRequest { stale: false };
         concatenate_chunks(
             self.track_and_explain(self.client.clone().read_history(request).await)?.into_inner(),
@@ -202,7 +207,7 @@ impl Ledger {
         .await
     }
 
-    pub(crate) async fn runs(&self) -> Result<Vec<RunRow>, Status> {
+    pub(crate) async fn list_runs(&self) -> Result<Vec<RunRow>, Status> {
         let answer = self.client.clone().list_runs(ListRunsRequest { stale: false }).await;
         Ok(self.track_and_explain(answer)?.into_inner().runs)
     }

@@ -4,10 +4,10 @@
 //! The coordinator has no database. Every decision goes to the ledger first and to a worker second, so a run's whole
 //! state can be read back from the ledger.
 //!
-//! Data flow: [`service`] receives a message from a worker's stream. [`hub`], a single task that owns all state, passes
+//! Data flow: `service` receives a message from a worker's stream. `hub`, a single task that owns all state, passes
 //! it to the matching `run`, which feeds the scheduler. The scheduler's decisions go through the run's `committer` into
 //! the ledger, and from there through the hub to workers and watchers. A hub exists while this coordinator is the
-//! active one ([`election`]).
+//! active one (`election`).
 
 mod attachments;
 mod catalog;
@@ -38,5 +38,7 @@ mod workers;
 
 pub use election::{Hub, HubError};
 pub use proxy::ResultsProxy;
-pub use service::narrow::Narrow;
+pub use service::spec_filter::CatalogFilter;
 pub use service::{CoordinatorService, new_run_id, random_seed};
+
+pub use crate::compat::root_names::*;

@@ -20,7 +20,7 @@ use crate::run::{Forecast, RunSetup, RunSubscription};
 use crate::survivors::SurvivingProcesses;
 use crate::workers::WorkerStreamSender;
 
-/// The maximum size of a compressed catalog, which must fit into one ledger command.
+/// The maximum size of a compressed catalog (a target's list of specs), which must fit into one ledger command.
 pub(crate) const MAX_COMPRESSED_CATALOG_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES / 2;
 
 /// A message to the hub.
@@ -29,7 +29,7 @@ pub(crate) enum HubMessage {
     /// A worker opened a stream.
     Connected { hello: Hello, stream: u64, sender: WorkerStreamSender },
     /// A worker has sent a message.
-    FromWorker { worker: WorkerId, number: u64, acknowledged: u64, message: WorkerMessage },
+    FromWorker { worker: WorkerId, sequence_number: u64, acknowledged: u64, message: WorkerMessage },
     /// A worker with `processes: auto` reported its cluster's load.
     LoadMeasured { worker: WorkerId, load: Load },
     /// A stream ended.
@@ -53,14 +53,14 @@ pub(crate) enum HubMessage {
     Abandon { run: RunId },
     /// The user does not want to wait for the clean-up of a stopped run.
     CutTeardownShort { run: RunId },
-    /// The in-process ledger started (`true`) or stopped waiting for its disk.
+    /// Whether the in-process ledger is now waiting for its disk. Sent on each change.
     LedgerStalled(bool),
-    /// Asks for a reply once no suite process from before a resume can still be alive.
-    AwaitSurvivors { survivors: SurvivingProcesses, reply: oneshot::Sender<()> },
+    /// Sent before a run is resumed. The hub replies once all of the run's old suite processes must have exited.
+    AwaitSurvivorsExit { survivors: SurvivingProcesses, reply: oneshot::Sender<()> },
     /// A forecast for a run is done, with the CPU time that it took. `None` if it failed.
     ForecastDone { run: RunId, forecast: Option<(Forecast, Duration)> },
     /// Asks for the queued runs, and the run that each one waits for.
-    Queue { reply: oneshot::Sender<BTreeMap<RunId, RunId>> },
+    ListQueuedRuns { reply: oneshot::Sender<BTreeMap<RunId, RunId>> },
     /// Asks for a run's timeline: its planned schedule and its incidents.
     Timeline { run: RunId, reply: oneshot::Sender<Option<Timeline>> },
     /// Asks for the ids of the runs that end from now on.

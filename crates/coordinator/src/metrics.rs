@@ -73,7 +73,7 @@ impl CoordinatorMetrics {
 
     /// Counts decisions that took effect in the ledger.
     pub(crate) fn count_committed(&self, outcome: &CommitOutcome) {
-        self.assignments.inc_by(outcome.assignments);
+        self.assignments.inc_by(outcome.assignment_count);
         let is_loss = |decision: &&Decision| matches!(decision, Decision::Lose { .. });
         self.attempts_lost.inc_by(outcome.ended_attempts.iter().filter(is_loss).count() as u64);
     }

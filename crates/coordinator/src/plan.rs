@@ -6,29 +6,32 @@ use std::time::Duration;
 
 #[doc(hidden)]
 pub use multibeam_forecast::Environment;
-use multibeam_forecast::{ClusterScenario, Conditions, Costs, Scenario, TargetScenario};
+use multibeam_forecast::{ClusterScenario, Conditions, ProcessOverheads, Scenario, TargetScenario};
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
-use multibeam_history::Durations;
+use multibeam_history::DurationEstimator;
 use multibeam_model::compat::runs_as_ginkgo;
 use multibeam_model::load::{AUTO, Load, MAX_PROCESSES};
 use multibeam_model::plan::{BuiltInLimit, GroupPlan, TargetPlan};
 use multibeam_model::run::{ClusterSpec, Limits, RunSpec, SpecTimeout, TagLimit};
 use multibeam_model::{ClusterId, GroupId, TargetId};
-pub use multibeam_sched::Bounds;
+pub use multibeam_sched::ConcurrencyBounds;
 use multibeam_sched::Hints;
 
 pub use crate::compat::plan_names::*;
 
-/// The plan of a target: its groups with at least one selected spec.
+/// Builds a target's plan from its groups that have at least one selected spec.
+///
+/// Specs with identical text need care. Serial groups that share a spec text get the same `twin` number. A parallel
+/// group that shares a serial spec's text gets `avoid_first`, which keeps it off Ginkgo's process 1.
 #[must_use]
 pub fn target_plan(
     target: TargetId,
     catalog: &Catalog,
-    durations: &Durations,
+    durations: &DurationEstimator,
     limits: &Limits,
 ) -> TargetPlan {
-    let shared_with_serial = catalog.groups_hit_by_serial_skips(&BTreeSet::new());
-    let group = |id: usize, specs: &[SpecIndex], serial: bool| GroupPlan {
+    let sharing_serial_text = catalog.groups_hit_by_serial_skips(&BTreeSet::new());
+    let plan_group = |id: usize, specs: &[SpecIndex], serial: bool| GroupPlan {
         id: group_id(id),
         serial,
         reports: to_u32(specs.len()),
@@ -44,8 +47,8 @@ pub fn target_plan(
     for index in catalog.selected_groups() {
         let position = index.0 as usize;
         groups.push(GroupPlan {
-            avoid_first: shared_with_serial.contains(&index),
-            ..group(position, &catalog.groups[position], false)
+            avoid_first: sharing_serial_text.contains(&index),
+            ..plan_group(position, &catalog.groups[position], false)
         });
     }
     let serial = Vec::from_iter(catalog.selected_serial_groups().map(|index| index.0 as usize));
@@ -54,7 +57,8 @@ pub fn target_plan(
             .map(|id| catalog.spec(id).match_text())
     });
     for (position, twin) in serial.iter().zip(twin_numbers(texts)) {
-        let plan = group(catalog.groups.len() + position, &catalog.serial_groups[*position], true);
+        let plan =
+            plan_group(catalog.groups.len() + position, &catalog.serial_groups[*position], true);
         groups.push(GroupPlan { twin: Some(twin), ..plan });
     }
     TargetPlan { target, groups }
@@ -62,18 +66,18 @@ pub fn target_plan(
 
 /// Like [`target_plan`], but adds the built-in concurrency limits that Kubernetes' suite needs.
 #[must_use]
-pub fn plan_in_run(
+pub fn plan_with_built_in_limits(
     run: &RunSpec,
     target: TargetId,
     catalog: &Catalog,
-    durations: &Durations,
+    durations: &DurationEstimator,
 ) -> TargetPlan {
     let mut plan = target_plan(target, catalog, durations, &run.limits);
     if run.targets.get(target.0 as usize).is_some_and(|target| runs_as_ginkgo(&target.suite)) {
         return plan;
     }
-    // Disruptive groups run only on process 1. `avoid_first` groups cannot run there, because they share a serial
-    // spec's text, so they get no built-in limit. Kubernetes' suite has no such groups.
+    // A built-in limit can restrict a group to Ginkgo's process 1, as it does for disruptive groups. Groups with
+    // `avoid_first` cannot run on process 1, so they get no built-in limit. Kubernetes' suite has no such groups.
     for group in plan.groups.iter_mut().filter(|group| !group.avoid_first) {
         let specs = specs_of_group(catalog, group.id);
         let has_unknown_load = !group.serial
@@ -89,7 +93,10 @@ pub fn plan_in_run(
 
 /// How much the durations of a target's groups vary, each as a fraction of the expected duration.
 #[must_use]
-pub fn target_spread(catalog: &Catalog, durations: &Durations) -> BTreeMap<GroupId, f64> {
+pub fn relative_duration_spreads(
+    catalog: &Catalog,
+    durations: &DurationEstimator,
+) -> BTreeMap<GroupId, f64> {
     let groups = catalog.groups.iter().chain(&catalog.serial_groups);
     let spread = |specs: &Vec<SpecIndex>| {
         let estimates =
@@ -105,9 +112,10 @@ pub fn target_spread(catalog: &Catalog, durations: &Durations) -> BTreeMap<Group
     spreads.collect()
 }
 
-/// Scheduling hints for a target: the weight of each group, and the parallel groups whose durations are guesses.
+/// Scheduling hints for a target: each group's weight (its load on the cluster), and the parallel groups whose
+/// durations are guesses.
 #[must_use]
-pub fn target_hints(catalog: &Catalog, durations: &Durations) -> Hints {
+pub fn target_hints(catalog: &Catalog, durations: &DurationEstimator) -> Hints {
     let mut hints = Hints::default();
     for (id, specs) in catalog.groups.iter().chain(&catalog.serial_groups).enumerate() {
         for text in selected_specs(catalog, specs).map(|spec| catalog.full_text(spec)) {
@@ -131,8 +139,8 @@ pub(crate) fn specs_of_group(catalog: &Catalog, group: GroupId) -> &[SpecIndex] 
     specs.map_or(&[], Vec::as_slice)
 }
 
-/// Maps each group of unknown load to a number that identifies its innermost Ginkgo container. Only Kubernetes' suite
-/// has such groups, so the first run of any other suite keeps Ginkgo's order.
+/// Maps each group whose load on the cluster is unknown to a number that identifies its innermost Ginkgo container. The
+/// scheduler uses the numbers to order these groups. The map is empty for suites other than Kubernetes'.
 pub(crate) fn container_numbers(catalog: &Catalog, plan: &TargetPlan) -> BTreeMap<GroupId, u32> {
     let mut numbers = BTreeMap::new();
     let unknown = plan.groups.iter().filter(|group| group.has_limit(BuiltInLimit::UnknownLoad));
@@ -147,17 +155,17 @@ pub(crate) fn container_numbers(catalog: &Catalog, plan: &TargetPlan) -> BTreeMa
 /// Whether most selected specs have no known duration. If so, no time estimate is shown.
 #[doc(hidden)]
 #[must_use]
-pub fn is_mostly_guessed(catalog: &Catalog, durations: &Durations) -> bool {
+pub fn has_mostly_guessed_durations(catalog: &Catalog, durations: &DurationEstimator) -> bool {
     let groups = catalog.groups.iter().chain(&catalog.serial_groups);
     let specs = groups.flat_map(|specs| selected_specs(catalog, specs));
     let guessed =
         specs.filter(|spec| durations.estimate(&catalog.full_text(*spec)).basis.is_guess());
-    2 * guessed.count() > catalog.selected_specs()
+    2 * guessed.count() > catalog.selected_spec_count()
 }
 
 /// The load that a forecast assumes for clusters with `processes: auto` until they are measured.
 #[must_use]
-pub fn conditions(run: &RunSpec) -> Conditions {
+pub fn assumed_load_conditions(run: &RunSpec) -> Conditions {
     let auto = (0..).map(ClusterId).zip(&run.clusters).filter(|(_, spec)| spec.processes == AUTO);
     Conditions { loads: auto.map(|(id, _)| (id, Load::ASSUMED)).collect(), hints: BTreeMap::new() }
 }
@@ -185,7 +193,7 @@ pub fn forecast_scenario(
     Scenario {
         targets: targets.collect(),
         clusters: run.clusters.iter().map(cluster).collect(),
-        costs: Costs::default(),
+        costs: ProcessOverheads::default(),
         concurrency: run.limits.concurrency.clone(),
     }
 }
@@ -197,7 +205,7 @@ fn selected_specs<'a>(
     specs.iter().copied().filter(|spec| catalog.spec(*spec).is_selected())
 }
 
-/// The longest time that one spec of the group may take; `None` if one of them has no limit.
+/// The longest timeout among the group's selected specs; `None` if any of these specs has no timeout.
 pub(crate) fn spec_timeout(
     catalog: &Catalog,
     specs: &[SpecIndex],
@@ -272,11 +280,11 @@ mod tests {
         };
         let mut catalog = catalog(vec![spec("prepares"), spec("restarts [Disruptive]")]);
         catalog.groups = vec![vec![SpecIndex(0), SpecIndex(1)]];
-        assert!(!catalog.takes_cluster(SpecIndex(1)));
+        assert!(!catalog.runs_exclusively(SpecIndex(1)));
         catalog.suite_description = multibeam_ginkgo::catalog::KUBERNETES_SUITE.to_owned();
-        assert!(catalog.takes_cluster(SpecIndex(0)));
+        assert!(catalog.runs_exclusively(SpecIndex(0)));
         catalog.specs[1].selection = Selection::Skipped;
-        assert!(!catalog.takes_cluster(SpecIndex(0)));
+        assert!(!catalog.runs_exclusively(SpecIndex(0)));
     }
 
     #[test]
@@ -287,7 +295,7 @@ mod tests {
             spec.containers = path.split(' ').map(String::from).collect();
         }
         let mut plan =
-            target_plan(TargetId(0), &catalog, &Durations::default(), &Limits::default());
+            target_plan(TargetId(0), &catalog, &DurationEstimator::default(), &Limits::default());
         for group in &mut plan.groups[..4] {
             group.tag_limits.push(BuiltInLimit::UnknownLoad as u32);
         }
@@ -320,16 +328,20 @@ mod tests {
         let secs = Duration::from_secs;
         let tagged = |tag: &str, limit| SpecTimeout { tag: Some(tag.to_owned()), limit };
         let rules = [tagged("[Slow]", secs(30)), tagged("Endless", secs(900))];
-        let of = |specs: &[u32], rules: &[SpecTimeout]| {
+        let timeout_of = |specs: &[u32], rules: &[SpecTimeout]| {
             let specs: Vec<SpecIndex> = specs.iter().copied().map(SpecIndex).collect();
             spec_timeout(&catalog, &specs, rules)
         };
-        assert_eq!(of(&[1], &rules), Some(secs(30)), "by its label");
-        assert_eq!(of(&[0, 1], &rules), None, "one has no limit");
+        assert_eq!(timeout_of(&[1], &rules), Some(secs(30)), "by its label");
+        assert_eq!(timeout_of(&[0, 1], &rules), None, "one has no limit");
         let default = SpecTimeout { tag: None, limit: secs(5) };
         let all = [rules[0].clone(), rules[1].clone(), default];
-        assert_eq!(of(&[0], &all), Some(secs(5)));
-        assert_eq!(of(&[0, 1, 2], &all), Some(secs(30)), "what is not selected does not count");
+        assert_eq!(timeout_of(&[0], &all), Some(secs(5)));
+        assert_eq!(
+            timeout_of(&[0, 1, 2], &all),
+            Some(secs(30)),
+            "what is not selected does not count"
+        );
 
         let at_most = |tag: &str| TagLimit { tag: tag.to_owned(), at_once: 1 };
         let rules = ["[Slow]", "Endless", "quick"].map(at_most);

@@ -56,8 +56,9 @@ impl ProgressService {
 impl Progress for ProgressService {
     type ListenStream = ReceiverStream<Result<AskRequest, Status>>;
 
+    /// Called by a user: broadcasts the question to the listening workers, and waits for the matching answer.
     async fn ask(&self, request: Request<AskRequest>) -> Result<Response<Report>, Status> {
-        let _ = self.coordinator.hub.active()?;
+        let _ = self.coordinator.hub.require_active()?;
         let (question, mut answers) = (request.into_inner(), self.answers.subscribe());
         let _ = self.questions.send(question.clone());
         let answered = async {
@@ -70,7 +71,7 @@ impl Progress for ProgressService {
                 }
             }
         };
-        let drain = self.coordinator.hub.spawner.drain();
+        let drain = self.coordinator.hub.spawner.drain_signal();
         tokio::select! {
             report = answered => Ok(report),
             () = drain.requested() => Err(Status::aborted("the coordinator is shutting down")),
@@ -81,6 +82,7 @@ impl Progress for ProgressService {
         }
     }
 
+    /// Called by a worker: streams users' questions about one target.
     async fn listen(
         &self,
         request: Request<ListenRequest>,
@@ -90,7 +92,7 @@ impl Progress for ProgressService {
         self.require_worker(&request, &run, target).await?;
         let hub = &self.coordinator.hub;
         let (inbox, (sender, stream)) =
-            (hub.active()?.inbox.clone(), mpsc::channel(MAX_QUEUED_MESSAGES));
+            (hub.require_active()?.inbox.clone(), mpsc::channel(MAX_QUEUED_MESSAGES));
         // Ends with the stream, or when this coordinator is no longer the active one.
         hub.spawner.spawn_until_drain("questions for a worker", async move {
             loop {
@@ -111,6 +113,7 @@ impl Progress for ProgressService {
         Ok(Response::new(ReceiverStream::new(stream)))
     }
 
+    /// Called by a worker: delivers a progress report to the users who are waiting for it.
     async fn answer(
         &self,
         request: Request<AnswerRequest>,

@@ -24,7 +24,7 @@ pub struct ResultsProxy {
 }
 
 impl ResultsProxy {
-    /// Forwards to the aggregator behind this channel, until the spawner's group drains.
+    /// Creates a proxy to `aggregator`. Log streams end when the spawner's task group starts to shut down.
     #[must_use]
     pub fn new(aggregator: Endpoints, spawner: Spawner) -> Self {
         let limit = multibeam_proto::MAX_MESSAGE_BYTES;
@@ -74,7 +74,7 @@ impl Results for ResultsProxy {
         &self,
         request: Request<FollowRequest>,
     ) -> Result<Response<Self::FollowStream>, Status> {
-        if self.spawner.drain().is_requested() {
+        if self.spawner.drain_signal().is_requested() {
             return Err(shutdown_error());
         }
         let request = request.into_inner();
@@ -82,8 +82,9 @@ impl Results for ResultsProxy {
             with_failover(|| async { self.client.clone().follow(request.clone()).await });
         let mut lines = response.await?.into_inner();
         let (sender, stream) = mpsc::channel(FOLLOW_BUFFER_SIZE);
-        let drained = self.spawner.drain().requested();
-        // A log may grow for hours. At shutdown, the reader has to get the rest from another coordinator.
+        let drained = self.spawner.drain_signal().requested();
+        // A followed log may grow for hours, so shutdown ends the stream instead of waiting for it. The reader then has
+        // to get the rest from another coordinator.
         self.spawner.spawn("follower", async move {
             tokio::pin!(drained);
             loop {
@@ -96,7 +97,7 @@ impl Results for ResultsProxy {
                 let is_last = next.is_err();
                 let sent = tokio::select! {
                     sent = sender.send(next) => sent.is_ok(),
-                    // A reader that is this slow only sees the end of the stream.
+                    // If the reader's buffer is full at shutdown, close the stream without sending the shutdown error.
                     () = &mut drained, if !is_last => false,
                 };
                 if is_last || !sent {

@@ -1,6 +1,6 @@
-//! Reconciles worker updates with the ledger's record. The update about a failed spec can be lost with its worker
-//! although the spec's report is durable. The ledger is authoritative, so it is read whenever it may have results that
-//! no worker has announced. An attempt is *sealed* once the ledger has its final result.
+//! Reconciles the scheduler's view of a run with the ledger, the durable record. A worker can die after it has stored a
+//! failed spec's report, but before it has told the coordinator. The ledger is authoritative, so it is read whenever it
+//! may have such unannounced results. An attempt is *sealed* once the ledger has its final result.
 
 use std::collections::BTreeMap;
 
@@ -17,41 +17,46 @@ use crate::effects::Effect;
 #[derive(Debug, Default)]
 pub(crate) struct LedgerReplies {
     /// Attempts that the ledger has marked as lost or returned.
-    pub(crate) ended: Vec<AttemptId>,
+    pub(crate) lost_or_returned: Vec<AttemptId>,
     /// Attempts that could not be marked as lost or returned, because they were already sealed.
     pub(crate) already_sealed: Vec<AttemptId>,
     /// Assignments that were refused.
-    pub(crate) refused: Vec<(AttemptId, Refusal)>,
+    pub(crate) refused_assignments: Vec<(AttemptId, Refusal)>,
 }
 
 impl LedgerReplies {
     /// Whether the replies reveal sealed attempts that the scheduler may not know about.
-    pub(crate) fn reveal_sealed_attempts(&self) -> bool {
+    pub(crate) fn mentions_sealed_attempts(&self) -> bool {
         let is_done = |(_, refusal): &(AttemptId, Refusal)| *refusal == Refusal::GroupDone;
-        !self.already_sealed.is_empty() || self.refused.iter().any(is_done)
+        !self.already_sealed.is_empty() || self.refused_assignments.iter().any(is_done)
     }
 
-    /// The inputs for the scheduler, in order. Sealed attempts come first: otherwise the scheduler assumes that a group
-    /// whose assignment was refused has passed, and may end a target because of that. If
-    /// [`Self::reveal_sealed_attempts`] is true, `record` must have been read after the replies.
+    /// Converts the replies to scheduler inputs, in this order: attempts that turned out to be sealed (`LossVoided`),
+    /// accepted losses and returns (`EndsTaken`), and refused assignments (`CommitRefused`).
+    ///
+    /// Sealed attempts must come first. Otherwise the scheduler would assume that a group refused as already done has
+    /// passed, and might end the target with the wrong verdict.
+    ///
+    /// If [`Self::mentions_sealed_attempts`] is true, `record` must have been read after the replies arrived.
     pub(crate) fn into_scheduler_inputs(self, record: Option<&RunRecord>) -> Vec<Input> {
         let sealed = record.map(|record| self.sealed_attempts(record)).unwrap_or_default();
         let sealed = sealed.into_iter();
         let mut inputs: Vec<Input> =
             sealed.map(|(attempt, failed)| Input::LossVoided { attempt, failed }).collect();
-        if !self.ended.is_empty() {
-            inputs.push(Input::EndsTaken { attempts: self.ended });
+        if !self.lost_or_returned.is_empty() {
+            inputs.push(Input::EndsTaken { attempts: self.lost_or_returned });
         }
-        if !self.refused.is_empty() {
-            inputs.push(Input::CommitRefused { refused: self.refused });
+        if !self.refused_assignments.is_empty() {
+            inputs.push(Input::CommitRefused { refused: self.refused_assignments });
         }
         inputs
     }
 
     /// The attempts that turned out to be sealed instead of lost or returned, and whether each has a failed spec.
     fn sealed_attempts(&self, record: &RunRecord) -> BTreeMap<AttemptId, bool> {
-        let done = self.refused.iter().filter(|(_, refusal)| *refusal == Refusal::GroupDone);
-        let earlier = done.flat_map(|(refused, _)| {
+        let refused_as_done =
+            self.refused_assignments.iter().filter(|(_, refusal)| *refusal == Refusal::GroupDone);
+        let earlier_sealed_attempts = refused_as_done.flat_map(|(refused, _)| {
             let attempts = record
                 .group(refused.target, refused.group)
                 .into_iter()
@@ -60,16 +65,21 @@ impl LedgerReplies {
             sealed.map(|sealed| AttemptId { number: sealed.number, ..*refused })
         });
         let failed = |id: AttemptId| record.attempt(id).is_some_and(AttemptRecord::has_failed);
-        self.already_sealed.iter().copied().chain(earlier).map(|id| (id, failed(id))).collect()
+        self.already_sealed
+            .iter()
+            .copied()
+            .chain(earlier_sealed_attempts)
+            .map(|id| (id, failed(id)))
+            .collect()
     }
 }
 
 /// Whether an effect contains the verdict of a target or of the run.
 pub(crate) fn contains_verdict(effect: &Effect) -> bool {
-    let ends = |decision: &Decision| {
+    let is_verdict = |decision: &Decision| {
         matches!(decision, Decision::EndTarget { .. } | Decision::EndRun { .. })
     };
-    effect.decisions.iter().any(ends)
+    effect.decisions.iter().any(is_verdict)
 }
 
 /// Downgrades passing verdicts if the ledger has a failure.
@@ -109,7 +119,7 @@ fn has_failed(record: &RunRecord, target: TargetId) -> bool {
     let groups = record.targets.get(&target).into_iter().flat_map(|target| target.groups.values());
     let mut reports = groups.flat_map(|group| group.best_reports().into_values());
     let sessions = record.sessions.iter().filter(|(_, session)| session.target == target);
-    let mut nodes = sessions.flat_map(|(id, _)| record.counted_nodes(*id));
+    let mut nodes = sessions.flat_map(|(id, _)| record.counted_suite_nodes(*id));
     reports.any(|(_, report)| report.state.is_failure())
         || nodes.any(|(.., node)| node.state.is_failure())
 }

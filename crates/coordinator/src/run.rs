@@ -7,18 +7,18 @@ mod health;
 mod incidents;
 mod ledger_counts;
 mod measurements;
-mod perform;
 mod prepare;
 mod queue;
-mod refuse;
+mod refusals;
 mod restore;
+mod scheduler_outputs;
 mod silent_workers;
 mod skips;
 mod spans;
 mod subscription;
 mod suite;
 mod timeline;
-mod unconfirmed;
+mod unconfirmed_losses;
 mod watchers;
 mod workers;
 
@@ -32,7 +32,7 @@ use multibeam_forecast::Environment;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Decision;
 use multibeam_model::event::{Event, EventKind};
-use multibeam_model::known::KnownFailures;
+use multibeam_model::known_failures::KnownFailures;
 use multibeam_model::link::{CoordinatorMessage, ProcessEvent};
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::record::{CatalogRecord, RunRecord};
@@ -41,20 +41,20 @@ use multibeam_model::status::RunStatus;
 use multibeam_model::{
     ClusterId, Moment, ProcessId, RunId, SessionId, TargetId, Timestamp, WorkerId,
 };
-use multibeam_sched::{Input, RecoveredRun, RunShape, Scheduler, TargetShape};
+use multibeam_sched::{Input, RecoveredRun, Scheduler, SchedulerConfig, SchedulerTarget};
 use multibeam_text::version::ClusterVersion;
 use silent_workers::SilentWorkers;
 use skips::DeferredResults;
 use spans::Spans;
 use suite::SuiteDigests;
 use tokio::sync::broadcast;
-use unconfirmed::UnconfirmedAttempts;
+use unconfirmed_losses::UnconfirmedAttempts;
 
 use crate::catalog::ReceivedCatalog;
 use crate::effects::Effect;
 use crate::effects::EffectSender;
 use crate::expected_durations::ExpectedDurations;
-use crate::plan::{conditions, forecast_scenario};
+use crate::plan::{assumed_load_conditions, forecast_scenario};
 
 pub(crate) use forecast::Forecast;
 pub(crate) use subscription::RunSubscription;
@@ -62,7 +62,7 @@ pub(crate) use subscription::RunSubscription;
 /// How many events a slow watcher may fall behind before it gets a new snapshot instead.
 const EVENT_BUFFER_SIZE: usize = 4096;
 
-/// How long the workers of a run may take to connect before watchers are told that it waits for them.
+/// How long a run's workers may take to connect before watchers are warned about the missing workers.
 const WORKER_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The data needed to start, resume, or take over a run.
@@ -80,15 +80,16 @@ pub(crate) struct RunSetup {
     pub(crate) recovered: Option<RecoveredRun>,
     /// The ledger's record of the run from before a resume or a takeover.
     pub(crate) prior_record: Option<Arc<RunRecord>>,
-    /// Catalogs read from the ledger: all of them after a takeover, otherwise only those of ended targets.
+    /// Catalogs (lists of specs) read from the ledger: every target's after a takeover, otherwise only the catalogs of
+    /// targets that have ended.
     pub(crate) stored_catalogs: BTreeMap<TargetId, ReceivedCatalog>,
     /// The holder name to write into the clusters' run locks.
     pub(crate) lock_holder: String,
 }
 
 impl RunSetup {
-    /// Whether the run starts without waiting for its clusters: either its suite is still running under an earlier
-    /// coordinator, or it is cancelled and only has to end.
+    /// Whether the run starts without waiting for its clusters to be free. This applies after a takeover, if the run's
+    /// suite is already running, or if the run is cancelled and only has to end.
     pub(crate) fn skips_queue(&self) -> bool {
         let takeover = self.recovered.as_ref().and_then(|recovered| recovered.takeover.as_ref());
         takeover
@@ -96,21 +97,21 @@ impl RunSetup {
     }
 }
 
-/// A run that is in progress, or over and can still be watched.
+/// A run that is queued, in progress, or recently ended and kept for watchers.
 #[derive(Debug)]
 pub(crate) struct ActiveRun {
     id: RunId,
     spec: RunSpec,
     expected_durations: ExpectedDurations,
     known_failures: KnownFailures,
-    measurements: SpecDurationCollector,
-    /// For each process, the start time of the last spec for which a "waiting for" note was shown.
-    last_noted_spec: BTreeMap<ProcessId, Timestamp>,
+    measured_durations: SpecDurationCollector,
+    /// For each process, the start time of the last spec for which watchers were told what the spec is waiting for.
+    last_noted_spec_start: BTreeMap<ProcessId, Timestamp>,
     forecasts: Forecasts,
     seed: i64,
     lock_holder: String,
     scheduler: Scheduler,
-    targets: Vec<Target>,
+    targets: Vec<TargetState>,
     /// The cluster that each worker of this run belongs to.
     workers: BTreeMap<WorkerId, ClusterId>,
     /// The target and cluster of each session (one Ginkgo run on one cluster).
@@ -124,14 +125,15 @@ pub(crate) struct ActiveRun {
     effects: EffectSender,
     outgoing_messages: Vec<(WorkerId, CoordinatorMessage)>,
     status: RunStatus,
-    timeline_recorder: timeline::Recorder,
+    timeline_recorder: timeline::DurableRecorder,
     events: broadcast::Sender<Event>,
     /// The state before a resume or a takeover, for the scheduler.
     recovered: Option<RecoveredRun>,
     /// The ledger's record from before a resume or a takeover. Its results are shown when the run starts.
     prior_record: Option<Arc<RunRecord>>,
     stored_catalogs: BTreeMap<TargetId, ReceivedCatalog>,
-    unconfirmed: UnconfirmedAttempts,
+    /// Attempts declared lost or returned, for which the ledger has not yet replied.
+    unconfirmed_losses: UnconfirmedAttempts,
     deferred_results: DeferredResults,
     /// Whether the run waits for its turn because another run uses one of its clusters.
     queued: bool,
@@ -146,12 +148,12 @@ pub(crate) struct ActiveRun {
 
 /// A target of the run.
 #[derive(Debug, Default)]
-struct Target {
+struct TargetState {
     /// The suite's specs, once they were sent to the ledger.
     catalog: Option<Arc<Catalog>>,
-    /// The suite chosen for the target, and a worker that has it.
+    /// The digests of the suite binary that the target's workers must use, and a worker that has this binary.
     chosen_suite: Option<(WorkerId, SuiteDigests)>,
-    /// The suites of workers that are not yet accepted or refused.
+    /// The suite digests reported by workers that are not yet accepted or refused.
     pending_suites: BTreeMap<WorkerId, SuiteDigests>,
     /// All workers that have prepared the target.
     prepared_workers: BTreeSet<WorkerId>,
@@ -166,8 +168,8 @@ struct Target {
     /// The catalog that was in the ledger before a resume or a takeover.
     stored_catalog: Option<CatalogRecord>,
     /// The first worker that reported its cluster's version, and that version.
-    version: Option<(String, ClusterVersion)>,
-    /// Other builds of `version` that users were already warned about.
+    first_cluster_version: Option<(String, ClusterVersion)>,
+    /// Other builds of the same cluster version that users were already warned about.
     other_builds: BTreeSet<ClusterVersion>,
     /// Whether the target cannot run.
     is_refused: bool,
@@ -175,7 +177,7 @@ struct Target {
     already_ended: bool,
 }
 
-impl Target {
+impl TargetState {
     /// A target, with the ledger's record of it from before a resume or a takeover.
     fn new(prior: Option<&RunRecord>, id: TargetId) -> Self {
         let prior = prior.and_then(|record| record.targets.get(&id));
@@ -206,14 +208,18 @@ impl ActiveRun {
         } = setup;
         let warning = expected_durations.warning.clone();
         let empty_plan = |target| (TargetPlan { target, groups: Vec::new() }, BTreeMap::new());
-        let assumed = Environment { loads: conditions(&spec).loads, ..Environment::default() };
-        let forecasts =
-            Forecasts::new(forecast_scenario(&spec, empty_plan), assumed, recovered.is_some());
-        let shape = RunShape {
+        let assumed_environment =
+            Environment { loads: assumed_load_conditions(&spec).loads, ..Environment::default() };
+        let forecasts = Forecasts::new(
+            forecast_scenario(&spec, empty_plan),
+            assumed_environment,
+            recovered.is_some(),
+        );
+        let scheduler_config = SchedulerConfig {
             targets: spec
                 .targets
                 .iter()
-                .map(|target| TargetShape {
+                .map(|target| SchedulerTarget {
                     name: target.name.clone(),
                     clusters: target.clusters.iter().copied().map(ClusterId).collect(),
                 })
@@ -227,13 +233,13 @@ impl ActiveRun {
             run: run.clone(),
             name: spec.name.clone(),
             certified: spec.certified && spec.rerun_of.is_none(),
-            targets: shape.targets.iter().map(|target| target.name.clone()).collect(),
-            clusters: shape.clusters.clone(),
-            serves: shape.targets.iter().map(|target| target.clusters.clone()).collect(),
+            targets: scheduler_config.targets.iter().map(|target| target.name.clone()).collect(),
+            clusters: scheduler_config.clusters.clone(),
+            serves: scheduler_config.targets.iter().map(|target| target.clusters.clone()).collect(),
             since: resumed_at.unwrap_or(created_at),
             resumed: resumed_at.is_some(),
         };
-        let mut scheduler = Scheduler::new(shape, recovered.clone());
+        let mut scheduler = Scheduler::new(scheduler_config, recovered.clone());
         for (id, cluster) in (0..).map(ClusterId).zip(&spec.clusters) {
             scheduler.expect_slots(id, cluster.workers.saturating_mul(cluster.processes));
         }
@@ -241,15 +247,15 @@ impl ActiveRun {
             spans: Spans::start(&run, &spec, recovered.is_some()),
             targets: (0u32..)
                 .zip(&spec.targets)
-                .map(|(index, _)| Target::new(prior_record.as_deref(), TargetId(index)))
+                .map(|(index, _)| TargetState::new(prior_record.as_deref(), TargetId(index)))
                 .collect(),
             scheduler,
             id: run,
             spec,
             expected_durations,
             known_failures,
-            measurements: SpecDurationCollector::default(),
-            last_noted_spec: BTreeMap::new(),
+            measured_durations: SpecDurationCollector::default(),
+            last_noted_spec_start: BTreeMap::new(),
             forecasts,
             seed,
             lock_holder,
@@ -261,12 +267,12 @@ impl ActiveRun {
             effects,
             outgoing_messages: Vec::new(),
             status: RunStatus::default(),
-            timeline_recorder: timeline::Recorder::default(),
+            timeline_recorder: timeline::DurableRecorder::default(),
             events: broadcast::Sender::new(EVENT_BUFFER_SIZE),
             recovered,
             prior_record,
             stored_catalogs,
-            unconfirmed: UnconfirmedAttempts::default(),
+            unconfirmed_losses: UnconfirmedAttempts::default(),
             deferred_results: DeferredResults::default(),
             queued: true,
             resumed_at,
@@ -314,11 +320,11 @@ impl ActiveRun {
 
     pub(crate) fn next_deadline(&self) -> Option<Moment> {
         let deadlines = self.scheduler.next_deadline().into_iter().chain(self.connect_deadline);
-        deadlines.min().filter(|_| !self.queued && !self.is_over())
+        deadlines.min().filter(|_| !self.queued && !self.is_scheduling_finished())
     }
 
     /// Whether the scheduler has nothing more to do.
-    pub(crate) fn is_over(&self) -> bool {
+    pub(crate) fn is_scheduling_finished(&self) -> bool {
         self.scheduler.is_over()
     }
 
@@ -329,10 +335,10 @@ impl ActiveRun {
 
     /// Makes sure that nothing more of this run reaches the ledger.
     pub(crate) fn stop_committing(&self) {
-        self.effects.stop();
+        self.effects.abort_committer();
     }
 
-    pub(crate) fn watch(&self) -> RunSubscription {
+    pub(crate) fn subscribe(&self) -> RunSubscription {
         RunSubscription { status: self.status.clone(), events: self.events.subscribe() }
     }
 
@@ -359,6 +365,7 @@ impl ActiveRun {
         self.feed_scheduler(Input::Cancel { force }, now);
     }
 
+    /// Records that a worker has removed the cluster objects that a killed process left behind.
     pub(crate) fn on_cleaned_up(
         &mut self,
         worker: &WorkerId,
@@ -386,7 +393,8 @@ impl ActiveRun {
         now: Moment,
     ) {
         self.trace_process_update(&update);
-        // Only the scheduler can tell whether the failure of a suite node counts.
+        // The result of a suite node (such as `BeforeSuite`) is shown only after the scheduler has seen it, because the
+        // scheduler decides whether a failure counts. Other updates are shown first.
         let suite_node_update =
             matches!(update, ProcessEvent::SuiteNodeDone { .. }).then(|| update.clone());
         if suite_node_update.is_none() {
@@ -397,7 +405,7 @@ impl ActiveRun {
     }
 
     fn feed_scheduler(&mut self, input: Input, now: Moment) {
-        if self.is_over() {
+        if self.is_scheduling_finished() {
             return;
         }
         let mut outputs = Vec::new();
@@ -432,7 +440,7 @@ impl ActiveRun {
         (0..count.expect("a run has a bounded number of targets")).map(TargetId)
     }
 
-    fn target_mut(&mut self, target: TargetId) -> Option<&mut Target> {
+    fn target_mut(&mut self, target: TargetId) -> Option<&mut TargetState> {
         self.targets.get_mut(target.0 as usize)
     }
 }

@@ -3,10 +3,10 @@
 
 mod cancel;
 mod embedded;
-pub(crate) mod narrow;
 mod notices;
 mod resume;
 mod run_defaults;
+pub(crate) mod spec_filter;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -36,7 +36,7 @@ use crate::election::Hub;
 use crate::expected_durations::ExpectedDurations;
 use crate::messages::{HubMessage, MAX_COMPRESSED_CATALOG_BYTES};
 use crate::run::RunSetup;
-use crate::spec::{read_known_failures, read_spec};
+use crate::spec::{parse_known_failures, parse_run_spec};
 use crate::workers::STREAM_CAPACITY;
 
 /// How many timing measurements (each at most 128 KiB) go into one ledger write. Without batches, a large import would
@@ -56,10 +56,11 @@ pub struct CoordinatorService {
     resumes_complete_runs: bool,
     /// Timing history in addition to the ledger's.
     extra_history: Arc<History>,
-    /// In a single-run coordinator whose ledger has secrets encrypted: each target's suite, with the plain secrets.
-    suites: Arc<[SuiteSpec]>,
-    /// In a single-run coordinator for a shard: removes the specs of other shards.
-    spec_filter: Option<Arc<dyn narrow::Narrow>>,
+    /// Each target's suite, with its secrets in plain text. Set only in a single-run coordinator, whose ledger holds
+    /// the secrets encrypted.
+    suites_with_secrets: Arc<[SuiteSpec]>,
+    /// Deselects the specs of other shards. Set only in a single-run coordinator that runs one shard.
+    spec_filter: Option<Arc<dyn spec_filter::CatalogFilter>>,
 }
 
 type BoxStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
@@ -76,15 +77,16 @@ impl CoordinatorService {
             has_predecessors: true,
             resumes_complete_runs: false,
             extra_history,
-            suites,
+            suites_with_secrets: suites,
             spec_filter: None,
         }
     }
 
+    /// Stores a new run in the ledger and starts it. If `run` is empty, an id is generated.
     async fn create_run(&self, run: String, spec_json: Vec<u8>) -> Result<RunId, Status> {
-        let _ = self.hub.active()?;
-        let spec = self.with_secrets(read_spec(&spec_json)?);
-        let known_failures = read_known_failures(&spec_json);
+        let _ = self.hub.require_active()?;
+        let spec = self.restore_secrets(parse_run_spec(&spec_json)?);
+        let known_failures = parse_known_failures(&spec_json);
         let run = RunId(if run.is_empty() { new_run_id() } else { run });
         let seed = spec.seed.unwrap_or_else(random_seed);
         let created = wall_time();
@@ -100,7 +102,7 @@ impl CoordinatorService {
             {
                 return Err(Status::already_exists("this run has ended"));
             }
-            check_replies(replies)?;
+            fail_on_refusal(replies)?;
             Ok(expected_durations)
         });
         let expected_durations = stored.await?;
@@ -139,7 +141,8 @@ impl CoordinatorService {
         self.hub.ask(|reply| HubMessage::StartRun(Box::new(setup), reply)).await?
     }
 
-    /// Checks whether a worker may send the catalog or files of a target: its own cluster must serve that target.
+    /// Checks that a worker may upload data for a target: its certificate must be for one of the target's clusters.
+    /// `payload_kind` names the data in the error message.
     pub(crate) async fn authorize_upload(
         &self,
         peer: Option<Peer>,
@@ -151,7 +154,7 @@ impl CoordinatorService {
         let clusters = self.hub.ask(ask).await?.ok_or_else(|| {
             Status::not_found(format!("run {run} is not running, or has no target {target}"))
         })?;
-        if peer.is_some_and(|peer| clusters.iter().any(|name| peer.may_serve(name))) {
+        if peer.is_some_and(|peer| clusters.iter().any(|name| peer.may_serve_cluster(name))) {
             return Ok(());
         }
         Err(Status::permission_denied(format!(
@@ -166,6 +169,7 @@ impl Coordinator for CoordinatorService {
     type WorkStream = ReceiverStream<Result<wire::CoordinatorMessage, Status>>;
     type WatchStream = BoxStream<wire::WatchResponse>;
 
+    /// Serves a worker's bidirectional message stream.
     async fn work(
         &self,
         request: Request<Streaming<wire::WorkerMessage>>,
@@ -177,7 +181,7 @@ impl Coordinator for CoordinatorService {
         let (.., WorkerMessage::Hello(mut hello), load) = parse_worker_frame(first)? else {
             return Err(Status::invalid_argument("expected a hello as the first message"));
         };
-        if !peer.is_some_and(|peer| peer.may_serve(&hello.cluster)) {
+        if !peer.is_some_and(|peer| peer.may_serve_cluster(&hello.cluster)) {
             return Err(Status::permission_denied(format!(
                 "this certificate may not act for cluster {} (hint: `multibeam pki issue worker --name {}` makes one that may)",
                 hello.cluster, hello.cluster
@@ -186,8 +190,8 @@ impl Coordinator for CoordinatorService {
         let (sender, stream) = mpsc::channel(STREAM_CAPACITY);
         let number = self.next_stream_id.fetch_add(1, Ordering::Relaxed);
         let worker = hello.worker.clone();
-        // The stream belongs to this hub, and ends with it.
-        let active = self.hub.active()?;
+        // The stream is tied to the current hub, so it closes when this coordinator stops being active.
+        let active = self.hub.require_active()?;
         let inbox = active.inbox.clone();
         hello.slots = load.map_or(hello.slots, |load| load.processes);
         active.send(HubMessage::Connected { hello, stream: number, sender }).await?;
@@ -207,7 +211,7 @@ impl Coordinator for CoordinatorService {
                 };
                 let from_worker = HubMessage::FromWorker {
                     worker: worker.clone(),
-                    number,
+                    sequence_number: number,
                     acknowledged,
                     message,
                 };
@@ -243,12 +247,13 @@ impl Coordinator for CoordinatorService {
             }
             bytes.extend_from_slice(&chunk.data);
         }
-        let received = self.read_catalog(&run, target, digest, bytes).await?;
+        let received = self.decode_and_filter_catalog(&run, target, digest, bytes).await?;
         let catalog = HubMessage::Catalog { run, target, catalog: Box::new(received) };
-        self.hub.active()?.send(catalog).await?;
+        self.hub.require_active()?.send(catalog).await?;
         Ok(Response::new(wire::UploadCatalogResponse {}))
     }
 
+    /// Receives a worker's notice, such as a warning.
     async fn tell(
         &self,
         request: Request<wire::TellRequest>,
@@ -262,7 +267,7 @@ impl Coordinator for CoordinatorService {
     ) -> Result<Response<wire::SubmitResponse>, Status> {
         let wire::SubmitRequest { spec_json, resume_run, force, run } = request.into_inner();
         let run = match resume_run {
-            Some(run) => self.resume(RunId(run), force).await?,
+            Some(run) => self.resume_run(RunId(run), force).await?,
             None => self.create_run(run, spec_json.into()).await?,
         };
         Ok(Response::new(wire::SubmitResponse { run: run.0 }))
@@ -275,8 +280,8 @@ impl Coordinator for CoordinatorService {
         let run = RunId(request.into_inner().run);
         let subscription = self.subscribe(&run).await?;
         let (sender, stream) = mpsc::channel(64);
-        let (this, drain) = (self.clone(), self.hub.spawner.drain());
-        // Ends with the run, with the watcher, or with this coordinator.
+        let (this, drain) = (self.clone(), self.hub.spawner.drain_signal());
+        // This task ends when the run ends, the client disconnects, or this coordinator shuts down.
         self.hub.spawner.spawn("watcher", async move {
             let end = tokio::select! {
                 end = this.stream_events(run, subscription, &sender) => end,
@@ -301,10 +306,10 @@ impl Coordinator for CoordinatorService {
         &self,
         _request: Request<wire::ListRunsRequest>,
     ) -> Result<Response<wire::ListRunsResponse>, Status> {
-        let _ = self.hub.active()?;
-        let mut runs = self.hub.ledger.runs().await?;
+        let _ = self.hub.require_active()?;
+        let mut runs = self.hub.ledger.list_runs().await?;
         // Only this coordinator knows which runs are queued.
-        let waits_for = self.hub.ask(|reply| HubMessage::Queue { reply }).await?;
+        let waits_for = self.hub.ask(|reply| HubMessage::ListQueuedRuns { reply }).await?;
         for row in runs.iter_mut().filter(|row| row.state() == RunState::Running) {
             if let Some(behind) = waits_for.get(&RunId(row.run.clone())) {
                 row.set_state(RunState::Queued);
@@ -332,9 +337,9 @@ impl Coordinator for CoordinatorService {
         &self,
         _request: Request<wire::ReadHistoryRequest>,
     ) -> Result<Response<Self::ReadHistoryStream>, Status> {
-        let _ = self.hub.active()?;
-        let history = self.hub.ledger.history_encoded().await?;
-        Ok(in_chunks(history.into()))
+        let _ = self.hub.require_active()?;
+        let history = self.hub.ledger.encoded_timing_history().await?;
+        Ok(chunked_response(history.into()))
     }
 
     type ReadTimelineStream = Self::ReadHistoryStream;
@@ -347,21 +352,22 @@ impl Coordinator for CoordinatorService {
         let local = self.hub.ask(|reply| HubMessage::Timeline { run: run.clone(), reply }).await?;
         let mut timeline = self.hub.ledger.timeline(&run).await?;
         local.into_iter().for_each(|local| timeline.add(local));
-        Ok(in_chunks(to_json_bytes(&timeline)?))
+        Ok(chunked_response(to_json_bytes(&timeline)?))
     }
 
+    /// Imports spec durations into the ledger's timing history.
     async fn learn(
         &self,
         request: Request<wire::LearnRequest>,
     ) -> Result<Response<wire::LearnResponse>, Status> {
-        let _ = self.hub.active()?;
+        let _ = self.hub.require_active()?;
         let history = History::decode(&request.into_inner().history)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         let measurements =
             history.measurements().into_iter().flat_map(Measurement::parts).map(Command::Learn);
         self.fail_on_ledger_outage(async {
             for batch in measurements.collect::<Vec<_>>().chunks(MEASUREMENT_BATCH_SIZE) {
-                check_replies(self.hub.ledger.propose(batch).await?)?;
+                fail_on_refusal(self.hub.ledger.propose(batch).await?)?;
             }
             Ok(Response::new(wire::LearnResponse {}))
         })
@@ -374,6 +380,8 @@ pub(crate) fn shutdown_error() -> Status {
     Status::unavailable("this coordinator is shutting down (hint: ask the active one again)")
 }
 
+/// Splits a worker's frame into its sequence number, the last sequence number that the worker acknowledges, the
+/// message, and an optional cluster load measurement.
 fn parse_worker_frame(
     frame: wire::WorkerMessage,
 ) -> Result<(u64, u64, WorkerMessage, Option<Load>), Status> {
@@ -383,7 +391,9 @@ fn parse_worker_frame(
     Ok((number, acknowledged, message, load.map(Load::from)))
 }
 
-fn in_chunks(bytes: bytes::Bytes) -> Response<BoxStream<multibeam_proto::aggregator::v1::Chunk>> {
+fn chunked_response(
+    bytes: bytes::Bytes,
+) -> Response<BoxStream<multibeam_proto::aggregator::v1::Chunk>> {
     let chunk = |data| Ok(multibeam_proto::aggregator::v1::Chunk { data });
     Response::new(Box::pin(tokio_stream::iter(multibeam_proto::chunks(bytes).map(chunk))))
 }
@@ -394,7 +404,7 @@ fn to_json_bytes<T: serde::Serialize>(value: &T) -> Result<bytes::Bytes, Status>
 }
 
 /// Turns the first refusal into an error of the call.
-fn check_replies(replies: Vec<Reply>) -> Result<(), Status> {
+fn fail_on_refusal(replies: Vec<Reply>) -> Result<(), Status> {
     for reply in replies {
         if let Reply::Refused(refusal) = reply {
             return Err(match refusal {

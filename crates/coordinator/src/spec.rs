@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use multibeam_model::known::KnownFailures;
+use multibeam_model::known_failures::KnownFailures;
 use multibeam_model::run::RunSpec;
 use tonic::Status;
 
-/// The upper bound for each of a run's timeouts. Run files allow only a day.
+pub use crate::compat::spec_names::*;
+
+/// A sanity limit for each of a run's timeouts. Run files have their own, stricter limit of one day.
 const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 86_400);
 
 /// Parses a run's configuration as stored in the ledger. Cluster numbers are checked, because they are later used as
@@ -15,7 +17,7 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 86_400);
 /// # Errors
 /// [`tonic::Code::InvalidArgument`] if it cannot be parsed, refers to a missing cluster, has a concurrency limit of
 /// zero, or has a timeout that is too long.
-pub fn read_spec(bytes: &[u8]) -> Result<RunSpec, Status> {
+pub fn parse_run_spec(bytes: &[u8]) -> Result<RunSpec, Status> {
     let spec: RunSpec = serde_json::from_slice(bytes)
         .map_err(|error| Status::invalid_argument(format!("the run cannot be read: {error}")))?;
     let limits = &spec.limits;
@@ -44,9 +46,9 @@ pub fn read_spec(bytes: &[u8]) -> Result<RunSpec, Status> {
     }
 }
 
-/// The known failures that were submitted with a run. They only affect where specs run, so a parse error gives an empty
-/// list.
-pub(crate) fn read_known_failures(bytes: &[u8]) -> KnownFailures {
+/// Parses the known failures that were submitted with a run. A parse error gives an empty list, which is harmless: the
+/// coordinator uses known failures only to judge cluster health.
+pub(crate) fn parse_known_failures(bytes: &[u8]) -> KnownFailures {
     serde_json::from_slice(bytes).unwrap_or_default()
 }
 
@@ -60,7 +62,7 @@ mod tests {
             let spec = format!(
                 r#"{{"name":"n","certified":false,"rerunOf":null,"failFast":false,"seed":null,"targets":[],"clusters":[],"matrixJunit":false,"limits":{{"attempts":3,"lease":{{"secs":60,"nanos":0}},"heartbeat":{{"secs":5,"nanos":0}},"noWorker":{{"secs":1,"nanos":0}},"clusterUnready":{{"secs":1,"nanos":0}},"grace":{{"secs":1,"nanos":0}},"specTimeouts":[],"spool":1,"cleanup":true{limits}}}}}"#
             );
-            read_spec(spec.as_bytes()).map(drop).map_err(|status| status.message().to_owned())
+            parse_run_spec(spec.as_bytes()).map(drop).map_err(|status| status.message().to_owned())
         };
         assert_eq!(read(""), Ok(()));
         let one =

@@ -15,8 +15,8 @@ use tonic::Status;
 
 use crate::clock::Clock;
 
-/// How many messages may wait for one stream. A worker that reads too slowly loses its stream, and gets
-/// everything again on the next one.
+/// How many messages may be queued on one stream. If the queue overflows, the stream is closed, and unacknowledged
+/// messages are resent when the worker reconnects.
 pub(crate) const STREAM_CAPACITY: usize = 1024;
 
 /// The sending half of a worker's stream.
@@ -26,10 +26,10 @@ pub(crate) type WorkerStreamSender = mpsc::Sender<Result<wire::CoordinatorMessag
 #[derive(Debug, Default)]
 pub(crate) struct Workers {
     active: BTreeMap<WorkerId, Worker>,
-    /// Workers that were lost or have shut down, with their last lease renewal if their processes may be alive. Their
-    /// attempts are lost, so they cannot reconnect under the same id.
+    /// Workers that were lost or have shut down, and so may not reconnect under the same id. The value is the worker's
+    /// last lease renewal, or `None` if all its processes are known to have exited.
     lost: BTreeMap<WorkerId, Option<Moment>>,
-    /// The time since which no earlier coordinator can have renewed a lease.
+    /// The time after which only this coordinator can renew leases.
     exclusive_since: Moment,
 }
 
@@ -53,7 +53,8 @@ pub(crate) struct Worker {
     processes: BTreeSet<(RunId, ProcessId)>,
 }
 
-/// Acknowledges a worker's shutdown when it is dropped, and ends the worker's stream.
+/// A guard for a worker that is shutting down. Dropping the guard acknowledges the shutdown and closes the worker's
+/// stream.
 #[derive(Debug)]
 pub(crate) struct ShutdownAck {
     worker: Worker,
@@ -135,7 +136,8 @@ impl Workers {
         }
     }
 
-    /// Notes that a message has arrived. Returns whether it is new.
+    /// Records the arrival of the message with sequence number `number`. Returns false for a duplicate or an unknown
+    /// worker. Number 0 marks a message that is never resent.
     pub(crate) fn accept_message(
         &mut self,
         worker: &WorkerId,
@@ -149,8 +151,8 @@ impl Workers {
         number == 0 || worker.inbox.accept(number)
     }
 
-    /// Sends a message, and resends it after reconnects until it is acknowledged. Orders that are too new for the
-    /// worker are dropped.
+    /// Sends a message, and resends it after reconnects until it is acknowledged. An order is dropped if the worker's
+    /// protocol version is too old to understand it.
     pub(crate) fn send(
         &mut self,
         recipient: &WorkerId,
@@ -196,10 +198,14 @@ impl Workers {
         }
     }
 
-    /// The latest time at which the lease of a worker can have been renewed, if the worker may still have
-    /// processes of a run. If it never connected, this is when earlier coordinators can have granted their
-    /// last lease.
-    pub(crate) fn last_renewal(&self, worker: &WorkerId, run: &RunId) -> Option<Moment> {
+    /// The latest possible time of a worker's last lease renewal; `None` if the worker is known to have no processes of
+    /// `run`. For a worker that never connected, returns the last moment at which an earlier coordinator could renew
+    /// leases.
+    pub(crate) fn last_lease_renewal_for_run(
+        &self,
+        worker: &WorkerId,
+        run: &RunId,
+    ) -> Option<Moment> {
         match self.active.get(worker) {
             Some(state) => {
                 let has_processes =
@@ -212,7 +218,7 @@ impl Workers {
     }
 
     /// Sends a time-sensitive message, which is never resent.
-    pub(crate) fn send_once(&mut self, recipient: &WorkerId, message: CoordinatorMessage) {
+    pub(crate) fn send_without_retry(&mut self, recipient: &WorkerId, message: CoordinatorMessage) {
         if let Some(worker) = self.active.get_mut(recipient) {
             worker.write_frame(message, Vec::new(), 0);
         }
@@ -233,11 +239,11 @@ impl Workers {
     }
 
     /// A worker's last load measurement.
-    pub(crate) fn load(&self, worker: &WorkerId) -> Option<Load> {
+    pub(crate) fn measured_load(&self, worker: &WorkerId) -> Option<Load> {
         self.active.get(worker)?.load
     }
 
-    /// The workers of a cluster, each with the reason why it finds the cluster not ready, if it does.
+    /// The workers of a cluster, each with its `unready_reason`.
     pub(crate) fn in_cluster<'a>(
         &'a self,
         name: &'a str,
@@ -276,8 +282,8 @@ impl Workers {
         Some(removed.hello)
     }
 
-    /// Removes a worker that is shutting down and has no processes left. A worker that has not sent its inventory is
-    /// kept, because its message may be meant for an earlier coordinator.
+    /// Removes a worker that has announced its shutdown and has no processes left. A worker that has not sent its
+    /// inventory is kept, because the announcement may have been meant for an earlier coordinator.
     pub(crate) fn remove_on_shutdown(
         &mut self,
         worker: &WorkerId,
@@ -292,8 +298,8 @@ impl Workers {
 }
 
 impl Worker {
-    /// The latest time at which its lease can have been renewed. A worker that has sent its inventory obeys
-    /// only this coordinator. Before that, it may not even know that there is a new one.
+    /// The latest time at which the worker's lease can have been renewed. A worker that has sent its inventory obeys
+    /// only this coordinator. Until then, it may still get renewals from the previous coordinator.
     fn lease_renewed_at(&self, exclusive_since: Moment) -> Moment {
         if self.has_inventory { self.last_heard } else { self.last_heard.max(exclusive_since) }
     }

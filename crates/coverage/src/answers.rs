@@ -1,28 +1,29 @@
-//! Common queries on the API coverage store. Each covers one Kubernetes release, and either one of its runs or all.
+//! Common queries on the database that records which Kubernetes API operations tests use. Each query covers one
+//! release, and either one run or all runs of that release.
 
 mod changes;
 mod requests;
 mod summary;
 mod todo;
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use rusqlite::{Row, params};
 use serde::Serialize;
 
 use crate::store::{Store, StoreError, decode_release, encode_release};
 
 pub use crate::compat::answers_names::*;
-pub use crate::store::{Answer, Cell};
-pub use changes::{Change, Progress, changes, gate, new_operations};
+pub use crate::store::{Cell, SqlQueryResult};
+pub use changes::{Change, Progress, changes, gate_failures, new_operations};
 pub use requests::{OperationUsage, UnmatchedRequests, UsageFilter};
-pub use summary::{Counts, Part, Summary, summary};
+pub use summary::{Counts, NamedCounts, Summary, summary};
 pub use todo::suggest_test;
 
 /// The release and runs that a query covers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Scope {
     /// The release.
-    pub release: Minor,
+    pub release: MinorRelease,
     /// Restricts the query to this run, and to runs named `RUN/...`.
     pub run: Option<String>,
 }
@@ -33,7 +34,7 @@ pub struct Run {
     /// The name.
     pub name: String,
     /// The release of the API server.
-    pub release: Minor,
+    pub release: MinorRelease,
     /// How many requests the logs have.
     pub requests: u64,
     /// The time of the first request.
@@ -45,7 +46,8 @@ pub struct Run {
 /// An API operation and its test coverage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Coverage {
+#[serde(rename = "Coverage")]
+pub struct OperationCoverage {
     /// Its name.
     pub operation: String,
     /// Its method, as in HTTP.
@@ -63,24 +65,24 @@ pub struct Coverage {
     /// Whether it belongs to a custom resource or an aggregated API.
     pub custom: bool,
     /// The first known release that has the operation at its current stability level.
-    pub since: Minor,
-    /// Why it needs no conformance test.
+    pub since: MinorRelease,
+    /// The reason, if the operation is permanently exempt from needing a conformance test.
     pub not_eligible: Option<String>,
     /// Whether the operation is only temporarily exempt from needing a conformance test.
     pub pending: bool,
-    /// Whether a suite uses it.
+    /// Whether any test sends requests for this operation.
     pub tested: bool,
     /// Whether a conformance test uses it.
     pub conformance: bool,
-    /// Whether other clients use it on behalf of a test.
+    /// Whether another client, such as a controller, uses the operation in a request that is attributed to a test.
     pub credited: bool,
-    /// Whether other clients use it on behalf of a conformance test.
+    /// Like `credited`, but counts only conformance tests.
     pub credited_conformance: bool,
     /// How many tests use it directly.
     pub tests: u64,
 }
 
-impl Coverage {
+impl OperationCoverage {
     /// Whether the operation is stable and part of Kubernetes.
     #[must_use]
     pub fn is_stable(&self) -> bool {
@@ -89,7 +91,7 @@ impl Coverage {
 
     /// Whether the operation needs a conformance test.
     #[must_use]
-    pub fn is_eligible(&self) -> bool {
+    pub fn needs_conformance_test(&self) -> bool {
         self.is_stable() && self.not_eligible.is_none()
     }
 
@@ -115,7 +117,9 @@ impl Coverage {
     }
 }
 
-/// Selects the non-deprecated operations of a release, with their coverage in its runs.
+/// Selects the non-deprecated operations of release `?1`, with their coverage in run `?2`, or in all runs if that is
+/// null. `served` lists the operations of each release. `a.spec` is the spec named in a request's user agent (0 for
+/// none), and `h.spec` is the spec to which the request is attributed.
 const COVERAGE_SQL: &str = "
 with used as (
   select h.operation, max(a.is_test) as tested, max(a.spec != 0 and t.conformance) as conformance,
@@ -138,7 +142,11 @@ impl Store {
     ///
     /// # Errors
     /// When there is no such run, or the release has no operations.
-    pub fn scope(&self, release: Option<Minor>, run: Option<&str>) -> Result<Scope, StoreError> {
+    pub fn resolve_scope(
+        &self,
+        release: Option<MinorRelease>,
+        run: Option<&str>,
+    ) -> Result<Scope, StoreError> {
         let database = self.database();
         let run_release = run.map(|run| {
             let newest_release = "select max(release) from runs
@@ -148,8 +156,9 @@ impl Store {
                 params![run, release.map(encode_release)],
                 |row| row.get(0),
             )?;
-            newest_release
-                .ok_or_else(|| StoreError::Run(run.to_owned(), self.runs().unwrap_or_default()))
+            newest_release.ok_or_else(|| {
+                StoreError::Run(run.to_owned(), self.run_names().unwrap_or_default())
+            })
         });
         let release_number = match (run_release.transpose()?, release) {
             (Some(run), _) => run,
@@ -170,7 +179,7 @@ impl Store {
     ///
     /// # Errors
     /// When the store cannot be read.
-    pub fn has_log(&self, release: Minor) -> Result<bool, StoreError> {
+    pub fn has_log(&self, release: MinorRelease) -> Result<bool, StoreError> {
         let sql = "select exists (select 1 from runs where release = ?)";
         Ok(self.database().query_row(sql, [encode_release(release)], |row| row.get(0))?)
     }
@@ -179,8 +188,10 @@ impl Store {
     ///
     /// # Errors
     /// If the store knows no earlier release, or lacks the operations of `release`.
-    pub fn check_earlier(&self, release: Minor) -> Result<(), StoreError> {
-        if let Some(crate::store::ReleaseFallback::Operations { .. }) = self.outdated(release)? {
+    pub fn ensure_new_operations_known(&self, release: MinorRelease) -> Result<(), StoreError> {
+        if let Some(crate::store::ReleaseFallback::Operations { .. }) =
+            self.release_fallback(release)?
+        {
             return Err(StoreError::Operations(release));
         }
         let has_earlier = "select exists (select 1 from releases where release < ?)";
@@ -193,7 +204,7 @@ impl Store {
     ///
     /// # Errors
     /// When the store cannot be read.
-    pub fn runs(&self) -> Result<Vec<String>, StoreError> {
+    pub fn run_names(&self) -> Result<Vec<String>, StoreError> {
         Ok(self.all_runs()?.into_iter().map(|run| run.name).collect())
     }
 
@@ -220,10 +231,12 @@ impl Store {
     ///
     /// # Errors
     /// When the store cannot be read.
-    pub fn coverage(&self, scope: &Scope) -> Result<Vec<Coverage>, StoreError> {
+    pub fn coverage(&self, scope: &Scope) -> Result<Vec<OperationCoverage>, StoreError> {
         let mut statement = self.database().prepare(COVERAGE_SQL)?;
-        let rows = statement
-            .query_map(params![encode_release(scope.release), scope.run], Coverage::from_row)?;
+        let rows = statement.query_map(
+            params![encode_release(scope.release), scope.run],
+            OperationCoverage::from_row,
+        )?;
         Ok(rows.collect::<Result<_, _>>()?)
     }
 }

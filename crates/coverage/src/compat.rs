@@ -3,11 +3,16 @@
 mod methods;
 
 pub(crate) mod root_names {
+    pub use crate::store::add::AuditLogSet as Log;
     pub use crate::store::add::{ImportSummary as Added, TruncatedFile as Trouble};
     pub use crate::store::fallback::ReleaseFallback as Outdated;
 }
 
 pub(crate) mod answers_names {
+    pub use crate::answers::{
+        NamedCounts as Part, OperationCoverage as Coverage, SqlQueryResult as Answer,
+        gate_failures as gate,
+    };
     pub use crate::answers::{
         OperationUsage as Touch, UnmatchedRequests as Unmatched, UsageFilter as Used,
         new_operations as new, suggest_test as todo,
@@ -15,6 +20,7 @@ pub(crate) mod answers_names {
 }
 
 pub(crate) mod events_names {
+    pub use crate::events::LineError as Problem;
     pub use crate::events::redact_to_log_lines as reduce;
 }
 
@@ -26,8 +32,16 @@ pub(crate) mod operations_names {
     pub use crate::operations::{
         BuiltInOperation as Known, ExcludedOperation as Excluded, all_built_in as known,
     };
+    pub use crate::operations::{
+        OpenApiDescription as Description, built_in_releases as releases,
+        excluded_operations as excluded, parse_operation_names as names_in,
+    };
 }
 
 pub(crate) mod schedule_names {
     pub use crate::schedule::SpecExecution as Turn;
+}
+
+pub(crate) mod matching_names {
+    pub use crate::matching::UnmatchedReason as Miss;
 }

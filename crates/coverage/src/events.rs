@@ -5,10 +5,10 @@
 //! order. Memory use does not depend on the size of a log.
 
 mod archive;
+mod block_summary;
 mod blocks;
-mod digest;
-mod elements;
 mod fast_path;
+mod json_lines;
 mod lines;
 mod open;
 mod providers;
@@ -22,14 +22,14 @@ use std::thread;
 use serde::de::IgnoredAny;
 
 pub(crate) use archive::{LogCandidate, for_each_log, is_log_or_archive};
+pub(crate) use block_summary::{BlockSummary, ExampleRequest, RequestKey, summarize_block};
 use blocks::{Block, BlockReader};
-pub(crate) use digest::{BlockSummary, ExampleRequest, RequestKey, summarize_block};
 pub(crate) use fast_path::FastEventParser;
 pub use lines::redact_to_log_lines;
 pub(crate) use lines::{for_each_event, split_lines};
 use open::{BoxedReader, HEAD_BYTES, peek_head};
 pub(crate) use record::AuditRecord;
-pub use record::Problem;
+pub use record::LineError;
 
 pub use crate::compat::events_names::*;
 
@@ -39,22 +39,27 @@ const MAX_THREADS: usize = 8;
 /// How many blocks, and how many results, can be queued for each parser thread.
 const QUEUE_CAPACITY: usize = 2;
 
-/// Converts a log to one event on each line, unless it has that form already.
+/// Converts a log to JSON lines if its first bytes show another layout: a JSON array or event list, objects
+/// concatenated without newlines, or objects that span several lines. Otherwise returns it unchanged.
 fn to_json_lines(input: BoxedReader) -> io::Result<BoxedReader> {
     let (head, input) = peek_head(input)?;
-    let depth = elements::event_depth(&head);
+    let event_nesting_depth = json_lines::event_depth(&head);
     let mut lines = head.split(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty());
     let is_object = |line: &[u8]| {
         line.trim_ascii().starts_with(b"{") && serde_json::from_slice::<IgnoredAny>(line).is_ok()
     };
-    let first = lines.next().unwrap_or_default();
+    let first_line = lines.next().unwrap_or_default();
     let is_incomplete =
-        serde_json::from_slice::<IgnoredAny>(first).is_err_and(|error| error.is_eof());
-    let is_multiline = head.len() > first.len() || depth > 0;
-    // Amazon's Firehose puts nothing between two objects.
-    let is_concatenated = first.len() == HEAD_BYTES && first.starts_with(b"{") && !is_incomplete;
-    if depth == 1 || is_concatenated || is_incomplete && is_multiline && !lines.any(is_object) {
-        return Ok(Box::new(elements::JsonLinesReader::new(input, depth)));
+        serde_json::from_slice::<IgnoredAny>(first_line).is_err_and(|error| error.is_eof());
+    let is_multiline = head.len() > first_line.len() || event_nesting_depth > 0;
+    // Amazon Data Firehose concatenates objects without newlines, so the first line fills the whole sample.
+    let is_concatenated =
+        first_line.len() == HEAD_BYTES && first_line.starts_with(b"{") && !is_incomplete;
+    if event_nesting_depth == 1
+        || is_concatenated
+        || is_incomplete && is_multiline && !lines.any(is_object)
+    {
+        return Ok(Box::new(json_lines::JsonLinesReader::new(input, event_nesting_depth)));
     }
     Ok(input)
 }
@@ -62,7 +67,8 @@ fn to_json_lines(input: BoxedReader) -> io::Result<BoxedReader> {
 /// A work item for a parser thread.
 enum Work<T> {
     Unparsed(Block),
-    /// The reader thread parses large blocks itself, so that only one of them is in memory.
+    /// The result for a large block. The reader thread parses such blocks itself, so that only one is in memory at a
+    /// time.
     Parsed(T),
 }
 

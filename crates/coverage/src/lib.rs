@@ -4,7 +4,7 @@
 //! use multibeam_coverage::matching::Router;
 //! use multibeam_coverage::operations;
 //!
-//! let release = operations::releases().into_iter().max().expect("some releases are built in");
+//! let release = operations::built_in_releases().into_iter().max().expect("some releases are built in");
 //! let api = operations::built_in(release);
 //! let index = Router::new(&api).find("list", "/api/v1/namespaces/default/pods?limit=500");
 //! assert_eq!(index.map(|index| api[index].name.as_str()), Ok("listCoreV1NamespacedPod"));
@@ -21,19 +21,19 @@
 pub mod answers;
 mod compat;
 pub mod events;
+mod interner;
 pub mod live;
 pub mod matching;
-mod names;
 pub mod operations;
 pub mod page;
 mod request;
 pub mod schedule;
-mod spec;
 mod store;
+mod user_agent;
 
 #[cfg(test)]
 mod tests;
 
-pub use store::{ImportSummary, Log, ReleaseFallback, Store, StoreError, TruncatedFile};
+pub use store::{AuditLogSet, ImportSummary, ReleaseFallback, Store, StoreError, TruncatedFile};
 
 pub use crate::compat::root_names::*;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::answers::Coverage;
+use crate::answers::OperationCoverage;
 pub use crate::compat::live_names::*;
-use crate::events::{Problem, summarize_block};
+use crate::events::{LineError, summarize_block};
 use crate::matching::Router;
 use crate::operations::{Method, Operation, all_built_in};
 
@@ -12,11 +12,12 @@ use crate::operations::{Method, Operation, all_built_in};
 #[derive(Debug)]
 pub struct LiveCoverage {
     router: Router,
-    coverage: Vec<Coverage>,
-    /// In the router, the indices of these operations follow those of `coverage`.
+    coverage: Vec<OperationCoverage>,
+    /// Deprecated operations. A router index of `coverage.len() + i` refers to `deprecated[i]`.
     deprecated: Vec<Operation>,
     agent: String,
     events: u64,
+    /// The router indices of the operations that have been reported.
     used: BTreeSet<usize>,
     unmatched: BTreeSet<String>,
 }
@@ -25,7 +26,7 @@ pub struct LiveCoverage {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CoverageUpdate {
     /// The agent uses this operation. The value is its coverage before this test.
-    Uses(Box<Coverage>),
+    Uses(Box<OperationCoverage>),
     /// The agent uses this deprecated operation, which does not count as coverage.
     Deprecated(String),
     /// A request that matches no operation, and the reason.
@@ -35,7 +36,7 @@ pub enum CoverageUpdate {
 impl LiveCoverage {
     /// Watches user agents that contain `agent`. `coverage` is the existing coverage by other tests.
     #[must_use]
-    pub fn new(coverage: Vec<Coverage>, agent: &str) -> Self {
+    pub fn new(coverage: Vec<OperationCoverage>, agent: &str) -> Self {
         let routes = coverage.iter().map(|row| {
             let method = Method::named(&row.method.to_lowercase()).unwrap_or(Method::Get);
             (method, row.path.as_str())
@@ -54,8 +55,8 @@ impl LiveCoverage {
     /// Reads whole log lines, or event lists from an audit webhook.
     ///
     /// # Errors
-    /// When there is no audit event in them.
-    pub fn read(&mut self, lines: &[u8]) -> Result<Vec<CoverageUpdate>, Problem> {
+    /// If the input has invalid lines and no audit event.
+    pub fn read(&mut self, lines: &[u8]) -> Result<Vec<CoverageUpdate>, LineError> {
         let summary = summarize_block(&self.router, None, lines, 0);
         if let (0, Some((_, problem))) = (summary.events, summary.problems.first()) {
             return Err(*problem);
@@ -101,7 +102,7 @@ impl LiveCoverage {
 
     /// Counts stable operations: `[covered before, newly covered by this test, total]`.
     #[must_use]
-    pub fn change(&self) -> [usize; 3] {
+    pub fn stable_operation_counts(&self) -> [usize; 3] {
         let stable = || self.coverage.iter().enumerate().filter(|(_, row)| row.is_stable());
         let before = stable().filter(|(_, row)| row.tested).count();
         let newly_covered =

@@ -6,13 +6,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::names::Map;
+pub use crate::compat::matching_names::*;
+use crate::interner::Map;
 use crate::operations::{Method, Operation, group_version};
 use crate::request::{decoded_path, is_head_request};
 
 /// Why a request has no operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Miss {
+pub enum UnmatchedReason {
     /// API servers never log this verb.
     Verb,
     /// The path is not part of the API, such as `/healthz`.
@@ -44,12 +45,12 @@ struct Node {
     operations: [Option<usize>; Method::ALL.len()],
 }
 
-/// The best route so far: its numbers of fixed and variable segments, and its operation.
+/// The best match so far: `([fixed segment count, variable segment count], operation index)`.
 type BestRoute = Option<([usize; 2], usize)>;
 
-// === impl Miss ===
+// === impl UnmatchedReason ===
 
-impl Miss {
+impl UnmatchedReason {
     /// All reasons.
     pub const ALL: [Self; 5] = [Self::Verb, Self::Outside, Self::Group, Self::Path, Self::Method];
 
@@ -112,33 +113,38 @@ impl Router {
     ///
     /// # Errors
     /// If no operation matches.
-    pub fn find(&self, verb: &str, uri: &str) -> Result<usize, Miss> {
+    pub fn find(&self, verb: &str, uri: &str) -> Result<usize, UnmatchedReason> {
         self.find_path(verb, &decoded_path(uri), is_head_request(uri))
     }
 
     /// The index of the operation for a verb and the path of a request's URI.
-    pub(crate) fn find_path(&self, verb: &str, path: &str, is_head: bool) -> Result<usize, Miss> {
-        let method = method(verb).ok_or(Miss::Verb)?;
+    pub(crate) fn find_path(
+        &self,
+        verb: &str,
+        path: &str,
+        is_head: bool,
+    ) -> Result<usize, UnmatchedReason> {
+        let method = method(verb).ok_or(UnmatchedReason::Verb)?;
         let head = (is_head && verb == "get").then(|| self.route(path, Method::Head)).flatten();
-        head.or_else(|| self.route(path, method)).ok_or_else(|| self.miss_reason(path))
+        head.or_else(|| self.route(path, method)).ok_or_else(|| self.unmatched_reason(path))
     }
 
-    fn miss_reason(&self, path: &str) -> Miss {
+    fn unmatched_reason(&self, path: &str) -> UnmatchedReason {
         if Method::ALL.into_iter().any(|method| self.route(path, method).is_some()) {
-            return Miss::Method;
+            return UnmatchedReason::Method;
         }
         match group_version(path) {
-            Some((group, _)) if self.groups.contains(group) => Miss::Path,
-            Some(_) => Miss::Group,
-            None => Miss::Outside,
+            Some((group, _)) if self.groups.contains(group) => UnmatchedReason::Path,
+            Some(_) => UnmatchedReason::Group,
+            None => UnmatchedReason::Outside,
         }
     }
 
     fn route(&self, path: &str, method: Method) -> Option<usize> {
-        let within = path.strip_prefix('/').filter(|rest| !rest.starts_with('/'))?;
+        let after_slash = path.strip_prefix('/').filter(|rest| !rest.starts_with('/'))?;
         // Trailing slashes are ignored, except that `/apis` may have at most one.
-        let parts = within.trim_end_matches('/');
-        if parts.is_empty() || parts == "apis" && within.len() > "apis/".len() {
+        let parts = after_slash.trim_end_matches('/');
+        if parts.is_empty() || parts == "apis" && after_slash.len() > "apis/".len() {
             return None;
         }
         let mut best = None;
@@ -146,20 +152,22 @@ impl Router {
         best.map(|(_, operation)| operation)
     }
 
+    /// Searches the trie below `nodes[at]` for routes that match the remaining path segments, and keeps the most
+    /// specific one in `best`. `parts` is `None` once the path is used up.
     fn walk(
         &self,
         at: usize,
         parts: Option<&str>,
         method: Method,
-        [fixed, variable]: [usize; 2],
+        [fixed_count, variable_count]: [usize; 2],
         best: &mut BestRoute,
     ) {
         let node = &self.nodes[at];
         let Some(parts) = parts else {
-            let end =
-                node.operations[method as usize].map(|operation| ([fixed, variable], operation));
-            if end.is_some_and(|end| best.is_none_or(|best| end.0 > best.0)) {
-                *best = end;
+            let candidate = node.operations[method as usize]
+                .map(|operation| ([fixed_count, variable_count], operation));
+            if candidate.is_some_and(|candidate| best.is_none_or(|best| candidate.0 > best.0)) {
+                *best = candidate;
             }
             return;
         };
@@ -168,13 +176,13 @@ impl Router {
             None => (parts, None),
         };
         if let Some(next) = node.fixed_children.get(part) {
-            self.walk(*next, remaining_parts, method, [fixed + 1, variable], best);
+            self.walk(*next, remaining_parts, method, [fixed_count + 1, variable_count], best);
         }
         if let Some(next) = node.variable_child {
-            self.walk(next, remaining_parts, method, [fixed, variable + 1], best);
+            self.walk(next, remaining_parts, method, [fixed_count, variable_count + 1], best);
         }
         if let Some(next) = node.catch_all_child {
-            self.walk(next, None, method, [fixed, variable + 1], best);
+            self.walk(next, None, method, [fixed_count, variable_count + 1], best);
         }
     }
 }

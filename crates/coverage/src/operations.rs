@@ -8,11 +8,11 @@ mod openapi;
 use std::collections::BTreeMap;
 use std::fmt;
 
-pub use built_in::{BuiltInOperation, all_built_in, built_in, releases};
+pub use built_in::{BuiltInOperation, all_built_in, built_in, built_in_releases};
 pub(crate) use excluded::exclusion_list_release;
-pub use excluded::{ExcludedOperation, excluded};
-pub use lists::names_in;
-pub use openapi::{Description, DescriptionError};
+pub use excluded::{ExcludedOperation, excluded_operations};
+pub use lists::parse_operation_names;
+pub use openapi::{DescriptionError, OpenApiDescription};
 
 pub use crate::compat::operations_names::*;
 
@@ -47,7 +47,7 @@ pub struct Operation {
     pub name: String,
     /// Its method.
     pub method: Method,
-    /// Its path, with names in braces.
+    /// Its path template, such as `/api/v1/namespaces/{name}`.
     pub path: String,
     /// The part of the API that it belongs to, such as `core` or `rbacAuthorization`.
     pub category: String,
@@ -55,11 +55,11 @@ pub struct Operation {
     pub object: [String; 3],
     /// What it does: `list`, `get`, `post`, `connect`, and so on; empty for discovery.
     pub action: String,
-    /// Whether its description calls it deprecated, as it does with all `/watch/` paths.
+    /// Whether the OpenAPI description marks it as deprecated, as it does for all `/watch/` paths.
     pub deprecated: bool,
     /// Whether it belongs to a custom resource or an aggregated API server.
     pub custom: bool,
-    /// What the description says about it; empty for built-in operations.
+    /// Its `description` in the OpenAPI document. Empty for operations from the table that is compiled into Multibeam.
     pub description: String,
 }
 
@@ -70,7 +70,7 @@ impl Method {
     pub const ALL: [Self; 7] =
         [Self::Get, Self::Post, Self::Put, Self::Patch, Self::Delete, Self::Head, Self::Options];
 
-    /// As in an OpenAPI description.
+    /// The lower-case name, as in an OpenAPI description.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -121,7 +121,7 @@ pub struct Levels(BTreeMap<String, Level>);
 
 impl Levels {
     /// The levels in a release with these paths.
-    pub fn of<'a>(paths: impl IntoIterator<Item = &'a str>) -> Self {
+    pub fn from_paths<'a>(paths: impl IntoIterator<Item = &'a str>) -> Self {
         let mut groups = BTreeMap::new();
         for (group, version) in paths.into_iter().filter_map(group_version) {
             let Some(level) = version.map(Level::from_version) else { continue };
@@ -142,7 +142,8 @@ impl Levels {
     }
 }
 
-/// The group that a path is in, and the version if it names one. `None` outside of groups.
+/// The API group of a path, and the version if the path has one. `None` unless the path starts with `/api` or
+/// `/apis/GROUP`.
 pub(crate) fn group_version(path: &str) -> Option<(&str, Option<&str>)> {
     let mut parts = path.split('/').filter(|part| !part.is_empty());
     let group = match parts.next()? {
@@ -159,7 +160,7 @@ mod tests {
 
     #[test]
     fn a_group_has_the_level_of_its_most_stable_version() {
-        let levels = Levels::of([
+        let levels = Levels::from_paths([
             "/apis/",
             "/apis/new.k8s.io/",
             "/apis/new.k8s.io/v1alpha1/",

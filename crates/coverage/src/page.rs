@@ -1,26 +1,29 @@
-//! Generates the HTML report of API coverage: a map of the API, the progress per release, and a table of all
-//! operations.
+//! Generates the HTML report of API coverage: an icicle chart of the API (the "map"), the progress per release, and a
+//! table of all operations.
 
 mod map;
 mod releases;
 
 use std::cmp::Reverse;
 
-use multibeam_pages::{Column, Figure, Markup, Page, badge, figures, filter, html, table, visible};
+use multibeam_pages::{
+    Column, Figure, Markup, Page, badge, escape_unprintable, filter_input, html, key_figures, table,
+};
 
-use crate::answers::{Counts, Coverage, Progress, Summary};
+use crate::answers::{Counts, OperationCoverage, Progress, Summary};
 use map::{render_map, state_and_legend};
 use releases::render_release_progress;
 
-/// Renders the report. All data in the map is also in the table.
+/// Renders the report. Operations of custom resources are left out. Within each level and category, the best-covered
+/// operations come first.
 #[must_use]
-pub fn page(summary: &Summary, coverage: &[Coverage], progress: &[Progress]) -> String {
-    let mut built_in: Vec<&Coverage> = coverage.iter().filter(|row| !row.custom).collect();
+pub fn page(summary: &Summary, coverage: &[OperationCoverage], progress: &[Progress]) -> String {
+    let mut built_in: Vec<&OperationCoverage> = coverage.iter().filter(|row| !row.custom).collect();
     built_in.sort_by_key(|row| {
         (
             level_rank(row),
             &row.category,
-            Reverse([row.conformance, row.tested, row.credited, row.is_eligible()]),
+            Reverse([row.conformance, row.tested, row.credited, row.needs_conformance_test()]),
         )
     });
     let scope = match &summary.scope.run {
@@ -39,7 +42,7 @@ pub fn page(summary: &Summary, coverage: &[Coverage], progress: &[Progress]) -> 
 }
 
 /// Stable operations come first.
-fn level_rank(row: &Coverage) -> usize {
+fn level_rank(row: &OperationCoverage) -> usize {
     ["stable", "beta", "alpha"].iter().position(|level| *level == row.level).unwrap_or(3)
 }
 
@@ -47,7 +50,7 @@ fn introduction(counts: &Counts) -> Markup {
     let figure = |value: usize, name| Figure { value: value.to_string(), name, state: None };
     html! {
         p { "Stable operations that need a conformance test:" }
-        (figures(&[
+        (key_figures(&[
             figure(counts.operations, "operations"),
             figure(counts.conformance, "with a conformance test"),
             figure(counts.tested, "with any test"),
@@ -56,7 +59,7 @@ fn introduction(counts: &Counts) -> Markup {
     }
 }
 
-fn operations_table(built_in: &[&Coverage]) -> Markup {
+fn operations_table(built_in: &[&OperationCoverage]) -> Markup {
     let columns = [
         Column::Text("Operation"),
         Column::Text("Used by"),
@@ -68,24 +71,24 @@ fn operations_table(built_in: &[&Coverage]) -> Markup {
     let rows = html! {
         @for (at, row) in built_in.iter().enumerate() {
             tr id={ "o" (at) } tabindex="-1" {
-                th scope="row" { (visible(&row.operation)) }
+                th scope="row" { (escape_unprintable(&row.operation)) }
                 td { (badge(state_and_legend(row).0, state_and_legend(row).1)) }
                 td.number { (row.tests) }
-                td { (row.method) " " (visible(&row.path)) }
+                td { (row.method) " " (escape_unprintable(&row.path)) }
                 td { (row.level) }
                 td { (row.since) }
             }
         }
     };
     html! {
-        (filter("find", "Find operations", "#operations-table tbody tr"))
+        (filter_input("find", "Find operations", "#operations-table tbody tr"))
         div #operations-table { (table("All operations", &columns, &rows)) }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use multibeam_conformance::Minor;
+    use multibeam_conformance::MinorRelease;
 
     use super::*;
     use crate::answers::summary;
@@ -94,7 +97,7 @@ mod tests {
     #[test]
     fn the_map_and_the_table_have_all_operations() {
         let store = Store::empty().unwrap();
-        let scope = store.scope(Some(Minor::new(1, 36)), None).unwrap();
+        let scope = store.resolve_scope(Some(MinorRelease::new(1, 36)), None).unwrap();
         let coverage = store.coverage(&scope).unwrap();
         let page = page(&summary(scope, &coverage), &coverage, &store.progress().unwrap());
         assert!(coverage.len() > 900);

@@ -7,7 +7,7 @@ use percent_encoding::percent_decode_str;
 /// How much of an unknown path is kept.
 const MAX_PATTERN_CHARS: usize = 200;
 
-/// The path of a request URI, decoded. An encoded slash separates like any other.
+/// The percent-decoded path of a request URI. `%2F` becomes an ordinary slash, and so separates segments.
 pub(crate) fn decoded_path(uri: &str) -> Cow<'_, str> {
     let path = &uri[..memchr::memchr(b'?', uri.as_bytes()).unwrap_or(uri.len())];
     match memchr::memchr(b'%', path.as_bytes()) {
@@ -16,8 +16,8 @@ pub(crate) fn decoded_path(uri: &str) -> Cow<'_, str> {
     }
 }
 
-/// Whether a request is a HEAD, which audit logs record as `get`. Only proxy tests send HEAD, and their URIs end with
-/// the method's name.
+/// Guesses whether a request used the HEAD method, which audit logs record as `get`. Only Kubernetes' proxy tests send
+/// HEAD requests, and their URIs end with `/HEAD` or `=HEAD`.
 pub(crate) fn is_head_request(uri: &str) -> bool {
     uri.strip_suffix("HEAD").is_some_and(|rest| rest.ends_with(['/', '=']))
 }
@@ -35,19 +35,20 @@ pub(crate) fn redact_uri(uri: &str) -> String {
 /// object that is merely named `proxy` does not count.
 fn proxied_path_start(path: &str) -> usize {
     const PROXY: &str = "/proxy";
-    let is_name = |before: &str| {
+    let is_followed_by_object_name = |before: &str| {
         let parts: Vec<&str> =
             segments_after_version(before).into_iter().flatten().take(5).collect();
         let parts = parts.strip_prefix(&["watch"]).unwrap_or(&parts);
         matches!(parts, [_] | ["namespaces", _, _])
     };
     let mut offsets = path.match_indices(PROXY).map(|(at, _)| at);
-    let offset =
-        offsets.find(|at| path[at + PROXY.len()..].starts_with('/') && !is_name(&path[..*at]));
+    let offset = offsets.find(|at| {
+        path[at + PROXY.len()..].starts_with('/') && !is_followed_by_object_name(&path[..*at])
+    });
     offset.map_or(path.len(), |at| at + PROXY.len() + 1)
 }
 
-/// The namespace that a request is about, as API servers find it.
+/// The namespace in a request path, extracted as the API server does.
 pub(crate) fn namespace_in_path(path: &str) -> Option<&str> {
     let mut parts = segments_after_version(path)?;
     let mut first = parts.next()?;
@@ -82,7 +83,8 @@ pub(crate) fn path_pattern(path: &str) -> String {
         out += &format!("/{verb}");
         rest = more;
     }
-    // A namespace has two subresources of its own.
+    // In `namespaces/NAME/status` and `namespaces/NAME/finalize`, the last segment is a subresource of the Namespace
+    // object, not a namespaced resource.
     if let ["namespaces", _, resource, ..] = rest
         && !["status", "finalize"].contains(resource)
     {

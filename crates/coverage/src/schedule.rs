@@ -1,6 +1,6 @@
 //! Attributes audit log requests to specs by time. A run's schedule records when each spec ran, and in which process.
-//! The schedule selects the run's requests, and can identify a request's spec where the user agent and namespace do
-//! not.
+//! It is used to discard requests from outside the run, and to find the spec of a request whose user agent and
+//! namespace do not identify one.
 //!
 //! Spec times come from the workers' clocks, and request times from the API server's. So a log is read twice: the first
 //! pass estimates the clock skew from requests that name their spec.
@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use crate::compat::schedule_names::*;
 use crate::events::{AuditRecord, FastEventParser, for_each_event, split_lines};
-use crate::spec::{process_mark, spec_in_agent};
+use crate::user_agent::{process_mark, spec_in_agent};
 
 /// An inclusive time range, in Unix nanoseconds.
 pub type Period = [i64; 2];
@@ -26,7 +26,8 @@ pub struct Schedule {
     pub period: Period,
     /// Each execution of a spec or suite node.
     pub turns: Vec<SpecExecution>,
-    /// Sessions in which a spec was lost before it reported a result, so that its start and end times are unknown.
+    /// Sessions in which a spec was lost: its process, worker, or cluster failed before it reported a result. The start
+    /// and end times of such a spec are unknown.
     pub with_losses: BTreeSet<u32>,
 }
 
@@ -44,7 +45,7 @@ pub struct SpecExecution {
 /// The activity of a run's suite processes, from the first pass over an audit log.
 #[derive(Debug, Default)]
 pub(crate) struct ProcessActivity {
-    /// When each process sent requests, by the spec that they name.
+    /// The time from the first to the last request, for each process and each spec named in its user agent.
     periods: BTreeMap<(Process, String), Period>,
     /// The user names and source addresses of each process.
     senders: BTreeSet<(Process, [String; 2])>,
@@ -76,9 +77,9 @@ pub(crate) enum RequestOwner<'a> {
 // === impl Schedule ===
 
 impl Schedule {
-    /// Parses the mark that Multibeam adds to the user agent of each suite process; `None` if the process belongs to
-    /// another run. A mark consists of the last letters and digits of the run's id, the session, the process, and the
-    /// process's start count.
+    /// Parses the identifier `RUN-SESSION-PROCESS-START` that Multibeam adds to the user agent of each suite process.
+    /// `RUN` is the last letters and digits of the run's id, and `START` counts the starts of the process. Returns
+    /// `None` if the process belongs to another run.
     fn process_from_mark(&self, mark: &str) -> Option<Process> {
         let mut parts = mark.split('-');
         let run = parts.next().filter(|run| !run.is_empty())?;
@@ -92,7 +93,7 @@ impl Schedule {
         let mut activity = ProcessActivity::default();
         let mut fast_path = FastEventParser::default();
         for line in split_lines(text) {
-            // Broken lines are reported when the log is counted.
+            // Invalid lines are ignored here. The second pass over the log reports them.
             let _ = for_each_event(line, &mut fast_path, |record| {
                 if let Some(process) =
                     process_mark(&record.user_agent).and_then(|mark| self.process_from_mark(mark))
@@ -110,7 +111,8 @@ impl Schedule {
     /// Aligns the schedule with the times of an audit log.
     pub(crate) fn align(mut self, activity: ProcessActivity) -> AlignedSchedule {
         self.turns.sort_by_key(|execution| (execution.process, execution.period));
-        // A lost spec may have sent requests long before it was run again.
+        // Skip sessions with a lost spec. The lost attempt's requests predate the spec's recorded rerun, and would
+        // distort the estimate.
         let processes = self.turns.chunk_by(|a, b| a.process == b.process);
         let processes =
             processes.filter(|executions| !self.with_losses.contains(&executions[0].process[0]));
@@ -140,9 +142,10 @@ impl ProcessActivity {
             .or_insert(period);
     }
 
-    /// How far the API server's clock is ahead of that of one process, if any of its requests name their spec.
+    /// Lower and upper bounds for how far the API server's clock is ahead of one process's clock; `[0, 0]` if the
+    /// clocks may agree. `None` if none of the process's requests name their spec.
     fn estimate_clock_skew(&self, executions: &[SpecExecution]) -> Option<[i64; 2]> {
-        // Several specs may have the same text.
+        // Requests cannot distinguish specs with the same text, so merge their executions into one period.
         let mut execution_time = BTreeMap::new();
         for execution in executions {
             let Some(spec) = &execution.spec else { continue };
@@ -155,8 +158,8 @@ impl ProcessActivity {
         // Upper bound: no request is sent before its spec starts.
         let max_skew =
             pairs.clone().map(|([from, _], [first, _])| first.saturating_sub(from)).min()?;
-        // Lower bound: only leaked watches send requests after their spec ends. Those exceed the upper bound, and are
-        // ignored.
+        // Lower bound: a request is normally sent before its spec ends. A leaked watch can send requests later, so
+        // values above the upper bound are ignored.
         let delay_after_end =
             pairs.flat_map(|([_, to], sent)| sent.map(|time| time.saturating_sub(to)));
         let min_skew =
@@ -186,10 +189,10 @@ impl AlignedSchedule {
             _ => None,
         };
         let [min_skew, max_skew] = self.clock_skew;
-        let certain = execution.filter(|execution| {
+        let certainly_running = execution.filter(|execution| {
             period_contains(shift(execution.period, [max_skew, min_skew]), time)
         });
-        certain
+        certainly_running
             .and_then(|execution| execution.spec.as_deref())
             .map_or(RequestOwner::Run, RequestOwner::Spec)
     }

@@ -13,14 +13,14 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use rusqlite::{Connection, OpenFlags, Transaction, TransactionBehavior};
 
-pub use add::{ImportSummary, Log, TruncatedFile};
+pub use add::{AuditLogSet, ImportSummary, TruncatedFile};
 pub use fallback::ReleaseFallback;
-pub use sql::{Answer, Cell};
+pub use sql::{Cell, SqlQueryResult};
 
-const TABLES: &str = include_str!("store/schema.sql");
+const SCHEMA_SQL: &str = include_str!("store/schema.sql");
 
 const VIEWS: &str = include_str!("store/views.sql");
 
@@ -30,7 +30,8 @@ const MIGRATION_FROM_V1: &str = include_str!("store/from_1.sql");
 /// Marks a database as a store.
 const APPLICATION_ID: i64 = 0x4d62_636f;
 
-/// The format of the tables. Earlier ones are read as they are, and converted by the first writer.
+/// The current schema version. An older store can be read as it is, and is migrated when it is first opened for
+/// writing.
 const FORMAT: i64 = 2;
 
 /// How long to wait for another process that writes to the same store.
@@ -40,12 +41,14 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(600);
 #[derive(Debug)]
 pub struct Store {
     database: Connection,
-    /// The path and [`data_version`] of a file that this process created and has not added to. It is deleted on drop.
+    /// Set if this process created the database file and has not imported anything yet: the file's path and
+    /// [`data_version`]. Such a file is deleted on drop.
     unused_file: Option<(PathBuf, i64)>,
-    /// The file's directory. Every writer holds a shared lock on it, so that no writer deletes a file that another has
-    /// open. SQLite locks the file itself.
+    /// The directory of the database file, on which every writer holds a shared lock. Deleting an unused file requires
+    /// the exclusive lock, so it cannot happen while another writer has the file open. The directory is locked instead
+    /// of the file because SQLite manages the file's locks.
     directory: Option<File>,
-    /// Whether the database uses a write-ahead log; see [`Store::share`].
+    /// Whether the database uses a write-ahead log; see [`Store::enable_wal_mode`].
     is_in_wal_mode: bool,
     /// Whether an unknown Kubernetes release may use the previous release's operations.
     may_borrow_operations: bool,
@@ -89,8 +92,8 @@ pub enum StoreError {
     #[error(
         "the operations of {0} are unknown (hint: `kubectl get --raw /openapi/v2 >openapi.json`, and add it with --openapi openapi.json)"
     )]
-    Operations(Minor),
-    /// A run has logs of another release.
+    Operations(MinorRelease),
+    /// The log being added is from a different Kubernetes release than the run's earlier logs.
     #[error(
         "run {run} is of {known}, but the log is of {found} (hint: give the log another name with --run)"
     )]
@@ -100,19 +103,19 @@ pub enum StoreError {
         /// The release of the run's earlier logs.
         known: String,
         /// The release of the log.
-        found: Minor,
+        found: MinorRelease,
     },
     /// There is no such run.
     #[error("no run is called {0:?}{known}", known = hint("runs", .1))]
     Run(String, Vec<String>),
     /// There is no such operation.
     #[error("{1} has no operation {0:?}{known}", known = hint("similar ones", .2))]
-    Operation(String, Minor, Vec<String>),
+    Operation(String, MinorRelease, Vec<String>),
     /// No earlier release is known.
     #[error(
         "cannot tell what is new in {0}, because no earlier release is known (hint: add one with --openapi)"
     )]
-    Oldest(Minor),
+    Oldest(MinorRelease),
     /// SQLite reports an error.
     #[error("the store cannot be used")]
     Database(#[from] rusqlite::Error),
@@ -136,7 +139,7 @@ fn hint(label: &str, names: &[String]) -> String {
 impl StoreError {
     /// Whether the error is caused by the user's input, rather than by a storage failure.
     #[must_use]
-    pub fn is_input(&self) -> bool {
+    pub fn is_user_error(&self) -> bool {
         match self {
             Self::Database(_) => false,
             Self::Read { source, .. } => {
@@ -216,7 +219,7 @@ impl Store {
     ///
     /// # Errors
     /// When the store cannot be written.
-    pub fn share(&mut self) -> Result<(), StoreError> {
+    pub fn enable_wal_mode(&mut self) -> Result<(), StoreError> {
         let is_unused = self.is_unused();
         self.database.pragma_update_and_check(None, "journal_mode", "wal", |_| Ok(()))?;
         self.is_in_wal_mode = true;
@@ -230,9 +233,10 @@ impl Store {
         self.unused_file.as_ref().is_some_and(|(_, created)| now == Some(*created))
     }
 
-    /// Records the [`data_version`] of an unused file again, because changing the journal mode changes it.
-    fn refresh_unused_version(&mut self, is_unused: bool) {
-        let path = self.unused_file.take().filter(|_| is_unused).map(|(path, _)| path);
+    /// Call this after switching the journal mode. The switch changes [`data_version`], which would make an unused file
+    /// look modified. `was_unused` is the state before the switch.
+    fn refresh_unused_version(&mut self, was_unused: bool) {
+        let path = self.unused_file.take().filter(|_| was_unused).map(|(path, _)| path);
         self.unused_file = path.zip(data_version(&self.database).ok());
     }
 
@@ -244,7 +248,7 @@ impl Store {
             transaction
                 .query_row("select count(*) = 0 from sqlite_schema", [], |row| row.get(0))?;
         if is_new {
-            transaction.execute_batch(TABLES)?;
+            transaction.execute_batch(SCHEMA_SQL)?;
             transaction.execute_batch(VIEWS)?;
         }
         if check_format(&transaction, path)? < FORMAT {
@@ -330,12 +334,12 @@ fn open_error(error: rusqlite::Error, path: &Path) -> StoreError {
 }
 
 /// Encodes a release as a sortable integer.
-pub(crate) fn encode_release(release: Minor) -> i64 {
+pub(crate) fn encode_release(release: MinorRelease) -> i64 {
     i64::from(release.major) * 1000 + i64::from(release.minor)
 }
 
 /// The inverse of [`encode_release`].
-pub(crate) fn decode_release(number: i64) -> Minor {
+pub(crate) fn decode_release(number: i64) -> MinorRelease {
     let part = |number| u16::try_from(number).unwrap_or_default();
-    Minor::new(part(number / 1000), part(number % 1000))
+    MinorRelease::new(part(number / 1000), part(number % 1000))
 }

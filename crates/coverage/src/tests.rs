@@ -1,8 +1,8 @@
 //! Tests of the crate's public API.
 
 mod apisnoop;
-mod changing;
 mod exports;
 mod matching;
+mod modification;
 mod schedule;
 mod store;

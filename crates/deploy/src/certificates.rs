@@ -16,7 +16,8 @@ use multibeam_runner::{Error, ErrorKind, Notices};
 /// A certificate that expires within this time is renewed, well before its expiry would stop the services.
 const RENEWAL_WINDOW: Duration = Duration::from_secs(180 * 24 * 3600);
 
-/// The shorter renewal window for when the CA's key is stored elsewhere and the user has to fetch it.
+/// Replaces [`RENEWAL_WINDOW`] if the CA's key is not in the directory. Renewing then requires the user to bring the
+/// key back, so it is put off for longer.
 const URGENT_WINDOW: Duration = Duration::from_secs(30 * 24 * 3600);
 
 /// A CA in a directory, with the certificates that it has issued.
@@ -24,7 +25,7 @@ pub(crate) struct DeploymentCa<'a> {
     directory: PathBuf,
     notices: &'a Notices,
     /// The earliest expiry among the certificates in use.
-    pub(crate) expiry: Cell<Timestamp>,
+    pub(crate) earliest_expiry: Cell<Timestamp>,
 }
 
 impl<'a> DeploymentCa<'a> {
@@ -34,7 +35,7 @@ impl<'a> DeploymentCa<'a> {
             pki::make_ca(&directory, pki::CA_VALIDITY).or_fail(ErrorKind::Input)?;
             notices.info(format_args!("created a CA in {}", directory.display()));
         }
-        Ok(Self { directory, notices, expiry: Cell::new(Timestamp::MAX) })
+        Ok(Self { directory, notices, earliest_expiry: Cell::new(Timestamp::MAX) })
     }
 
     /// Returns the certificate files for a role and name, issuing a certificate unless a valid one exists. `hosts` are
@@ -77,8 +78,9 @@ impl<'a> DeploymentCa<'a> {
     }
 
     fn track_expiry(&self, files: PemFiles) -> Result<PemFiles, Error> {
-        let expiry = multibeam_trust::not_after(read_text(&files.certificate)?.as_bytes());
-        self.expiry.update(|earliest| expiry.map_or(earliest, |expiry| expiry.min(earliest)));
+        let expiry = multibeam_trust::certificate_expiry(read_text(&files.certificate)?.as_bytes());
+        self.earliest_expiry
+            .update(|earliest| expiry.map_or(earliest, |expiry| expiry.min(earliest)));
         Ok(files)
     }
 

@@ -46,5 +46,5 @@ fn token_expiry(token: &str) -> Option<Timestamp> {
 }
 
 fn certificate_expiry(data: &str) -> Option<Timestamp> {
-    multibeam_trust::not_after(&STANDARD.decode(data).ok()?)
+    multibeam_trust::certificate_expiry(&STANDARD.decode(data).ok()?)
 }

@@ -1,5 +1,5 @@
-//! `multibeam deploy`: writes a directory with which `kubectl apply -k` starts the services. It
-//! contacts no cluster.
+//! `multibeam deploy`: writes a *site*, a directory of manifests and certificates with which `kubectl apply -k` starts
+//! the services. It contacts no cluster.
 //!
 //! | module | job |
 //! |---|---|
@@ -22,4 +22,4 @@ mod site;
 #[doc(hidden)]
 pub use plan::DeployOptions;
 #[doc(hidden)]
-pub use site::{GeneratedSite, write};
+pub use site::{GeneratedSite, write_site};

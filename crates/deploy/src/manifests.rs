@@ -5,7 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 
-use crate::plan::{Nightly, Worker};
+use crate::plan::{CronJobSettings, Worker};
 
 macro_rules! manifest {
     ($name:literal) => {
@@ -50,26 +50,28 @@ fn worker_parts() -> (&'static str, &'static str) {
     objects.split_once("---\n").expect("worker.yaml has two objects")
 }
 
-/// The Deployment for a cluster.
-pub(crate) fn worker(Worker { cluster, name, .. }: &Worker, registry: &str) -> String {
+/// The Deployment of a cluster's workers. It is the template for the example cluster `east`, with that cluster's values
+/// replaced.
+pub(crate) fn worker_deployment(Worker { cluster, name, .. }: &Worker, registry: &str) -> String {
     let processes = match cluster.processes {
         multibeam_runfile::AUTO_PROCESSES => "auto".to_owned(),
         number => number.to_string(),
     };
-    // With `auto`, the worker starts no more processes than its memory allows.
-    let sized_for = if cluster.processes == multibeam_runfile::AUTO_PROCESSES {
+    // Request memory for at least 8 processes. That suffices for `auto`, with which the worker starts only as many
+    // processes as its memory allows.
+    let budgeted_processes = if cluster.processes == multibeam_runfile::AUTO_PROCESSES {
         8
     } else {
         cluster.processes.max(8)
     };
-    let memory = sized_for.div_ceil(PROCESSES_PER_GIB);
+    let memory_gib = budgeted_processes.div_ceil(PROCESSES_PER_GIB);
     let deployment = worker_parts().1;
     let image =
         format!("image: conformance:{}", value_after_key(deployment, "image: conformance:"));
     let variable = format!("- {{name: MULTIBEAM_REGISTRY, value: {}}}", json!(registry));
     let changes = [
-        ("memory: 2Gi", format!("memory: {memory}Gi")),
-        ("memory: 4Gi", format!("memory: {}Gi", 2 * memory)),
+        ("memory: 2Gi", format!("memory: {memory_gib}Gi")),
+        ("memory: 4Gi", format!("memory: {}Gi", 2 * memory_gib)),
         ("replicas: 1", format!("replicas: {}", cluster.workers)),
         ("--processes=8", format!("--processes={processes}")),
         (
@@ -85,15 +87,15 @@ pub(crate) fn worker(Worker { cluster, name, .. }: &Worker, registry: &str) -> S
     replace_in_lines(deployment, &changes)
 }
 
-/// The cluster of a Deployment that [`worker`] generated.
-pub(crate) fn cluster_of(deployment: &str) -> &str {
+/// The cluster of a Deployment that [`worker_deployment`] generated.
+pub(crate) fn cluster_of_deployment(deployment: &str) -> &str {
     value_after_key(deployment, "- --cluster=")
 }
 
-/// The CronJob that submits scheduled runs, with its service account and network policy. `notes` lists known failures.
-pub(crate) fn nightly(Nightly { schedule, notes }: &Nightly) -> String {
+/// The CronJob that submits scheduled runs, with its service account and network policy.
+pub(crate) fn cron_job(CronJobSettings { schedule, known_failures }: &CronJobSettings) -> String {
     let mut changes = vec![("\"0 2 * * *\"", json!(schedule).to_string())];
-    if notes.is_some() {
+    if known_failures.is_some() {
         changes
             .push(("- --detach", "- --detach\n                - --notes=/file/notes".to_owned()));
     }
@@ -117,8 +119,8 @@ pub(crate) fn secret(name: &str, cluster: Option<&str>, files: &[(&str, &[u8])])
     format!("---\n{secret:#}\n")
 }
 
-/// The kustomization of these files. An image without a tag or digest keeps the tag of the
-/// manifests.
+/// A `kustomization.yaml` that lists `files` and sets Multibeam's image. If `image` has no tag or digest, the tag in
+/// the manifests is kept.
 pub(crate) fn kustomization<'a>(files: impl Iterator<Item = &'a String>, image: &str) -> String {
     let (reference, digest) = image.split_once('@').unzip();
     let reference = reference.unwrap_or(image);

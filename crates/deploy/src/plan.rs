@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use multibeam_images::SuiteSource;
-use multibeam_kubernetes::Access;
+use multibeam_kubernetes::ClusterAccess;
 use multibeam_kubernetes::kubeconfig::for_pod::kubeconfig_for_pod;
 use multibeam_runfile::Mode;
 use multibeam_runner::error::OrFailWithSource as _;
@@ -12,7 +12,7 @@ use multibeam_runner::files::read_text;
 use multibeam_runner::model::run::{ClusterSpec, PodSpec};
 use multibeam_runner::run_file::clusters::connection_settings;
 use multibeam_runner::run_file::disk::PathChecks;
-use multibeam_runner::run_file::load::{LoadedRunFile, Source, load_source};
+use multibeam_runner::run_file::load::{LoadedRunFile, SourceFile, load_source};
 use multibeam_runner::suites::images::suite_source;
 use multibeam_runner::{ClusterSelection, Error, ErrorKind, Location, Notices, Run};
 use serde_json::json;
@@ -35,10 +35,10 @@ pub struct DeployOptions {
     /// When a CronJob submits the run, in the format of cron.
     pub schedule: Option<String>,
     /// The directory to write to.
-    pub to: PathBuf,
+    pub output_dir: PathBuf,
 }
 
-/// The checked input. No `Debug`: it has credentials.
+/// The validated input. It does not implement `Debug`, because it contains credentials.
 pub(crate) struct Plan {
     pub(crate) run_file: PathBuf,
     /// The content of the run file.
@@ -46,9 +46,9 @@ pub(crate) struct Plan {
     pub(crate) workers: Vec<Worker>,
     /// The registry from which workers pull their suites.
     pub(crate) registry: String,
-    /// Whether the run file names a mirror, so that public registries may be out of reach.
+    /// Whether the run file names a registry mirror, which suggests that public registries are unreachable.
     pub(crate) has_mirror: bool,
-    pub(crate) nightly: Option<Nightly>,
+    pub(crate) cron_job: Option<CronJobSettings>,
 }
 
 /// The workers of one cluster.
@@ -60,22 +60,22 @@ pub(crate) struct Worker {
 }
 
 /// The settings of the CronJob that submits the run on a schedule.
-pub(crate) struct Nightly {
+pub(crate) struct CronJobSettings {
     pub(crate) schedule: String,
     /// The content of the file with known failures.
-    pub(crate) notes: Option<String>,
+    pub(crate) known_failures: Option<String>,
 }
 
 impl Plan {
     pub(crate) async fn read(options: &DeployOptions, notices: &Notices) -> Result<Self, Error> {
         check_image_and_schedule(options)?;
-        let run_file = options.file.clone().unwrap_or_else(|| options.to.join("run.yaml"));
+        let run_file = options.file.clone().unwrap_or_else(|| options.output_dir.join("run.yaml"));
         let source = match &options.file {
             Some(file) if file == Path::new("-") || file.exists() && !file.is_file() => {
                 return Err(Error::input("expected the run file as a file that stays")
                     .hint("each run reads it again"));
             }
-            Some(file) => Source::read(file)?,
+            Some(file) => SourceFile::read(file)?,
             None => generate_run_file(&options.clusters, &run_file)?,
         };
         let run_file_content = source.bytes.clone();
@@ -84,14 +84,14 @@ impl Plan {
         }
         // Discard the file's warnings, because `check_for_services` has already shown them.
         let parsed_file = load_source(source, None, PathChecks::NOTHING, &Notices::default())?;
-        let (workers, registry) = (workers(&parsed_file, notices)?, registry(&parsed_file)?);
+        let (workers, registry) = (plan_workers(&parsed_file, notices)?, registry(&parsed_file)?);
         warn_of_custom_suites(&parsed_file, notices);
-        let nightly = options.schedule.clone().map(|schedule| {
+        let cron_job = options.schedule.clone().map(|schedule| {
             read_known_failures(&run_file, &run_file_content)
-                .map(|notes| Nightly { schedule, notes })
+                .map(|known_failures| CronJobSettings { schedule, known_failures })
         });
         Ok(Self {
-            nightly: nightly.transpose()?,
+            cron_job: cron_job.transpose()?,
             run_file,
             run_file_content,
             workers,
@@ -120,7 +120,7 @@ fn check_image_and_schedule(
 
 /// Generates a run file that certifies each cluster. Each cluster gets its own target, because the clusters may run
 /// different Kubernetes releases.
-fn generate_run_file(clusters: &ClusterSelection, path: &Path) -> Result<Source, Error> {
+fn generate_run_file(clusters: &ClusterSelection, path: &Path) -> Result<SourceFile, Error> {
     if path.exists() && !read_text(path)?.starts_with(RUN_FILE_MARK) {
         return Err(Error::input(format!("{} is yours, and is not replaced", path.display()))
             .hint("deploy it with -f, or move it away"));
@@ -130,7 +130,7 @@ fn generate_run_file(clusters: &ClusterSelection, path: &Path) -> Result<Source,
         "{RUN_FILE_MARK}apiVersion: multibeam.dev/v1\nkind: Run\ncertified: true\n\
          suite:\n  focus: {focus}\ndefaults: {{processes: 8}}\ntargets:\n"
     );
-    for Access { cluster, kubeconfig, context } in connection_settings(None, clusters)? {
+    for ClusterAccess { cluster, kubeconfig, context } in connection_settings(None, clusters)? {
         let kubeconfig = kubeconfig.ok_or_else(|| {
             Error::input(format!("the context of {cluster} is spread over several files"))
                 .hint("merge them with `kubectl config view --flatten`")
@@ -143,7 +143,7 @@ fn generate_run_file(clusters: &ClusterSelection, path: &Path) -> Result<Source,
              kubeconfig: {kubeconfig}\n        context: {context}\n"
         );
     }
-    Source::generated(path.display().to_string(), text)
+    SourceFile::generated(path.display().to_string(), text)
 }
 
 /// Validates the run file for use with services now, so that a later submission does not fail.
@@ -152,19 +152,20 @@ async fn check_for_services(
     options: &DeployOptions,
     notices: &Notices,
 ) -> Result<(), Error> {
-    let endpoint = Some(vec![options.to.display().to_string()]);
-    // Use the run file's path as a dummy results directory, so that no real results are touched.
+    let endpoint = Some(vec![options.output_dir.display().to_string()]);
+    // Validation must not touch real results. Pass the run file's own path as the results directory: it is not a
+    // directory, so it holds no runs.
     let results = Some(file.to_owned());
     let run = Run::from_file(file).at(Location { results, endpoint, ..Location::default() });
     run.notices(notices.clone()).detached(options.schedule.is_some()).resolve().await.map(drop)
 }
 
 /// A worker for each cluster. The error lists every cluster that cannot have one.
-fn workers(run_file: &LoadedRunFile, notices: &Notices) -> Result<Vec<Worker>, Error> {
+fn plan_workers(run_file: &LoadedRunFile, notices: &Notices) -> Result<Vec<Worker>, Error> {
     let mut workers: BTreeMap<String, Worker> = BTreeMap::new();
     let mut errors = Vec::new();
     for cluster in &run_file.run.clusters {
-        match worker(cluster, notices).map(|new| workers.insert(new.name.clone(), new)) {
+        match plan_worker(cluster, notices).map(|new| workers.insert(new.name.clone(), new)) {
             Ok(None) => {}
             Ok(Some(other)) => errors.push(Error::input(format!(
                 "the workers of {} and {} would both be called {} (hint: rename one cluster)",
@@ -173,10 +174,10 @@ fn workers(run_file: &LoadedRunFile, notices: &Notices) -> Result<Vec<Worker>, E
             Err(error) => errors.push(error),
         }
     }
-    errors.into_iter().reduce(Error::and).map_or(Ok(workers.into_values().collect()), Err)
+    errors.into_iter().reduce(Error::followed_by).map_or(Ok(workers.into_values().collect()), Err)
 }
 
-fn worker(cluster: &ClusterSpec, notices: &Notices) -> Result<Worker, Error> {
+fn plan_worker(cluster: &ClusterSpec, notices: &Notices) -> Result<Worker, Error> {
     if cluster.kubeconfig.is_none() {
         return Err(Error::input(format!("cluster `{}` has no kubeconfig", cluster.name))
             .hint("its worker needs one: name it in the run file"));
@@ -209,9 +210,10 @@ fn warn_of_custom_suites(run_file: &LoadedRunFile, notices: &Notices) {
     }
 }
 
-/// Reads the known-failures file that a run file names. The CronJob needs it next to the run file.
+/// Reads the file of known failures that a run file names with the key `notes`. The CronJob needs a copy of that file.
 fn read_known_failures(file: &Path, run_file_content: &[u8]) -> Result<Option<String>, Error> {
-    let settings = multibeam_runfile::read_for_services("", run_file_content, None).scalars;
+    let settings =
+        multibeam_runfile::read_for_services("", run_file_content, None).top_level_scalars;
     let notes_path =
         settings.iter().find(|(key, ..)| key == "notes").and_then(|(_, path, _)| path.as_str());
     notes_path.map(|path| read_text(&file.with_file_name("").join(path))).transpose()

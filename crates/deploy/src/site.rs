@@ -1,5 +1,5 @@
-//! Writes a site: the directory with the services' manifests and certificates. The user owns its top level, and
-//! `multibeam deploy` owns `generated`.
+//! Writes a site: the directory with the services' manifests and certificates. The user may edit its top-level files,
+//! while `multibeam deploy` overwrites the subdirectory `generated`.
 
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
@@ -18,14 +18,14 @@ use crate::plan::{DeployOptions, Plan};
 
 const GENERATED: &str = "generated";
 const KUSTOMIZATION: &str = "kustomization.yaml";
-const NIGHTLY: &str = "nightly.yaml";
+const CRON_JOB_FILE: &str = "nightly.yaml";
 
 /// The file in [`GENERATED`] with all Secrets. They are built from explicitly named files, so the CA's key cannot end
 /// up in one.
 const SECRETS: &str = "secrets.yaml";
 
-/// The identity name in the coordinator's and aggregator's certificates. It differs from the default name of
-/// `multibeam pki issue`, whose certificates are for other hosts.
+/// The name in the coordinator's and aggregator's certificates. It differs from the default of `multibeam pki issue`,
+/// so that a certificate that the user issued for another host is not reused here.
 const SERVER_CERT_NAME: &str = "kubernetes";
 
 /// Files that are written once, and then belong to the user. The first marks the directory as a site.
@@ -54,7 +54,7 @@ pub struct GeneratedSite {
     /// The run file for these clusters.
     pub run_file: PathBuf,
     /// Commands that delete obsolete resources, which `kubectl apply` leaves in the cluster.
-    pub deletions: Vec<String>,
+    pub delete_commands: Vec<String>,
     /// When the first certificate expires.
     pub expiry: jiff::Timestamp,
 }
@@ -63,8 +63,11 @@ pub struct GeneratedSite {
 ///
 /// # Errors
 /// When the input is invalid, in which case nothing is written, or when a certificate or file cannot be created.
-pub async fn write(options: &DeployOptions, notices: &Notices) -> Result<GeneratedSite, Error> {
-    let (site_dir, generated) = (&options.to, options.to.join(GENERATED));
+pub async fn write_site(
+    options: &DeployOptions,
+    notices: &Notices,
+) -> Result<GeneratedSite, Error> {
+    let (site_dir, generated) = (&options.output_dir, options.output_dir.join(GENERATED));
     let is_taken = generated.exists() || site_dir.join(KUSTOMIZATION).exists();
     if site_dir.is_file() || is_taken && !site_dir.join(ENDPOINT_FILE).exists() {
         return Err(Error::input(format!("{} is in use for something else", site_dir.display()))
@@ -78,9 +81,9 @@ pub async fn write(options: &DeployOptions, notices: &Notices) -> Result<Generat
     }
     create_private_dir(&site_dir.join(PKI_DIR), "*")?;
     create_private_dir(&generated, &format!("{SECRETS}*"))?;
-    let authority = DeploymentCa::open(site_dir.join(PKI_DIR), notices)?;
-    authority.ensure_certificate(Role::User, DEFAULT_USER, &[])?;
-    let secrets = secrets(&plan, &authority)?;
+    let ca = DeploymentCa::open(site_dir.join(PKI_DIR), notices)?;
+    ca.ensure_certificate(Role::User, DEFAULT_USER, &[])?;
+    let secrets = secrets(&plan, &ca)?;
     let path = generated.join(SECRETS);
     let file = AtomicFile::new(&path, path.with_added_extension("partial")).mode(0o600);
     file.write(secrets).map_err(|error| write_error(&path, error))?;
@@ -89,13 +92,15 @@ pub async fn write(options: &DeployOptions, notices: &Notices) -> Result<Generat
     let mut files = BTreeMap::from(common);
     let workers = plan.workers.iter();
     files.extend(workers.map(|worker| {
-        (format!("{}.yaml", worker.name), manifests::worker(worker, &plan.registry))
+        (format!("{}.yaml", worker.name), manifests::worker_deployment(worker, &plan.registry))
     }));
-    files.extend(plan.nightly.iter().map(|nightly| (NIGHTLY.into(), manifests::nightly(nightly))));
+    files.extend(
+        plan.cron_job.iter().map(|cron_job| (CRON_JOB_FILE.into(), manifests::cron_job(cron_job))),
+    );
     let kustomization =
         manifests::kustomization(files.keys().chain([&SECRETS.into()]), &options.image);
     files.insert(KUSTOMIZATION.to_owned(), kustomization);
-    let deletions = remove_obsolete(&generated, &plan, &authority)?;
+    let delete_commands = remove_obsolete(&generated, &plan, &ca)?;
     for (name, text) in &files {
         write_file(&generated.join(name), text.as_bytes())?;
     }
@@ -113,8 +118,8 @@ pub async fn write(options: &DeployOptions, notices: &Notices) -> Result<Generat
     Ok(GeneratedSite {
         clusters,
         run_file: plan.run_file,
-        deletions,
-        expiry: authority.expiry.get(),
+        delete_commands,
+        expiry: ca.earliest_expiry.get(),
     })
 }
 
@@ -128,7 +133,7 @@ fn create_private_dir(path: &Path, ignored: &str) -> Result<(), Error> {
 
 /// The Secrets that the manifests name.
 fn secrets(plan: &Plan, authority: &DeploymentCa<'_>) -> Result<String, Error> {
-    let tls = |owner: &str, role: Role, name: &str, hosts: &[String]| {
+    let tls_secret = |owner: &str, role: Role, name: &str, hosts: &[String]| {
         let files = authority.ensure_certificate(role, name, hosts)?;
         let ca = read_text(&files.authority)?;
         let (certificate, key) = (read_text(&files.certificate)?, read_text(&files.key)?);
@@ -137,21 +142,29 @@ fn secrets(plan: &Plan, authority: &DeploymentCa<'_>) -> Result<String, Error> {
         let cluster = (role == Role::Worker).then_some(name);
         Ok::<_, Error>(secret(&format!("{owner}-tls"), cluster, &data))
     };
-    let mut yaml =
-        tls("aggregator", Role::Aggregator, SERVER_CERT_NAME, &manifests::aggregator_hosts())?;
-    yaml +=
-        &tls("coordinator", Role::Coordinator, SERVER_CERT_NAME, &[COORDINATOR_HOST.to_owned()])?;
+    let mut yaml = tls_secret(
+        "aggregator",
+        Role::Aggregator,
+        SERVER_CERT_NAME,
+        &manifests::aggregator_hosts(),
+    )?;
+    yaml += &tls_secret(
+        "coordinator",
+        Role::Coordinator,
+        SERVER_CERT_NAME,
+        &[COORDINATOR_HOST.to_owned()],
+    )?;
     for worker in &plan.workers {
         let (name, cluster) = (&worker.name, &worker.cluster.name);
-        yaml += &tls(name, Role::Worker, cluster, &[])?;
+        yaml += &tls_secret(name, Role::Worker, cluster, &[])?;
         let data = [("kubeconfig", &worker.kubeconfig[..])];
         yaml += &secret(&format!("{name}-kubeconfig"), Some(cluster), &data);
     }
-    if let Some(nightly) = &plan.nightly {
-        yaml += &tls("nightly", Role::User, "nightly", &[])?;
+    if let Some(cron_job) = &plan.cron_job {
+        yaml += &tls_secret("nightly", Role::User, "nightly", &[])?;
         // Store the run file in a Secret, because the suite's variables and arguments may be sensitive.
         let mut data = vec![("run.yaml", &plan.run_file_content[..])];
-        data.extend(nightly.notes.iter().map(|notes| ("notes", notes.as_bytes())));
+        data.extend(cron_job.known_failures.iter().map(|notes| ("notes", notes.as_bytes())));
         yaml += &secret("nightly-file", None, &data);
     }
     Ok(yaml)
@@ -161,7 +174,7 @@ fn secrets(plan: &Plan, authority: &DeploymentCa<'_>) -> Result<String, Error> {
 fn remove_obsolete(
     generated: &Path,
     plan: &Plan,
-    authority: &DeploymentCa<'_>,
+    ca: &DeploymentCa<'_>,
 ) -> Result<Vec<String>, Error> {
     let mut objects = Vec::new();
     for entry in fs::read_dir(generated).map_err(|error| write_error(generated, error))?.flatten() {
@@ -169,17 +182,17 @@ fn remove_obsolete(
             continue;
         }
         let deployment = read_text(&entry.path())?;
-        let cluster = manifests::cluster_of(&deployment);
+        let cluster = manifests::cluster_of_deployment(&deployment);
         if plan.workers.iter().all(|worker| worker.cluster.name != cluster) {
-            authority.remove_certificate(Role::Worker, cluster)?;
+            ca.remove_certificate(Role::Worker, cluster)?;
             remove_if_exists(&entry.path())?;
             let selector = multibeam_text::shell::quote_word(&format!("{CLUSTER_LABEL}={cluster}"));
             objects.push(format!("deployment,secret --selector {selector}"));
         }
     }
     objects.sort();
-    if plan.nightly.is_none() && remove_if_exists(&generated.join(NIGHTLY))? {
-        authority.remove_certificate(Role::User, "nightly")?;
+    if plan.cron_job.is_none() && remove_if_exists(&generated.join(CRON_JOB_FILE))? {
+        ca.remove_certificate(Role::User, "nightly")?;
         objects.push("cronjob/nightly secret/nightly-tls secret/nightly-file".to_owned());
     }
     Ok(objects

@@ -1,14 +1,15 @@
 //! Validates a YAML tree against a format's table of keys: unknown and missing keys, types, and bounds.
 
-use crate::diagnostic::{Code, Sink};
+use crate::diagnostic::{Code, DiagnosticSink};
 use crate::human::{ByteSize, HumanDuration};
 use crate::render::quote;
 use crate::suggest;
-use crate::table::{AUTO, Extra, OFF, Object, Rule, Ty};
+use crate::table::{AUTO, OFF, Object, Rule, Ty, UserDefinedKeys};
 use crate::yaml::{Kind, Node, NodeType, Pos, Span};
 
-/// Reports everything in the node that does not match the type.
-pub(crate) fn check(node: &Node, ty: &Ty, path: &str, sink: &mut Sink<'_>) {
+/// Reports everything in `node` that does not match the type `ty`. `path` names the node in messages, such as
+/// `targets[0].name`.
+pub(crate) fn check(node: &Node, ty: &Ty, path: &str, sink: &mut DiagnosticSink<'_>) {
     match ty {
         Ty::Const(text) => {
             if node.string() != Some(text) {
@@ -75,7 +76,7 @@ pub(crate) fn check(node: &Node, ty: &Ty, path: &str, sink: &mut Sink<'_>) {
     }
 }
 
-fn check_mapping(node: &Node, object: &Object, path: &str, sink: &mut Sink<'_>) {
+fn check_mapping(node: &Node, object: &Object, path: &str, sink: &mut DiagnosticSink<'_>) {
     let Kind::Map(entries) = &node.kind else {
         wrong_type(node, path, ExpectedType::Other("a mapping"), sink);
         return;
@@ -88,9 +89,12 @@ fn check_mapping(node: &Node, object: &Object, path: &str, sink: &mut Sink<'_>) 
         let key = entry.key.value.as_str();
         match (object.fields.iter().find(|f| f.key == key), object.extra) {
             (Some(field), _) => check(&entry.value, &field.ty, &child_path(field.key), sink),
-            (None, Some(extra)) => {
-                check_user_defined_key(entry, extra, &child_path(&shorten_key(key)), sink)
-            }
+            (None, Some(user_defined_keys)) => check_user_defined_key(
+                entry,
+                user_defined_keys,
+                &child_path(&shorten_key(key)),
+                sink,
+            ),
             (None, None) => {
                 let valid_keys: Vec<&str> = object.fields.iter().map(|f| f.key).collect();
                 let message = format!("unknown key {} in {}", quote(key), object.name);
@@ -106,10 +110,11 @@ fn check_mapping(node: &Node, object: &Object, path: &str, sink: &mut Sink<'_>) 
     for field in object.fields.iter().filter(|f| f.required) {
         if node.get(field.key).is_none() {
             let message = format!("{} needs the key \"{}\"", object.name, field.key);
-            let first = field.doc.split_once(". ").map_or(field.doc, |(first, _)| first);
+            let first_sentence =
+                field.doc.split_once(". ").map_or(field.doc, |(first_sentence, _)| first_sentence);
             let hint = match field.ty {
                 Ty::Const(text) => format!("write {}: {text}", field.key),
-                _ => format!("{}: {}", field.key, first.trim_end_matches('.')),
+                _ => format!("{}: {}", field.key, first_sentence.trim_end_matches('.')),
             };
             sink.error(Code::MissingKey, start_span(node), message, Some(hint));
         }
@@ -118,16 +123,16 @@ fn check_mapping(node: &Node, object: &Object, path: &str, sink: &mut Sink<'_>) 
 
 fn check_user_defined_key(
     entry: &crate::yaml::Entry,
-    extra: &Extra,
+    user_defined: &UserDefinedKeys,
     path: &str,
-    sink: &mut Sink<'_>,
+    sink: &mut DiagnosticSink<'_>,
 ) {
     let key = entry.key.value.as_str();
-    if !(extra.keys.allows)(key) {
-        let message = format!("{} cannot be named {}", extra.keys.what, quote(key));
-        sink.error(Code::BadName, entry.key.span, message, Some(extra.keys.rule.to_owned()));
+    if !(user_defined.keys.allows)(key) {
+        let message = format!("{} cannot be named {}", user_defined.keys.what, quote(key));
+        sink.error(Code::BadName, entry.key.span, message, Some(user_defined.keys.rule.to_owned()));
     }
-    check(&entry.value, &extra.value, path, sink);
+    check(&entry.value, &user_defined.value, path, sink);
 }
 
 /// A key, short enough for a message.
@@ -135,7 +140,8 @@ fn shorten_key(key: &str) -> String {
     crate::render::printable(&key.chars().take(40).collect::<String>())
 }
 
-/// The start of a node, which diagnostics about the whole node point at.
+/// The span to mark in a diagnostic about a whole node: the first key of a mapping, or else the node's first character.
+/// A key merged in with `<<` is not used, because it is written elsewhere in the file.
 fn start_span(node: &Node) -> Span {
     match node.entries().first() {
         Some(entry) if !entry.merged => entry.key.span,
@@ -171,10 +177,10 @@ impl<'a> ExpectedType<'a> {
     }
 }
 
-fn wrong_type(node: &Node, path: &str, expected: ExpectedType<'_>, sink: &mut Sink<'_>) {
+fn wrong_type(node: &Node, path: &str, expected: ExpectedType<'_>, sink: &mut DiagnosticSink<'_>) {
     let actual = match node.scalar() {
-        Some(text) => format!("{} ({})", node.describe(), quote(text)),
-        None => node.describe().to_owned(),
+        Some(text) => format!("{} ({})", node.describe_type(), quote(text)),
+        None => node.describe_type().to_owned(),
     };
     let hint = match (expected, node.node_type()) {
         (ExpectedType::String, NodeType::Number | NodeType::Boolean) => {
@@ -192,7 +198,7 @@ fn wrong_type(node: &Node, path: &str, expected: ExpectedType<'_>, sink: &mut Si
         (ExpectedType::Boolean, NodeType::String) => match node.scalar() {
             Some("yes" | "Yes" | "on" | "On" | "y") => Some("write true".to_owned()),
             Some("no" | "No" | "off" | "Off" | "n") => Some("write false".to_owned()),
-            Some(text) if node.plain().is_none() && matches!(text, "true" | "false") => {
+            Some(text) if node.unquoted_text().is_none() && matches!(text, "true" | "false") => {
                 Some("remove the quotes".to_owned())
             }
             _ => None,
@@ -202,7 +208,7 @@ fn wrong_type(node: &Node, path: &str, expected: ExpectedType<'_>, sink: &mut Si
                 Some(text) if text.contains("${") => {
                     Some("a matrix cannot set numbers; write separate targets instead".to_owned())
                 }
-                Some(text) if node.plain().is_none() && text.parse::<i64>().is_ok() => {
+                Some(text) if node.unquoted_text().is_none() && text.parse::<i64>().is_ok() => {
                     Some("remove the quotes".to_owned())
                 }
                 _ => None,
@@ -220,7 +226,8 @@ fn wrong_type(node: &Node, path: &str, expected: ExpectedType<'_>, sink: &mut Si
     sink.error(Code::WrongType, span, format!("{path}: expected {expected}, found {actual}"), hint);
 }
 
-fn check_string_rule(node: &Node, rule: &Rule, path: &str, sink: &mut Sink<'_>) {
+/// Checks a `Ty::Ruled` value: a string that must satisfy a predicate.
+fn check_string_rule(node: &Node, rule: &Rule, path: &str, sink: &mut DiagnosticSink<'_>) {
     match node.string() {
         None => wrong_type(node, path, ExpectedType::String, sink),
         Some(text) if !(rule.allows)(text) => {
@@ -231,7 +238,7 @@ fn check_string_rule(node: &Node, rule: &Rule, path: &str, sink: &mut Sink<'_>) 
     }
 }
 
-fn check_integer(node: &Node, (min, max): (i64, i64), path: &str, sink: &mut Sink<'_>) {
+fn check_integer(node: &Node, (min, max): (i64, i64), path: &str, sink: &mut DiagnosticSink<'_>) {
     match node.integer() {
         None => wrong_type(node, path, ExpectedType::Integer, sink),
         Some(n) if n < i128::from(min) || n > i128::from(max) => {
@@ -249,10 +256,10 @@ fn check_duration(
     (min, max): DurationBounds,
     allows_off: bool,
     path: &str,
-    sink: &mut Sink<'_>,
+    sink: &mut DiagnosticSink<'_>,
 ) {
     let or_off = if allows_off { " or off" } else { "" };
-    let Some(text) = unit_text(node) else {
+    let Some(text) = quantity_text(node) else {
         return wrong_type(
             node,
             path,
@@ -277,8 +284,13 @@ fn check_duration(
     }
 }
 
-fn check_size(node: &Node, (min, max): (ByteSize, ByteSize), path: &str, sink: &mut Sink<'_>) {
-    let Some(text) = unit_text(node) else {
+fn check_size(
+    node: &Node,
+    (min, max): (ByteSize, ByteSize),
+    path: &str,
+    sink: &mut DiagnosticSink<'_>,
+) {
+    let Some(text) = quantity_text(node) else {
         return wrong_type(node, path, ExpectedType::Other("a size such as 64MiB"), sink);
     };
     match text.parse::<ByteSize>() {
@@ -294,7 +306,7 @@ fn check_size(node: &Node, (min, max): (ByteSize, ByteSize), path: &str, sink: &
     }
 }
 
-/// The text of a string or an integer. Integers are included, so that the parser can hint at the missing unit.
-fn unit_text(node: &Node) -> Option<&str> {
-    node.string().or_else(|| node.integer().and(node.plain()))
+/// The text of a duration or size. A bare integer is returned too, so that parsing it fails with a hint to add a unit.
+fn quantity_text(node: &Node) -> Option<&str> {
+    node.string().or_else(|| node.integer().and(node.unquoted_text()))
 }

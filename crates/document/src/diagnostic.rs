@@ -6,9 +6,10 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::bounds::MAX_DIAGNOSTICS;
-use crate::position::{Place, Span, printable};
+pub use crate::compat::diagnostic_names::*;
+use crate::position::{SourcePosition, Span, printable};
 
-/// How serious a finding is. With an error, a command does not start; with warnings it does.
+/// How serious a finding is. An error stops the command, and a warning does not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Severity {
@@ -53,7 +54,8 @@ pub enum Code {
     BadLabelFilter,
     /// A `${...}` that cannot be replaced.
     BadReference,
-    /// A matrix without rows, with an unused axis, or with an `include` or `exclude` that does not fit it.
+    /// A target matrix that expands to no targets, has an unused axis, or has an `include` or `exclude` that does not
+    /// match its axes.
     BadMatrix,
     /// A name that cannot be used.
     BadName,
@@ -65,7 +67,7 @@ pub enum Code {
     NotCertifiable,
     /// Something that contradicts the mode of the run.
     ModeConflict,
-    /// No specs are selected in a certified run, so that it would run all of them.
+    /// A run for certification has no spec filter, so it would run the whole suite.
     WholeSuite,
     /// A certified run uses Ginkgo's flake attempts.
     FlakeAttempts,
@@ -116,7 +118,8 @@ pub struct Diagnostics {
 // === impl Diagnostics ===
 
 impl Diagnostics {
-    /// Sorts and deduplicates findings about a file. Duplicates arise when several targets share a line.
+    /// Sorts and deduplicates findings about a file. Duplicates arise when one line is checked several times, once for
+    /// each target that uses it.
     #[must_use]
     pub fn new(file: &str, mut findings: Vec<Diagnostic>) -> Self {
         findings.sort_by_key(|d| (d.line, d.column, Reverse(d.severity)));
@@ -142,7 +145,8 @@ impl Diagnostics {
 
     /// Adds other findings about the same file.
     #[must_use]
-    pub fn and(mut self, others: Vec<Diagnostic>) -> Self {
+    #[doc(hidden)]
+    pub fn merged_with(mut self, others: Vec<Diagnostic>) -> Self {
         self.items.extend(others);
         let merged = Self::new(&self.file, self.items);
         Self { omitted: self.omitted + merged.omitted, ..merged }
@@ -169,15 +173,15 @@ impl std::error::Error for Diagnostics {}
 
 /// Collects findings while a file is read.
 #[derive(Debug)]
-pub struct Sink<'a> {
+pub struct DiagnosticSink<'a> {
     file: &'a str,
     lines: Vec<&'a str>,
     items: Vec<Diagnostic>,
 }
 
-// === impl Sink ===
+// === impl DiagnosticSink ===
 
-impl<'a> Sink<'a> {
+impl<'a> DiagnosticSink<'a> {
     /// An empty sink for a file with this name and text.
     #[must_use]
     pub fn new(file: &'a str, text: &'a str) -> Self {
@@ -187,7 +191,7 @@ impl<'a> Sink<'a> {
             let line = line.strip_suffix('\r').unwrap_or(line);
             lines.extend(line.split('\r'));
         }
-        Sink { file, lines, items: Vec::new() }
+        DiagnosticSink { file, lines, items: Vec::new() }
     }
 
     /// Reports something that makes the file unusable.
@@ -220,16 +224,17 @@ impl<'a> Sink<'a> {
         message: String,
         hint: Option<String>,
     ) {
-        self.items.push(self.place(span).finding(severity, code, &message, hint.as_deref()));
+        self.items.push(self.locate(span).finding(severity, code, &message, hint.as_deref()));
     }
 
     /// The position of a piece of the text, with its line.
-    pub fn place(&self, span: Span) -> Place {
+    #[doc(hidden)]
+    pub fn locate(&self, span: Span) -> SourcePosition {
         let line = self.lines.get(span.start.line - 1).copied().unwrap_or_default();
         let width = line.chars().count();
         let column = span.start.column;
         let end = if span.end.line == span.start.line { span.end.column } else { width + 1 };
-        Place {
+        SourcePosition {
             line: span.start.line,
             column,
             length: end.min(width + 1).saturating_sub(column).max(1),
@@ -243,7 +248,8 @@ impl<'a> Sink<'a> {
     }
 
     /// Whether there are errors of this kind so far.
-    pub fn has(&self, code: Code) -> bool {
+    #[doc(hidden)]
+    pub fn has_error(&self, code: Code) -> bool {
         self.items.iter().any(|d| d.severity == Severity::Error && d.code == code)
     }
 
@@ -253,7 +259,7 @@ impl<'a> Sink<'a> {
     }
 }
 
-impl Place {
+impl SourcePosition {
     /// A finding about the text at this position.
     #[must_use]
     pub fn finding(
@@ -264,7 +270,7 @@ impl Place {
         hint: Option<&str>,
     ) -> Diagnostic {
         let Self { line, column, length, source } = self.clone();
-        // The message and the hint may both quote the file.
+        // Escape the message and the hint, because both may quote text from the file.
         let (message, hint) = (printable(message), hint.map(printable));
         let detail = Vec::new();
         Diagnostic { severity, code, line, column, length, message, hint, detail, source }

@@ -21,10 +21,10 @@ pub mod suggest;
 pub mod table;
 pub mod yaml;
 
-pub use diagnostic::{Code, Diagnostic, Diagnostics, Severity, Sink};
+pub use diagnostic::{Code, Diagnostic, DiagnosticSink, Diagnostics, Severity};
 pub use format::Format;
-pub use parse::{declares_kind, examine, parse};
-pub use position::Place;
+pub use parse::{declares_kind, parse, parse_best_effort};
+pub use position::SourcePosition;
 pub use render::Styles;
 pub use schema::{schema, schema_text};
 

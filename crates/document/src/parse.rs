@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use crate::bounds::MAX_FILE_BYTES;
 use crate::check;
-use crate::diagnostic::{Code, Diagnostics, Sink};
+use crate::diagnostic::{Code, DiagnosticSink, Diagnostics};
 use crate::format::Format;
 use crate::render::quote;
 use crate::suggest;
@@ -21,25 +21,25 @@ pub fn parse<T>(
     format: &Format,
     file_name: &str,
     bytes: &[u8],
-    read: impl FnOnce(&Node, &mut Sink<'_>) -> T,
+    read: impl FnOnce(&Node, &mut DiagnosticSink<'_>) -> T,
 ) -> Result<(T, Diagnostics), Diagnostics> {
-    match examine(format, file_name, bytes, read) {
+    match parse_best_effort(format, file_name, bytes, read) {
         (Some(read), diagnostics) if !diagnostics.has_errors() => Ok((read, diagnostics)),
         (_, diagnostics) => Err(diagnostics),
     }
 }
 
-/// Like [`parse`], but also returns the result for a file with mistakes, so that callers can look for
-/// further ones. There is no result if the file is not of this format at all.
-pub fn examine<T>(
+/// Like [`parse`], but returns the result of `read` even if the file has errors, so that callers can check it for more
+/// errors. There is no result if the file is unreadable or of another format.
+pub fn parse_best_effort<T>(
     format: &Format,
     file_name: &str,
     bytes: &[u8],
-    read: impl FnOnce(&Node, &mut Sink<'_>) -> T,
+    read: impl FnOnce(&Node, &mut DiagnosticSink<'_>) -> T,
 ) -> (Option<T>, Diagnostics) {
     if bytes.len() > MAX_FILE_BYTES {
-        // Do not even split such a text into lines.
-        let mut sink = Sink::new(file_name, "");
+        // Give the sink an empty text, so that an oversized file is not split into lines.
+        let mut sink = DiagnosticSink::new(file_name, "");
         // Callers stop reading at the limit, so the real size is not known.
         let name = format.root.name;
         let message =
@@ -52,7 +52,7 @@ pub fn examine<T>(
         Ok(text) => text,
         Err(error) => return (None, invalid_utf8_error(file_name, bytes, error.valid_up_to())),
     };
-    let mut sink = Sink::new(file_name, text);
+    let mut sink = DiagnosticSink::new(file_name, text);
     let read = load_and_check(format, text, &mut sink).map(|root| read(&root, &mut sink));
     (read, sink.finish())
 }
@@ -65,21 +65,21 @@ pub fn declares_kind(format: &Format, bytes: &[u8]) -> bool {
     }
     let bytes = to_utf8(bytes);
     let text = String::from_utf8_lossy(&bytes);
-    // Mistakes are reported when the file is actually read.
-    let root = yaml::load(format, &text, &mut Sink::new("", &text));
+    // Discard the diagnostics. They are reported later, when the caller parses the file.
+    let root = yaml::load(format, &text, &mut DiagnosticSink::new("", &text));
     let kind = root.as_ref().and_then(|root| root.get("kind")).and_then(Node::scalar);
     kind.is_some_and(|kind| kind.eq_ignore_ascii_case(format.kind))
 }
 
 /// Converts UTF-16 with a byte order mark, which some editors save, to UTF-8.
 fn to_utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
-    let unit: fn([u8; 2]) -> u16 = match bytes {
+    let decode_unit: fn([u8; 2]) -> u16 = match bytes {
         [0xff, 0xfe, ..] => u16::from_le_bytes,
         [0xfe, 0xff, ..] => u16::from_be_bytes,
         _ => return Cow::Borrowed(bytes),
     };
     let (pairs, []) = bytes.as_chunks() else { return Cow::Borrowed(bytes) };
-    let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
+    let units: Vec<u16> = pairs.iter().copied().map(decode_unit).collect();
     String::from_utf16(&units).map_or(Cow::Borrowed(bytes), |text| Cow::Owned(text.into_bytes()))
 }
 
@@ -88,14 +88,15 @@ fn invalid_utf8_error(file_name: &str, bytes: &[u8], valid_prefix: usize) -> Dia
     let line = valid_prefix.matches('\n').count() + 1;
     let column = valid_prefix.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
     let lossy = String::from_utf8_lossy(bytes);
-    let mut sink = Sink::new(file_name, &lossy);
+    let mut sink = DiagnosticSink::new(file_name, &lossy);
     let hint = "save the file as UTF-8".to_owned();
     sink.error(Code::Syntax, Span::at(line, column), "not UTF-8", Some(hint));
     sink.finish()
 }
 
-/// The tree; `None` if the text cannot be read, is empty, or is of another format.
-fn load_and_check(format: &Format, text: &str, sink: &mut Sink<'_>) -> Option<Node> {
+/// Parses the YAML, and validates it against `format`. Returns the tree even if validation finds errors, and `None` if
+/// the text is invalid YAML, empty, or of another format.
+fn load_and_check(format: &Format, text: &str, sink: &mut DiagnosticSink<'_>) -> Option<Node> {
     // A byte order mark is not part of the text.
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     if let Some((line, column)) = position_of(text, '\0') {
@@ -120,9 +121,10 @@ fn load_and_check(format: &Format, text: &str, sink: &mut Sink<'_>) -> Option<No
     Some(root)
 }
 
-/// Whether the file's `apiVersion` and `kind` match the format. If not, the rest is not checked, because every key may
-/// mean something else. A mere misspelling is accepted here, and reported by the type check.
-fn check_version_and_kind(format: &Format, node: &Node, sink: &mut Sink<'_>) -> bool {
+/// Whether the file's `apiVersion` and `kind` match the format. A file of another format is not validated further,
+/// because its keys may mean something else. A likely typo counts as a match, so that validation continues and reports
+/// it.
+fn check_version_and_kind(format: &Format, node: &Node, sink: &mut DiagnosticSink<'_>) -> bool {
     let mut is_match = true;
     for (key, expected) in [("apiVersion", format.api_version), ("kind", format.kind)] {
         let Some(value) = node.get(key) else { continue };

@@ -32,7 +32,7 @@ impl Span {
 
 /// A position in a file, with the text of its line.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Place {
+pub struct SourcePosition {
     /// Line, from 1.
     pub line: usize,
     /// Column in characters, from 1.

@@ -24,7 +24,7 @@ pub struct Styles {
     pub warning: &'static str,
     /// Before the message.
     pub message: &'static str,
-    /// Before line numbers and the line beside them.
+    /// Before the gutter: the line number and the `|` after it.
     pub gutter: &'static str,
     /// Before the hint.
     pub hint: &'static str,
@@ -86,7 +86,7 @@ fn render_diagnostic(out: &mut String, file: &str, diagnostic: &Diagnostic, styl
         diagnostic.message,
         styles.reset
     );
-    let (text, column) = window(&diagnostic.source, diagnostic.column);
+    let (text, column) = excerpt_around(&diagnostic.source, diagnostic.column);
     if !text.trim().is_empty() {
         let max_carets = (text.chars().count() + 1).saturating_sub(column - 1).max(1);
         let number = diagnostic.line.to_string();
@@ -110,8 +110,8 @@ fn render_diagnostic(out: &mut String, file: &str, diagnostic: &Diagnostic, styl
     }
 }
 
-/// The part of a long line around a column, and that column within it.
-fn window(line: &str, column: usize) -> (String, usize) {
+/// Cuts a long line down to the part around `column`. Returns that excerpt, and the column's position in the excerpt.
+fn excerpt_around(line: &str, column: usize) -> (String, usize) {
     let count = line.chars().count();
     if count <= MAX_SOURCE_CHARS {
         return (line.trim_end().to_owned(), column);

@@ -8,7 +8,8 @@ use crate::human::{DURATION_PATTERN, SIZE_PATTERN};
 use crate::table::{AUTO, OFF, Object, Ty};
 
 /// The JSON schema (draft 2020-12) of a format, for editors and for programs that write such files. The schema is less
-/// strict than the parser: it omits the rules for strings, the bounds of durations, and constraints between values.
+/// strict than the parser: it omits custom checks of strings (`Ty::Ruled`), the bounds of durations, and constraints
+/// between values.
 #[must_use]
 pub fn schema(format: &Format, id: &str, title: &str) -> Value {
     let mut root = object_schema(format.root);

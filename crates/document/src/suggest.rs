@@ -4,7 +4,7 @@ use strsim::osa_distance;
 
 /// The known word that was most likely meant by a misspelt one.
 pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    // The comparison takes quadratic time, and no known word is nearly as long.
+    // Skip very long words. They cannot be close to any candidate, and the edit distance takes quadratic time.
     if word.len() > 64 {
         return None;
     }

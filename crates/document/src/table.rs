@@ -1,6 +1,7 @@
 //! Describes a YAML format as a table of keys. Both validation and the JSON schema use this table, so that they cannot
 //! disagree.
 
+pub use crate::compat::table_names::*;
 use crate::human::{ByteSize, HumanDuration};
 
 /// A mapping with known keys.
@@ -13,7 +14,7 @@ pub struct Object {
     /// Its keys, in the order in which messages list them.
     pub fields: &'static [Field],
     /// The rules for other keys, if other keys are allowed.
-    pub extra: Option<&'static Extra>,
+    pub extra: Option<&'static UserDefinedKeys>,
 }
 
 /// One key of an [`Object`].
@@ -25,13 +26,13 @@ pub struct Field {
     pub ty: Ty,
     /// Whether it is required.
     pub required: bool,
-    /// One or more sentences for the schema. If the key is missing, the first one is the hint.
+    /// The description in the JSON schema. Its first sentence is also the hint when a required key is missing.
     pub doc: &'static str,
 }
 
 /// Keys that users choose themselves.
 #[derive(Debug)]
-pub struct Extra {
+pub struct UserDefinedKeys {
     /// The rule for the keys.
     pub keys: KeyRule,
     /// The type of their values.
@@ -71,7 +72,7 @@ pub enum Ty {
     Text,
     /// A string that follows a rule.
     Ruled(&'static Rule),
-    /// A string, number, or boolean, used as the text that was written.
+    /// A string, number, or boolean. Its text is used as written, so `1.30` stays `1.30`.
     Scalar,
     /// `true` or `false`.
     Bool,

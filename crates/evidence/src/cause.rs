@@ -17,17 +17,20 @@ use multibeam_probe::suspicion::Suspicions;
 use regex::Regex;
 
 pub use crate::compat::cause_names::*;
-pub use crate::failure_patterns::{REFUSED, TESTS_ADMISSION, TIMEOUT_MESSAGE};
-use crate::record::{Evidence, IncidentKind, Obstacle, ObstacleKind as Kind, Spec};
-use crate::signs::{self, PrintedEvent, Sign};
-use crate::titles::{self, Title};
-use crate::{SECOND, compile_regex};
+pub use crate::failure_patterns::{
+    ADMISSION_REJECTION_PATTERN, ADMISSION_SPEC_PATTERN, TIMEOUT_MESSAGE,
+};
+use crate::record::{Evidence, FailedSpecEvidence, IncidentKind, Obstacle, ObstacleKind as Kind};
+use crate::signs::{self, FailureSignature, PrintedEvent};
+use crate::titles::{self, TitleAndAdvice};
+use crate::{NANOS_PER_SECOND, compile_regex};
 
 /// How many rejections a spec's log must show if its failure message shows none.
 const MIN_REJECTIONS: usize = 5;
 
-static ADMISSION_REJECTION: LazyLock<Regex> = LazyLock::new(|| compile_regex(REFUSED));
-static ADMISSION_SPEC: LazyLock<Regex> = LazyLock::new(|| compile_regex(TESTS_ADMISSION));
+static ADMISSION_REJECTION: LazyLock<Regex> =
+    LazyLock::new(|| compile_regex(ADMISSION_REJECTION_PATTERN));
+static ADMISSION_SPEC: LazyLock<Regex> = LazyLock::new(|| compile_regex(ADMISSION_SPEC_PATTERN));
 
 /// Matches the names of specs that fill, taint, or stop nodes on purpose.
 static STRAINS_NODES: LazyLock<Regex> = LazyLock::new(|| {
@@ -37,9 +40,9 @@ static STRAINS_NODES: LazyLock<Regex> = LazyLock::new(|| {
 /// How well a failure fits a fault, the weakest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum MatchStrength {
-    /// The spec needs what is broken, or has timed out meanwhile.
+    /// The spec depends on the broken feature, or timed out while the fault lasted.
     Dependency,
-    /// The failure shows the symptom of something that follows from the fault.
+    /// The failure shows the symptom of a secondary problem that the fault causes.
     Consequence,
     /// The failure shows the symptom of the fault.
     Symptom,
@@ -77,18 +80,19 @@ pub struct ProvenCause {
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct FailureObservations<'a> {
-    pub spec: &'a Spec,
+    pub spec: &'a FailedSpecEvidence,
     pub cluster: &'a Evidence,
     /// The unmet requirements that the spec's own objects show.
     pub unmet: &'a [UnmetNeed],
     /// The results of the cluster's requirement checks, oldest first.
-    pub checkups: &'a [Checkup],
-    /// The problems still suspected at the end. A check that has since passed may only have been slow.
-    pub suspicions: Option<&'a Suspicions>,
+    pub requirement_checks: &'a [Checkup],
+    /// The faults that the last probe still suspected. Earlier suspicions are left out, because a check that has since
+    /// passed may only have been slow.
+    pub suspected_faults: Option<&'a Suspicions>,
 }
 
-/// The cause of the named spec's failure. Only this function ranks the sources of evidence: signs (known patterns in
-/// messages and events), obstacles (reasons why objects are stuck), unmet cluster requirements, and probe results.
+/// The cause of the named spec's failure. Only this function ranks the sources of evidence: known patterns in messages
+/// and events, obstacles (reasons why objects are stuck), unmet cluster requirements, and probe results.
 #[doc(hidden)]
 #[must_use]
 pub fn explain_failure(
@@ -103,13 +107,19 @@ pub fn explain_failure(
     }
     // Watched objects are more informative than the events that the spec printed.
     let is_watched = observed.is_some_and(|observed| !observed.spec.namespaces.is_empty());
-    let sign = signs::find(spec_name, failure.message, if is_watched { &[] } else { events });
-    if is_kubernetes && is_disruptive(spec_name) && sign.is_some_and(Sign::is_of_control_plane) {
+    let signature =
+        signs::find_signature(spec_name, failure.message, if is_watched { &[] } else { events });
+    if is_kubernetes
+        && is_disruptive(spec_name)
+        && signature.is_some_and(FailureSignature::is_control_plane_outage)
+    {
         return None;
     }
-    let cause_from_message =
-        sign.map(|sign| cause_with_title((sign.title, sign.advice), String::new(), ""));
-    let Some(observed) = observed.filter(|_| !sign.is_some_and(Sign::is_of_control_plane)) else {
+    let cause_from_message = signature
+        .map(|signature| cause_with_title((signature.title, signature.advice), String::new(), ""));
+    let Some(observed) =
+        observed.filter(|_| !signature.is_some_and(FailureSignature::is_control_plane_outage))
+    else {
         return cause_from_message;
     };
     let applies = |unmet: &UnmetNeed| {
@@ -121,9 +131,9 @@ pub fn explain_failure(
     // A cause that the failure message states takes precedence over an unmet requirement, unless the failure shows that
     // requirement's symptom.
     let min_strength =
-        if sign.is_some() { MatchStrength::Symptom } else { MatchStrength::Dependency };
+        if signature.is_some() { MatchStrength::Symptom } else { MatchStrength::Dependency };
     requirements::find_cause(failure, observed, MatchStrength::RootCause)
-        .or_else(|| cause(failure, observed.spec, observed.cluster))
+        .or_else(|| find_infrastructure_cause(failure, observed.spec, observed.cluster))
         .or_else(|| requirements::find_cause(failure, observed, min_strength))
         .or(cause_from_message)
         .or_else(|| repeated_rejection(spec_name, failure))
@@ -139,13 +149,13 @@ fn may_be_crowded_out_by_probe(
     let obstacles = observed.spec.obstacles.iter().map(|obstacle| obstacle.detail.as_str());
     let proofs = observed.unmet.iter().map(|unmet| unmet.proof.as_str());
     let mut messages = obstacles.chain(proofs).chain([failure.message]);
-    observed.unmet.iter().any(|unmet| unmet.kind == OWN_PODS_NEED_ID)
+    observed.unmet.iter().any(|unmet| unmet.need_id == OWN_PODS_NEED_ID)
         && messages.any(|text| text.contains("OutOfpods") || text.contains("Too many pods"))
 }
 
 /// Finds an unmet requirement in a failed container's output, which Kubernetes' suite copies into its log before it
 /// deletes the pod.
-fn unmet_in_log(log: &str, spec: &Spec) -> Option<UnmetNeed> {
+fn unmet_in_log(log: &str, spec: &FailedSpecEvidence) -> Option<UnmetNeed> {
     static CONTAINER_OUTPUT: LazyLock<Regex> = LazyLock::new(|| {
         compile_regex(r#"Output of node \S+ pod "([^"]+)" container \S+ ((?:.+\n)*)"#)
     });
@@ -155,31 +165,37 @@ fn unmet_in_log(log: &str, spec: &Spec) -> Option<UnmetNeed> {
     })
 }
 
-/// Finds a pod that the watch saw, and that the spec then reported as not found. Conformance specs do not fail over
-/// pods that they deleted themselves.
-fn vanished_pod(failure: ReportedFailure<'_>, spec: &Spec) -> Option<ProvenCause> {
+/// Finds a pod that existed, and that the spec then reported as not found. Something else must have deleted it: a
+/// conformance spec would not fail because of a pod that it deleted itself.
+fn vanished_pod(failure: ReportedFailure<'_>, spec: &FailedSpecEvidence) -> Option<ProvenCause> {
     let is_not_found = |name| failure.message.contains(&format!("pods \"{name}\" not found"));
     let pod = spec.pods.iter().find(|pod| is_not_found(&pod.name))?;
     let proof = format!("pod {} was there ({}), and then gone", pod.name, pod.state);
-    // A kubelet that does not know the pod, or a kubectl that asks another cluster, uses the same words.
+    // The same "not found" message also comes from a kubelet that does not know the pod, and from a kubectl that talks
+    // to another cluster.
     let was_deleted =
         !probe_faults::is_about_network(failure.message) && !failure.message.contains("kubectl");
     (was_deleted && spec.name.contains("[Conformance]") && !STRAINS_NODES.is_match(&spec.name))
         .then(|| cause_with_title(titles::PODS_DELETED, proof, ""))
 }
 
-/// Finds admission rejections in the log. A spec that retries until it gives up has the reason only there.
+/// Finds repeated admission rejections in the spec's log. If a spec retries until it times out, only its log shows the
+/// reason, not its failure message.
 fn repeated_rejection(name: &str, failure: ReportedFailure<'_>) -> Option<ProvenCause> {
     let mut rejections = failure.log.lines().filter(|line| ADMISSION_REJECTION.is_match(line));
     let is_repeated = rejections.nth(MIN_REJECTIONS - 1).is_some();
     (is_repeated && !is_admission_spec(name))
-        .then(|| cause_with_title(titles::POLICIES, String::new(), ""))
+        .then(|| cause_with_title(titles::ADMISSION_REJECTED, String::new(), ""))
 }
 
 /// Finds a cause in pods, nodes, or the network. `cluster` has all evidence from the cluster, including after the
 /// failure.
 #[must_use]
-pub fn cause(failure: ReportedFailure<'_>, spec: &Spec, cluster: &Evidence) -> Option<ProvenCause> {
+pub fn find_infrastructure_cause(
+    failure: ReportedFailure<'_>,
+    spec: &FailedSpecEvidence,
+    cluster: &Evidence,
+) -> Option<ProvenCause> {
     let timed_out = TIMEOUT_MESSAGE.is_match(failure.message);
     let may_be_unreachable = timed_out || probe_faults::is_about_network(failure.message);
     let lost_node = lost_node(failure, spec, cluster).filter(|_| may_be_unreachable);
@@ -189,7 +205,8 @@ pub fn cause(failure: ReportedFailure<'_>, spec: &Spec, cluster: &Evidence) -> O
         let matches_failure =
             timed_out || is_named || may_be_unreachable && obstacle.kind == Kind::NodeNotReady;
         // A spec may delete its pods just before it says that it has failed.
-        let lasted_until_failure = obstacle.until.0 >= failure.at.0.saturating_sub(10 * SECOND);
+        let lasted_until_failure =
+            obstacle.until.0 >= failure.at.0.saturating_sub(10 * NANOS_PER_SECOND);
         if matches_failure
             && lasted_until_failure
             && let Some(title) = obstacle_title(obstacle, &spec.name)
@@ -206,10 +223,14 @@ pub fn cause(failure: ReportedFailure<'_>, spec: &Spec, cluster: &Evidence) -> O
 }
 
 /// A node that had a pod of the spec, and was not ready when the spec failed.
-fn lost_node(failure: ReportedFailure<'_>, spec: &Spec, cluster: &Evidence) -> Option<ProvenCause> {
-    let window_start = Timestamp(failure.at.0.saturating_sub(30 * SECOND)).max(spec.from);
-    // A node is only marked some time after it has stopped.
-    let window_end = Timestamp(failure.at.0.saturating_add(30 * SECOND));
+fn lost_node(
+    failure: ReportedFailure<'_>,
+    spec: &FailedSpecEvidence,
+    cluster: &Evidence,
+) -> Option<ProvenCause> {
+    let window_start = Timestamp(failure.at.0.saturating_sub(30 * NANOS_PER_SECOND)).max(spec.from);
+    // Look past the failure too, because a node is marked NotReady only some time after it has stopped.
+    let window_end = Timestamp(failure.at.0.saturating_add(30 * NANOS_PER_SECOND));
     let outage = cluster.incidents.iter().find(|incident| {
         incident.kind == IncidentKind::NodeNotReady
             && incident.is_during(window_start, window_end)
@@ -217,12 +238,14 @@ fn lost_node(failure: ReportedFailure<'_>, spec: &Spec, cluster: &Evidence) -> O
     })?;
     let proof = format!("{} UTC: {}", format_time_of_day(outage.from), outage.text());
     (!STRAINS_NODES.is_match(&spec.name))
-        .then(|| cause_with_title(titles::NODES, proof, &outage.node))
+        .then(|| cause_with_title(titles::NODES_NOT_READY, proof, &outage.node))
 }
 
-/// The title of the cluster fault that an obstacle indicates for the named spec, if any.
+/// The title of the cluster fault that an obstacle (the reason why an object is stuck) indicates. `None` if it
+/// indicates no fault, or if the named spec may provoke it on purpose, as specs named "should fail" or "Should fail"
+/// do.
 #[must_use]
-pub fn obstacle_title(obstacle: &Obstacle, spec: &str) -> Option<Title> {
+pub fn obstacle_title(obstacle: &Obstacle, spec: &str) -> Option<TitleAndAdvice> {
     let mentions = |phrases: &[&str]| phrases.iter().any(|phrase| obstacle.detail.contains(phrase));
     Some(match obstacle.kind {
         Kind::NotReady | Kind::Other => return None,
@@ -237,8 +260,8 @@ pub fn obstacle_title(obstacle: &Obstacle, spec: &str) -> Option<Title> {
             titles::NO_SPACE
         }
         Kind::Image if mentions(&["toomanyrequests", "429 Too Many Requests"]) => titles::THROTTLED,
-        Kind::Image | Kind::Pulling => titles::IMAGES,
-        Kind::NodeNotReady => titles::NODES,
+        Kind::Image | Kind::Pulling => titles::IMAGE_PULL_FAILED,
+        Kind::NodeNotReady => titles::NODES_NOT_READY,
         Kind::NoKubelet => titles::NO_KUBELET,
         Kind::NoScheduler => titles::NO_SCHEDULER,
         Kind::NoNode => titles::NO_NODE,
@@ -246,7 +269,7 @@ pub fn obstacle_title(obstacle: &Obstacle, spec: &str) -> Option<Title> {
         Kind::Network => titles::NETWORK,
         Kind::Runtime => titles::RUNTIME,
         Kind::Volume => titles::VOLUMES,
-        Kind::Refused => titles::POLICIES,
+        Kind::Refused => titles::ADMISSION_REJECTED,
     })
 }
 
@@ -257,7 +280,7 @@ pub fn is_admission_spec(spec: &str) -> bool {
     ADMISSION_SPEC.is_match(spec)
 }
 
-fn cause_with_title((title, advice): Title, proof: String, node: &str) -> ProvenCause {
+fn cause_with_title((title, advice): TitleAndAdvice, proof: String, node: &str) -> ProvenCause {
     let nodes = Vec::from_iter((!node.is_empty()).then(|| node.to_owned()));
     ProvenCause {
         key: title.to_owned(),
@@ -270,6 +293,6 @@ fn cause_with_title((title, advice): Title, proof: String, node: &str) -> Proven
 
 /// The time of day in UTC, such as `21:03:12`.
 fn format_time_of_day(at: Timestamp) -> String {
-    let seconds = (at.0 / SECOND).rem_euclid(86_400);
+    let seconds = (at.0 / NANOS_PER_SECOND).rem_euclid(86_400);
     format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
 }

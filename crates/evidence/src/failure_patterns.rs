@@ -7,11 +7,11 @@ use regex::Regex;
 use crate::compile_regex;
 
 /// A pattern for admission rejections, including the name of the rejecting policy or webhook.
-pub const REFUSED: &str = r#"violates PodSecurity|admission webhook "[^"]+" denied the request|(?:exceeded|failed) quota|unable to validate against any|ValidatingAdmissionPolicy '[^']+' with binding"#;
+pub const ADMISSION_REJECTION_PATTERN: &str = r#"violates PodSecurity|admission webhook "[^"]+" denied the request|(?:exceeded|failed) quota|unable to validate against any|ValidatingAdmissionPolicy '[^']+' with binding"#;
 
 /// A pattern for the names of specs that provoke admission rejections on purpose. It does not match a rejection
 /// message.
-pub const TESTS_ADMISSION: &str = r"(?:^|\] )(?:AdmissionWebhook|\w+AdmissionPolicy|ResourceQuota) [^']|should surface a failure condition";
+pub const ADMISSION_SPEC_PATTERN: &str = r"(?:^|\] )(?:AdmissionWebhook|\w+AdmissionPolicy|ResourceQuota) [^']|should surface a failure condition";
 
 /// Matches failure messages that indicate a timeout.
 pub static TIMEOUT_MESSAGE: LazyLock<Regex> = LazyLock::new(|| {

@@ -8,20 +8,20 @@ use multibeam_text::shorten;
 use serde_json::{Value, json};
 
 use crate::record::{Incident, IncidentKind};
-use crate::{SECOND, container_statuses, json_items, json_str, name, status_condition};
+use crate::{NANOS_PER_SECOND, container_statuses, json_items, json_str, name, status_condition};
 
 /// How many incidents are kept. The oldest resolved ones are evicted first.
 const MAX_INCIDENTS: usize = 500;
 
 /// How long a pod must be unready to count as an incident, in nanoseconds. Every new pod is unready for a moment.
-const MIN_UNREADY_TIME: i64 = 15 * SECOND;
+const MIN_UNREADY_TIME: i64 = 15 * NANOS_PER_SECOND;
 
 /// The nodes and system pods of a cluster, and what went wrong with them.
 #[derive(Debug, Default)]
 pub(crate) struct SystemHealth {
     /// The nodes by name, with only the fields that show their health.
     pub(crate) nodes: BTreeMap<String, Value>,
-    /// The containers of each pod, with their restarts.
+    /// The restart count of each container, by pod name and container name.
     pub(crate) pods: BTreeMap<String, BTreeMap<String, u64>>,
     incidents: Vec<Incident>,
 }

@@ -28,8 +28,10 @@ mod tests;
 use multibeam_probe::state::{container_statuses, json_items, json_str, status_condition};
 use serde_json::Value;
 
+pub use crate::compat::root_names::*;
+
 /// Nanoseconds in a second.
-pub const SECOND: i64 = 1_000_000_000;
+pub const NANOS_PER_SECOND: i64 = 1_000_000_000;
 
 /// The name of an object.
 fn name(object: &Value) -> &str {

@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
+pub use crate::compat::message_names::*;
 use crate::compile_regex;
 
 /// How many lines of an object are kept.
@@ -21,7 +22,7 @@ static YAML_FIELD: LazyLock<Regex> = LazyLock::new(|| {
     )
 });
 
-/// Finds the fields that show the state of an object in a Go value on one line.
+/// Like [`YAML_FIELD`], for an object that is printed on one line in Go syntax.
 static GO_FIELD: LazyLock<Regex> = LazyLock::new(|| {
     compile_regex(
         r#"\b(?:NodeName|Phase|Reason|Message|ExitCode): ?(?:"(?:[^"\\]|\\.)+"|[^",{}\s][^",{}]*)"#,
@@ -30,14 +31,14 @@ static GO_FIELD: LazyLock<Regex> = LazyLock::new(|| {
 
 /// Reduces each object dumped in `message` to its name, node, and state.
 #[must_use]
-pub fn fold(message: &str) -> Cow<'_, str> {
+pub fn condense_object_dumps(message: &str) -> Cow<'_, str> {
     if !message.contains("metadata:") && !message.contains("ManagedFields:") {
         return message.into();
     }
     let lines: Vec<&str> = message.lines().collect();
     let (mut out, mut index) = (Vec::new(), 0);
     while let Some(line) = lines.get(index) {
-        out.push(fold_go(line));
+        out.push(condense_go_value(line));
         index += 1;
         let below = lines[index..]
             .iter()
@@ -46,7 +47,7 @@ pub fn fold(message: &str) -> Cow<'_, str> {
             &lines[index..index + if GOMEGA_TYPE_LINE.is_match(line) { below.count() } else { 0 }];
         if object.iter().any(|line| line.trim_start_matches([' ', '-']) == "metadata:") {
             let blanks = " ".repeat(indent(line) + 4);
-            out.extend(fold_yaml(object).iter().map(|line| format!("{blanks}{line}")));
+            out.extend(condense_yaml(object).iter().map(|line| format!("{blanks}{line}")));
             index += object.len();
         }
     }
@@ -57,7 +58,7 @@ fn indent(line: &str) -> usize {
     line.len() - line.trim_start_matches([' ', '\t']).len()
 }
 
-fn fold_yaml(object: &[&str]) -> Vec<String> {
+fn condense_yaml(object: &[&str]) -> Vec<String> {
     let (mut kept, mut metadata_indent) = (Vec::new(), None);
     for (index, line) in object.iter().enumerate() {
         let text = line.trim();
@@ -83,7 +84,7 @@ fn fold_yaml(object: &[&str]) -> Vec<String> {
     kept
 }
 
-fn fold_go(line: &str) -> String {
+fn condense_go_value(line: &str) -> String {
     let Some(start) = line.find("ObjectMeta:").filter(|_| line.contains("ManagedFields:")) else {
         return line.to_owned();
     };
@@ -102,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pod_becomes_its_name_its_node_and_its_state() {
+    fn a_pod_dump_is_reduced_to_its_name_node_and_state() {
         let message = "Got instead:
     <*v1.Pod | 0xc000a1b2c0>: 
         metadata:
@@ -123,21 +124,21 @@ mod tests {
                 reason: ImagePullBackOff
           phase: Pending
 to be running";
-        let folded = fold(message);
-        let lines: Vec<&str> = folded.lines().map(str::trim).skip(2).collect();
+        let condensed = condense_object_dumps(message);
+        let lines: Vec<&str> = condensed.lines().map(str::trim).skip(2).collect();
         let expected = "name: reader|nodeName: west-1|message: Back-off pulling image x|reason: ImagePullBackOff|\
             phase: Pending|… (the whole object is in the log)|to be running";
         assert_eq!(lines.join("|"), expected);
     }
 
     #[test]
-    fn a_go_value_is_folded_and_other_messages_stay() {
+    fn a_go_value_is_condensed_and_other_messages_are_unchanged() {
         let value = r#"not ready: &v1.Pod{TypeMeta:v1.TypeMeta{}, ObjectMeta:v1.ObjectMeta{ManagedFields:[]v1.X{}}, Status:{Phase:"Pending", Reason:""}}"#;
         assert_eq!(
-            fold(value),
+            condense_object_dumps(value),
             r#"not ready: &v1.Pod{Phase:"Pending" … (the whole object is in the log)"#
         );
         let other = "Expected\n    <string>: \n      metadata:\n        a: b";
-        assert_eq!(fold(other), other);
+        assert_eq!(condense_object_dumps(other), other);
     }
 }

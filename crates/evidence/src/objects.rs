@@ -4,17 +4,17 @@
 use multibeam_probe::admission;
 use multibeam_probe::needs::{NEEDS, UnmetNeed};
 use multibeam_probe::state::ContainerWaitReason;
-use multibeam_text::{list, plural};
+use multibeam_text::{join_with_and, plural};
 use serde_json::Value;
 
 use crate::record::Pod;
-use crate::snapshot::{Object, Snapshot};
-use crate::{SECOND, container_statuses, json_items, json_str, name, status_condition};
+use crate::snapshot::{Snapshot, WatchedObject};
+use crate::{NANOS_PER_SECOND, container_statuses, json_items, json_str, name, status_condition};
 
 /// A healthy cluster has reconciled an object within this many seconds.
 pub const MAX_RECONCILE_SECONDS: i64 = 25;
 
-/// The taint with which specs have their pods evicted.
+/// The taint that specs put on a node in order to test taint-based eviction.
 const EVICTING_TAINT: &str = "kubernetes.io/e2e-evict-taint-key";
 
 /// The unmet requirements that a spec's pods show, including deleted pods.
@@ -44,15 +44,16 @@ pub fn unmet_requirement_in_output(pod: &Pod, output: &str) -> Option<UnmetNeed>
     if state.all(|part| ["Running", "Succeeded"].contains(&part)) {
         return None;
     }
-    NEEDS.iter().filter(|requirement| !requirement.output.is_empty()).find_map(|requirement| {
-        let line = output.lines().find(|line| requirement.output.is_match(line))?;
+    NEEDS.iter().filter(|requirement| !requirement.log_pattern.is_empty()).find_map(|requirement| {
+        let line = output.lines().find(|line| requirement.log_pattern.is_match(line))?;
         let unmet = UnmetNeed::new(&requirement.id, &format!("pod {} printed: {line}", pod.name));
         Some(UnmetNeed { nodes: vec![pod.node.clone()], ..unmet })
     })
 }
 
-/// The requirement id and the proof, if a pod was not scheduled, kept, or evicted as it should be.
-fn placement_fault(pod: &Object, snapshot: &Snapshot) -> Option<(&'static str, String)> {
+/// Detects a pod that was disrupted, put on an unsuitable node, denied preemption, or not evicted by a taint. Returns
+/// the id of the unmet requirement, and a message as evidence.
+fn placement_fault(pod: &WatchedObject, snapshot: &Snapshot) -> Option<(&'static str, String)> {
     let (spec, status) = (&pod.value["spec"], &pod.value["status"]);
     let disruption = status_condition(&pod.value, "DisruptionTarget");
     if disruption["status"] == "True" {
@@ -62,8 +63,9 @@ fn placement_fault(pod: &Object, snapshot: &Snapshot) -> Option<(&'static str, S
     if ["NodeAffinity", "NodePorts", "OutOfcpu"].contains(&reason) {
         return Some(("scheduler-filters", reason_and_message(status)));
     }
-    let age = (pod.deleted.unwrap_or(snapshot.at).0 - pod.first_seen.0) / SECOND;
-    // A scheduler that tries to preempt names a node, or says why it has found none.
+    let age = (pod.deleted_at.unwrap_or(snapshot.at).0 - pod.first_seen.0) / NANOS_PER_SECOND;
+    // A scheduler that has tried preemption either nominates a node, or explains in the condition's message why it
+    // found none.
     let message = json_str(&status_condition(&pod.value, "PodScheduled")["message"]);
     let tried_preemption = status["nominatedNodeName"].is_string()
         || message.contains("preemption:") && !message.contains("Policy=Never");
@@ -123,7 +125,8 @@ fn kubelet_complaint(pod: &Value) -> Option<(&'static str, String)> {
 }
 
 /// The unmet requirement shown by an object that was read just after the failure. `reconcile_cutoff` is the RFC 3339
-/// time [`MAX_RECONCILE_SECONDS`] ago, and `manager_suffix` ends the suite process's field manager name.
+/// time [`MAX_RECONCILE_SECONDS`] ago. Objects that the suite process wrote are recognized by a field manager that ends
+/// with `manager_suffix`.
 #[must_use]
 pub fn unmet_requirement_in_object(
     object: &Value,
@@ -166,13 +169,14 @@ pub fn unmet_requirement_in_object(
         }
         _ => false,
     };
-    let is_due =
+    let had_time_to_reconcile =
         !writers.is_empty() && writers.iter().all(|entry| is_before_cutoff(&entry["time"]));
-    (is_unobserved && is_due && metadata["deletionTimestamp"].is_null())
+    (is_unobserved && had_time_to_reconcile && metadata["deletionTimestamp"].is_null())
         .then(|| unmet("objects-observed", "its status has not followed its last change"))
 }
 
-/// Why a deleted object is still there; `None` if the spec itself holds it with a finalizer.
+/// Why a deleted object still exists. `None` if the only reason is a finalizer that the spec itself has set, unless a
+/// namespace's conditions also say "failed" or "Failed".
 fn deletion_blocker(object: &Value) -> Option<String> {
     let mentions_test_finalizer = |value: &str| {
         ["example.com/", "e2e-test/", "test/finalizer"].iter().any(|part| value.contains(part))
@@ -184,7 +188,7 @@ fn deletion_blocker(object: &Value) -> Option<String> {
         return Some(format!(
             "it waits for the {} {}",
             plural(foreign.len(), "finalizer", "finalizers"),
-            list(&foreign)
+            join_with_and(&foreign)
         ));
     }
     if object["kind"] != "Namespace" {

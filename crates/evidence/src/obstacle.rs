@@ -2,9 +2,9 @@
 
 use std::sync::LazyLock;
 
-use multibeam_probe::admission::Change;
+use multibeam_probe::admission::AdmissionChange;
 use multibeam_probe::state::{
-    ContainerWaitReason, SANDBOX_RETRY, is_node_full, is_start_error, is_terminal_pod_phase,
+    ContainerWaitReason, SANDBOX_RETRY_REASON, is_node_full, is_start_error, is_terminal_pod_phase,
     lacks_sandbox_image,
 };
 use multibeam_text::shorten;
@@ -12,18 +12,20 @@ use regex::Regex;
 use serde_json::Value;
 
 use crate::record::{Obstacle, ObstacleKind as Kind};
-use crate::snapshot::{Object, Snapshot};
+use crate::snapshot::{Snapshot, WatchedObject};
 use crate::{
-    SECOND, compile_regex, container_statuses, json_items, json_str, name, status_condition,
+    NANOS_PER_SECOND, compile_regex, container_statuses, json_items, json_str, name,
+    status_condition,
 };
 
 /// How old an object must be to count as stuck, in nanoseconds. Shorter delays are part of a normal start.
-const MIN_OBSTACLE_AGE: i64 = 15 * SECOND;
+const MIN_OBSTACLE_AGE: i64 = 15 * NANOS_PER_SECOND;
 
-/// A pod that the scheduler or kubelet has not touched may merely be queued for up to this long.
-const MAX_QUEUE_TIME: i64 = 25 * SECOND;
+/// How long a pod may wait in the queue of the scheduler or the kubelet, in nanoseconds, before that component counts
+/// as unresponsive.
+const MAX_QUEUE_TIME: i64 = 25 * NANOS_PER_SECOND;
 
-/// The images that specs of Kubernetes use because they do not exist, or cannot be pulled without a login.
+/// Matches the images that Kubernetes' specs expect to fail to pull, because they do not exist or need a login.
 pub static MISSING_IMAGE: LazyLock<Regex> = LazyLock::new(|| {
     compile_regex(
         r"(?i)webserver:404|invalid\.(?:registry|com)|/invalid[-/]|non-?existent|some-image-that-doesnt-exist|authenticated-image-pulling",
@@ -45,7 +47,9 @@ pub fn obstacles(snapshot: &Snapshot) -> Vec<Obstacle> {
         let detail = shorten(&detail.replace('\n', " "), 400).to_string();
         result.push(Obstacle { kind, object, node: node.to_owned(), detail, until });
     };
-    for Object { value: pod, first_seen, deleted, admission_changes } in &snapshot.pods {
+    for WatchedObject { value: pod, first_seen, deleted_at: deleted, admission_changes } in
+        &snapshot.pods
+    {
         let until = deleted.unwrap_or(snapshot.at);
         if let Some(problem) = pod_obstacle(snapshot, pod, until.0 - first_seen.0)
             .or_else(|| lingering_sidecar(pod, admission_changes))
@@ -66,7 +70,8 @@ pub fn obstacles(snapshot: &Snapshot) -> Vec<Obstacle> {
             (Kind::Refused, json_str(&event["message"]).to_owned()),
         );
     }
-    for Object { value: service, first_seen, deleted, .. } in &snapshot.services {
+    for WatchedObject { value: service, first_seen, deleted_at: deleted, .. } in &snapshot.services
+    {
         let until = deleted.unwrap_or(snapshot.at);
         let has_selector =
             service["spec"]["selector"].is_object() && service["spec"]["type"] != "ExternalName";
@@ -94,7 +99,7 @@ fn pod_obstacle(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, Str
     if phase == "Failed" && (reason == "Evicted" || is_node_full(reason)) {
         return Some((Kind::Evicted, format!("{reason}: {}", json_str(&status["message"]))));
     }
-    // A container that cannot be started ends its pod at once.
+    // Check for start errors before the pod's age and phase, because such an error can fail the pod at once.
     let not_running = container_statuses(pod).filter(|status| status["state"]["running"].is_null());
     let mut terminations = not_running
         .flat_map(|status| [&status["state"]["terminated"], &status["lastState"]["terminated"]]);
@@ -129,7 +134,8 @@ fn pod_obstacle(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, Str
     }
     // The kubelet's latest event about the pod.
     let last = events.iter().rfind(|event| {
-        !["Scheduled", "FailedScheduling", SANDBOX_RETRY].contains(&json_str(&event["reason"]))
+        !["Scheduled", "FailedScheduling", SANDBOX_RETRY_REASON]
+            .contains(&json_str(&event["reason"]))
     });
     let (reason, message) =
         last.map_or(("", ""), |event| (json_str(&event["reason"]), json_str(&event["message"])));
@@ -153,7 +159,7 @@ fn pod_obstacle(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, Str
         }
         _ => return Some((Kind::Other, "has not started".to_owned())),
     };
-    // The id of a sandbox is long, and says nothing.
+    // Strip the sandbox id from the message: it is long, and of no use to the reader.
     let sandbox_error =
         message.rsplit_once("for sandbox \"").and_then(|(_, rest)| rest.split_once("\": "));
     Some((
@@ -163,7 +169,7 @@ fn pod_obstacle(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, Str
 }
 
 /// Detects a pod that cannot finish, because a container injected by admission is still running.
-fn lingering_sidecar(pod: &Value, admission_changes: &[Change]) -> Option<(Kind, String)> {
+fn lingering_sidecar(pod: &Value, admission_changes: &[AdmissionChange]) -> Option<(Kind, String)> {
     let is_added = |container: &&Value| {
         let field = format!("spec.containers[{}]", json_str(&container["name"]));
         admission_changes.iter().any(|change| change.field == field)
@@ -184,14 +190,14 @@ fn lingering_sidecar(pod: &Value, admission_changes: &[Change]) -> Option<(Kind,
 fn scheduling_obstacle(pod: &Value, age: i64) -> Option<(Kind, String)> {
     let scheduled = status_condition(pod, "PodScheduled");
     if scheduled.is_null() {
-        let is_due = pod["spec"]["schedulerName"] == "default-scheduler"
+        let awaits_default_scheduler = pod["spec"]["schedulerName"] == "default-scheduler"
             && json_items(&pod["spec"]["schedulingGates"]).is_empty();
-        return (is_due && age >= MAX_QUEUE_TIME)
+        return (awaits_default_scheduler && age >= MAX_QUEUE_TIME)
             .then(|| (Kind::NoScheduler, "no scheduler has looked at it".to_owned()));
     }
     let message = json_str(&scheduled["message"]);
     let message = message.split(" preemption:").next().unwrap_or(message);
-    // A pod that asks for certain nodes may ask for some that do not exist.
+    // "didn't match" means that the pod's own constraints exclude some nodes, so the cluster may not be to blame.
     let is_full = NO_NODE_CAPACITY.is_match(message) && !message.contains("didn't");
     Some((if is_full { Kind::NoNode } else { Kind::Other }, format!("finds no node: {message}")))
 }
@@ -236,7 +242,8 @@ fn container_obstacle(container: &Value, events: &[&Value]) -> Option<(Kind, Str
     })
 }
 
-/// A command that is missing from the image is the spec's problem, not the runtime's.
+/// Classifies a container's start error. The runtime is blamed, unless the command is missing from the image, which is
+/// the spec's problem.
 fn start_error_obstacle(message: &str) -> (Kind, String) {
     let kind = if message.contains("exec: \"") { Kind::Other } else { Kind::Runtime };
     (kind, format!("cannot start a container: {message}"))

@@ -25,9 +25,9 @@ pub struct Evidence {
     pub format: u32,
     /// The name of the cluster.
     pub cluster: String,
-    /// The failed spec, unless this is only about the cluster.
+    /// The failed spec. `None` in a file that only describes the cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub spec: Option<Spec>,
+    pub spec: Option<FailedSpecEvidence>,
     /// Problems with nodes and system pods.
     pub incidents: Vec<Incident>,
     /// The results so far of the probes: test pods that check the cluster's health.
@@ -44,10 +44,12 @@ pub struct RequirementEvidence {
     pub unmet: Vec<UnmetNeed>,
     /// The results of the cluster's requirement checks so far.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub checkups: Vec<Checkup>,
-    /// The latest unconfirmed problems from a probe, if there ever were any.
+    #[serde(rename = "checkups")]
+    pub requirement_checks: Vec<Checkup>,
+    /// The faults that the latest probe suspects, but has not confirmed. `None` if no probe has ever suspected any.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub suspicions: Option<Suspicions>,
+    #[serde(rename = "suspicions")]
+    pub suspected_faults: Option<Suspicions>,
 }
 
 /// The whole file.
@@ -57,13 +59,14 @@ pub struct EvidenceFile {
     #[serde(flatten)]
     pub evidence: Evidence,
     #[serde(flatten)]
-    pub needs: RequirementEvidence,
+    pub requirements: RequirementEvidence,
 }
 
 /// A failed spec and its objects in the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct Spec {
+#[serde(rename = "Spec")]
+pub struct FailedSpecEvidence {
     /// The full text of the spec.
     pub name: String,
     /// When the spec started.
@@ -84,7 +87,7 @@ pub struct Spec {
     pub gaps: Vec<String>,
 }
 
-/// A pod before its deletion.
+/// The last known state of a spec's pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pod {
     /// The name of the pod.
@@ -95,7 +98,7 @@ pub struct Pod {
     pub state: String,
 }
 
-/// A Service before its deletion.
+/// The last known state of a spec's Service.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Service {
     /// The name of the Service.
@@ -203,7 +206,7 @@ impl EvidenceFile {
     /// # Errors
     /// If it is damaged, or has another format.
     pub fn read(json: &[u8]) -> Result<Self, EvidenceReadError> {
-        Ok(Self { evidence: Evidence::read(json)?, needs: serde_json::from_slice(json)? })
+        Ok(Self { evidence: Evidence::read(json)?, requirements: serde_json::from_slice(json)? })
     }
 }
 
@@ -224,7 +227,8 @@ impl Evidence {
     }
 
     /// Merges observations of the same cluster from another time or another worker.
-    pub fn add(&mut self, other: &Self) {
+    #[doc(hidden)]
+    pub fn merge(&mut self, other: &Self) {
         for incident in &other.incidents {
             // Two workers notice the same thing at slightly different times.
             let is_same = |existing: &&mut Incident| {

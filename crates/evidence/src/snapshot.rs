@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use multibeam_model::Timestamp;
-use multibeam_probe::admission::Change;
+use multibeam_probe::admission::AdmissionChange;
 use multibeam_text::count;
 use serde_json::{Value, json};
 
@@ -17,12 +17,12 @@ pub struct Snapshot {
     pub at: Timestamp,
     /// The namespaces of the spec.
     pub namespaces: Vec<String>,
-    /// Whether the namespaces had more objects than are kept.
+    /// Whether the snapshot is incomplete, because the namespaces had too many objects.
     pub is_cut: bool,
     /// The nodes of the spec's pods, by name.
     pub nodes: BTreeMap<String, Value>,
-    pub(crate) pods: Vec<Object>,
-    pub(crate) services: Vec<Object>,
+    pub(crate) pods: Vec<WatchedObject>,
+    pub(crate) services: Vec<WatchedObject>,
     pub(crate) endpoint_slices: Vec<Value>,
     /// The events of the namespaces, the oldest first.
     pub(crate) events: Vec<Value>,
@@ -30,12 +30,12 @@ pub struct Snapshot {
 
 /// An object in its last state before its deletion started.
 #[derive(Clone, Debug)]
-pub(crate) struct Object {
+pub(crate) struct WatchedObject {
     pub(crate) value: Value,
     pub(crate) first_seen: Timestamp,
-    pub(crate) deleted: Option<Timestamp>,
+    pub(crate) deleted_at: Option<Timestamp>,
     /// The changes made by mutating admission, if the object is a pod.
-    pub(crate) admission_changes: Vec<Change>,
+    pub(crate) admission_changes: Vec<AdmissionChange>,
 }
 
 /// A log of a container.
@@ -53,8 +53,8 @@ pub struct LogSource {
 
 impl Snapshot {
     pub(crate) fn sort_events(&mut self) {
-        // Event times have a resolution of seconds. Break ties by the name's suffix, which is the first occurrence in
-        // nanoseconds.
+        // Event times have a resolution of seconds. Break ties by the suffix of the event's name, which encodes the
+        // time of its first occurrence in nanoseconds.
         let order = |event: &Value| name(event).rsplit('.').next().unwrap_or_default().to_owned();
         self.events.sort_by_cached_key(|event| {
             (last_occurrence(event).get(..19).map(str::to_owned), order(event))
@@ -64,7 +64,7 @@ impl Snapshot {
     /// A summary of each pod.
     #[must_use]
     pub fn pods(&self) -> Vec<Pod> {
-        let summarize = |Object { value: pod, .. }: &Object| {
+        let summarize = |WatchedObject { value: pod, .. }: &WatchedObject| {
             let mut parts = vec![json_str(&pod["status"]["phase"]).to_owned()];
             let waiting_reason = container_statuses(pod)
                 .find_map(|status| status["state"]["waiting"]["reason"].as_str());
@@ -84,7 +84,7 @@ impl Snapshot {
     /// A summary of each Service.
     #[must_use]
     pub fn services(&self) -> Vec<Service> {
-        let summarize = |Object { value, .. }: &Object| Service {
+        let summarize = |WatchedObject { value, .. }: &WatchedObject| Service {
             name: name(value).to_owned(),
             kind: json_str(&value["spec"]["type"]).to_owned(),
             endpoints: self.count_ready_endpoints(value),
@@ -107,16 +107,19 @@ impl Snapshot {
 
     /// The logs of all containers, beginning with pods that are not ready.
     #[must_use]
-    pub fn logs(&self) -> Vec<LogSource> {
-        let mut pods: Vec<&Object> = self.pods.iter().collect();
+    #[doc(hidden)]
+    pub fn log_sources(&self) -> Vec<LogSource> {
+        let mut pods: Vec<&WatchedObject> = self.pods.iter().collect();
         pods.sort_by_key(|pod| status_condition(&pod.value, "Ready")["status"] == "True");
         let mut logs = Vec::new();
-        for Object { value: pod, .. } in pods {
+        for WatchedObject { value: pod, .. } in pods {
             for container in container_statuses(pod) {
-                let has_run = container["state"]["waiting"].is_null();
-                let has_ended = !container["lastState"]["terminated"].is_null();
-                let kinds = [(false, has_run), (true, has_ended)].into_iter().filter(|kind| kind.1);
-                logs.extend(kinds.map(|(previous, _)| LogSource {
+                let has_current_log = container["state"]["waiting"].is_null();
+                let has_previous_log = !container["lastState"]["terminated"].is_null();
+                let available_logs = [(false, has_current_log), (true, has_previous_log)]
+                    .into_iter()
+                    .filter(|kind| kind.1);
+                logs.extend(available_logs.map(|(previous, _)| LogSource {
                     namespace: json_str(&pod["metadata"]["namespace"]).to_owned(),
                     pod: name(pod).to_owned(),
                     container: json_str(&container["name"]).to_owned(),
@@ -127,9 +130,11 @@ impl Snapshot {
         logs
     }
 
-    /// The objects as lists, by the names of their files. Empty lists are left out.
+    /// The pods, Services, and nodes as Kubernetes `List`s, each with the name of the file to save it in. Empty lists
+    /// are left out.
     #[must_use]
-    pub fn lists(&self) -> Vec<(&'static str, Value)> {
+    #[doc(hidden)]
+    pub fn object_lists_by_file(&self) -> Vec<(&'static str, Value)> {
         let services =
             self.services.iter().map(|service| &service.value).chain(&self.endpoint_slices);
         let lists: [(_, Vec<&Value>); 3] = [

@@ -6,14 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use multibeam_model::Timestamp;
-use multibeam_probe::admission::{Change, added_fields};
+use multibeam_probe::admission::{AdmissionChange, added_fields};
 use serde_json::Value;
 
 pub use crate::compat::store_names::*;
 use crate::incidents::SystemHealth;
 use crate::record::Incident;
-use crate::snapshot::{Object, Snapshot};
-use crate::{SECOND, json_str, name};
+use crate::snapshot::{Snapshot, WatchedObject};
+use crate::{NANOS_PER_SECOND, json_str, name};
 
 /// The namespace of system pods.
 pub const SYSTEM_NAMESPACE: &str = "kube-system";
@@ -27,7 +27,8 @@ const MAX_BYTES_PER_KIND: usize = 512 << 10;
 /// The maximum number of namespaces per suite process.
 const MAX_NAMESPACES: usize = 16;
 
-/// How many objects are buffered until their namespace is known. Namespaces arrive on another watch.
+/// How many objects are buffered while their namespace is unknown. An object can arrive before its namespace, because
+/// each kind has its own watch.
 const MAX_PENDING_OBJECTS: usize = 64;
 
 /// A kind of object that is watched.
@@ -57,8 +58,8 @@ pub struct Store {
 #[derive(Debug)]
 struct Namespace {
     owner: String,
-    since: Timestamp,
-    deleted: Option<Timestamp>,
+    first_seen: Timestamp,
+    deleted_at: Option<Timestamp>,
     objects: BTreeMap<(Resource, String), CachedObject>,
     bytes: BTreeMap<Resource, usize>,
     is_truncated: bool,
@@ -70,13 +71,13 @@ struct CachedObject {
     /// The object as JSON text, which takes a fifth of the memory of a `Value`.
     json: String,
     uid: String,
-    admission_changes: Vec<Change>,
-    since: Timestamp,
-    deleted: Option<Timestamp>,
+    admission_changes: Vec<AdmissionChange>,
+    first_seen: Timestamp,
+    deleted_at: Option<Timestamp>,
 }
 
 impl Store {
-    /// From now on, the namespaces of this suite process are kept.
+    /// Registers a suite process, so that the namespaces that it creates from now on are cached.
     pub fn add_owner(&mut self, owner: &str) {
         self.owners.insert(owner.to_owned());
     }
@@ -88,9 +89,10 @@ impl Store {
     }
 
     /// Forgets the namespaces that a suite process has deleted before this time.
-    pub fn forget(&mut self, owner: &str, before: Timestamp) {
+    #[doc(hidden)]
+    pub fn evict_deleted_namespaces(&mut self, owner: &str, before: Timestamp) {
         self.namespaces.retain(|_, namespace| {
-            namespace.owner != owner || namespace.deleted.is_none_or(|at| at >= before)
+            namespace.owner != owner || namespace.deleted_at.is_none_or(|at| at >= before)
         });
     }
 
@@ -99,7 +101,7 @@ impl Store {
     #[doc(hidden)]
     pub fn watched_namespaces(&self, resource: Resource) -> Option<Vec<String>> {
         let system = (resource == Resource::Pods).then(|| SYSTEM_NAMESPACE.to_owned());
-        let live = self.namespaces.iter().filter(|(_, namespace)| namespace.deleted.is_none());
+        let live = self.namespaces.iter().filter(|(_, namespace)| namespace.deleted_at.is_none());
         (resource > Resource::Nodes)
             .then(|| live.map(|(name, _)| name.clone()).chain(system).collect())
     }
@@ -112,18 +114,25 @@ impl Store {
             return self.remove(Resource::Namespaces, "", namespace_name, now);
         }
         let Some(owner) = owner.filter(|owner| self.owners.contains(*owner)) else { return };
-        if self.namespaces.get(namespace_name).is_some_and(|existing| existing.deleted.is_none()) {
+        if self.namespaces.get(namespace_name).is_some_and(|existing| existing.deleted_at.is_none())
+        {
             return;
         }
         let owned = || self.namespaces.iter().filter(|(_, namespace)| namespace.owner == owner);
         let oldest =
-            owned().min_by_key(|(_, namespace)| namespace.since).map(|(name, _)| name.clone());
+            owned().min_by_key(|(_, namespace)| namespace.first_seen).map(|(name, _)| name.clone());
         if let Some(oldest) = oldest.filter(|_| owned().count() >= MAX_NAMESPACES) {
             self.namespaces.remove(&oldest);
         }
         let (owner, (objects, bytes)) = (owner.to_owned(), Default::default());
-        let entry =
-            Namespace { owner, since: now, deleted: None, objects, bytes, is_truncated: false };
+        let entry = Namespace {
+            owner,
+            first_seen: now,
+            deleted_at: None,
+            objects,
+            bytes,
+            is_truncated: false,
+        };
         self.namespaces.insert(namespace_name.to_owned(), entry);
         for (resource, object) in std::mem::take(&mut self.pending) {
             self.put(resource, object, now);
@@ -186,7 +195,8 @@ impl Store {
         }
     }
 
-    /// The namespaces of the spec that the suite process `owner` started at `since`.
+    /// The namespaces of one spec. `owner` is the suite process that runs the spec, and `since` is the spec's start
+    /// time.
     #[must_use]
     pub fn namespaces_of(&self, owner: &str, since: Timestamp) -> Vec<String> {
         let names_where = |predicate: &dyn Fn(&Namespace) -> bool| -> Vec<String> {
@@ -196,10 +206,14 @@ impl Store {
                 .filter(|(_, namespace)| namespace.owner == owner && predicate(namespace));
             owned.map(|(name, _)| name.clone()).collect()
         };
-        let created = names_where(&|namespace| namespace.since >= since);
-        // The specs of an Ordered container may share a namespace. A deletion event arrives a moment after the report.
+        let created = names_where(&|namespace| namespace.first_seen >= since);
+        // A spec that created no namespace may use an older one, as in an `Ordered` container. Leave out namespaces
+        // that were deleted within two seconds of the spec's start: those belong to the previous spec, whose deletion
+        // event arrives just after its report.
         if created.is_empty() {
-            names_where(&|namespace| namespace.deleted.is_none_or(|at| at.0 > since.0 + 2 * SECOND))
+            names_where(&|namespace| {
+                namespace.deleted_at.is_none_or(|at| at.0 > since.0 + 2 * NANOS_PER_SECOND)
+            })
         } else {
             created
         }
@@ -211,14 +225,22 @@ impl Store {
         let mut snapshot = Snapshot { at: now, ..Snapshot::default() };
         for namespace in namespaces.iter().filter_map(|name| self.namespaces.get(name)) {
             snapshot.is_cut |= namespace.is_truncated;
-            for ((resource, _), CachedObject { json, since, deleted, admission_changes, .. }) in
-                &namespace.objects
+            for (
+                (resource, _),
+                CachedObject {
+                    json,
+                    first_seen: since,
+                    deleted_at: deleted,
+                    admission_changes,
+                    ..
+                },
+            ) in &namespace.objects
             {
                 let value: Value = serde_json::from_str(json).unwrap_or_default();
-                let object = |value| Object {
+                let object = |value| WatchedObject {
                     value,
                     first_seen: *since,
-                    deleted: *deleted,
+                    deleted_at: *deleted,
                     admission_changes: admission_changes.clone(),
                 };
                 match resource {
@@ -271,7 +293,7 @@ impl Store {
             namespace.objects.iter().filter(|(key, _)| key.0 == Resource::Pods).peekable();
         if resource == Resource::EndpointSlices
             && pods.peek().is_some()
-            && pods.all(|(_, pod)| pod.deleted.is_some())
+            && pods.all(|(_, pod)| pod.deleted_at.is_some())
         {
             return;
         }
@@ -279,7 +301,7 @@ impl Store {
         let (existing, uid) =
             (namespace.objects.get(&key), json_str(&object["metadata"]["uid"]).to_owned());
         let (since, admission_changes) = match existing.filter(|existing| existing.uid == uid) {
-            Some(same) => (same.since, same.admission_changes.clone()),
+            Some(same) => (same.first_seen, same.admission_changes.clone()),
             None if resource == Resource::Pods => (now, added_fields(&object)),
             None => (now, Vec::new()),
         };
@@ -296,9 +318,10 @@ impl Store {
             return;
         }
         *bytes = *bytes - previous_len + json.len();
-        namespace
-            .objects
-            .insert(key, CachedObject { json, uid, admission_changes, since, deleted: None });
+        namespace.objects.insert(
+            key,
+            CachedObject { json, uid, admission_changes, first_seen: since, deleted_at: None },
+        );
     }
 
     fn remove(&mut self, resource: Resource, namespace_name: &str, name: &str, now: Timestamp) {
@@ -308,14 +331,14 @@ impl Store {
                 return self.system.remove_pod(name, now);
             }
             Resource::Namespaces => {
-                self.namespaces.get_mut(name).map(|namespace| &mut namespace.deleted)
+                self.namespaces.get_mut(name).map(|namespace| &mut namespace.deleted_at)
             }
             _ => {
                 let objects =
                     self.namespaces.get_mut(namespace_name).map(|namespace| &mut namespace.objects);
                 objects
                     .and_then(|by_key| by_key.get_mut(&(resource, name.to_owned())))
-                    .map(|cached| &mut cached.deleted)
+                    .map(|cached| &mut cached.deleted_at)
             }
         };
         if let Some(deleted) = deleted {

@@ -6,21 +6,21 @@ mod needs;
 use multibeam_model::Timestamp;
 use serde_json::{Value, json};
 
-use crate::SECOND;
+use crate::NANOS_PER_SECOND;
 use crate::obstacle::obstacles;
 use crate::record::{Evidence, Incident, ObstacleKind};
 use crate::snapshot::Snapshot;
 use crate::store::{Resource, Store};
 
 fn at(seconds: i64) -> Timestamp {
-    Timestamp(seconds * SECOND)
+    Timestamp(seconds * NANOS_PER_SECOND)
 }
 
 fn named(name: &str) -> Value {
     json!({"metadata": {"name": name}})
 }
 
-/// A store in which the process `me` has made the namespace `own`.
+/// A store in which the process `me` has created the namespace `own`.
 fn store() -> Store {
     let mut store = Store::default();
     store.add_owner("me");
@@ -32,7 +32,7 @@ fn pod(namespace: &str, name: &str, status: Value) -> Value {
     json!({"metadata": {"namespace": namespace, "name": name, "uid": name}, "spec": {"nodeName": "n"}, "status": status})
 }
 
-fn pulling(image: &str) -> Value {
+fn image_pull_backoff_status(image: &str) -> Value {
     let waiting = json!({"reason": "ImagePullBackOff", "message": "Back-off"});
     json!({"phase": "Pending", "containerStatuses": [{"image": image, "state": {"waiting": waiting}}]})
 }
@@ -42,23 +42,27 @@ fn snapshot(store: &Store, since: i64, now: i64) -> Snapshot {
 }
 
 #[test]
-fn a_pod_is_held_up_after_a_while_and_keeps_its_state_when_it_is_deleted() {
+fn a_stuck_pod_becomes_an_obstacle_and_keeps_its_state_after_deletion() {
     let mut store = store();
-    let mut stuck = pod("own", "cat", pulling("r.example/kitten:1.8"));
+    let mut stuck = pod("own", "cat", image_pull_backoff_status("r.example/kitten:1.8"));
     store.put(Resource::Pods, stuck.clone(), at(1));
-    store.put(Resource::Pods, pod("own", "meant", pulling("webserver:404")), at(1));
+    store.put(
+        Resource::Pods,
+        pod("own", "meant", image_pull_backoff_status("webserver:404")),
+        at(1),
+    );
     assert_eq!(obstacles(&snapshot(&store, 0, 10)), []);
 
     stuck["metadata"]["deletionTimestamp"] = json!("now");
     stuck["status"] = json!({"phase": "Failed"});
     store.put(Resource::Pods, stuck, at(30));
     store.delete(Resource::Namespaces, &named("own"), at(31));
-    let [real, meant] = &obstacles(&snapshot(&store, 0, 40))[..] else { panic!("not two") };
+    let [real, intentional] = &obstacles(&snapshot(&store, 0, 40))[..] else { panic!("not two") };
     assert_eq!(
         (real.text().as_str(), real.until),
         ("pod cat on n: cannot pull kitten:1.8: Back-off", at(30))
     );
-    assert_eq!((real.kind, meant.kind), (ObstacleKind::Image, ObstacleKind::Other));
+    assert_eq!((real.kind, intentional.kind), (ObstacleKind::Image, ObstacleKind::Other));
 }
 
 #[test]
@@ -77,7 +81,7 @@ fn retries_of_a_sandbox_do_not_hide_why_it_failed() {
 }
 
 #[test]
-fn a_spec_has_only_its_own_namespaces_and_the_objects_that_came_before_them() {
+fn a_snapshot_has_only_the_specs_namespaces_even_if_pod_events_arrive_first() {
     let mut store = store();
     store.put(Resource::Pods, pod("next", "early", json!({})), at(5));
     store.put(Resource::Pods, pod("foreign", "other", json!({})), at(5));
@@ -87,10 +91,10 @@ fn a_spec_has_only_its_own_namespaces_and_the_objects_that_came_before_them() {
     assert_eq!((next.pods().len(), &next.pods()[0].name[..]), (1, "early"));
     assert_eq!(next.namespaces, ["next"]);
 
-    // A spec without a new one has those that are still there.
+    // A spec that created no namespace gets the remaining namespaces of its process.
     store.delete(Resource::Namespaces, &named("next"), at(9));
     assert_eq!(store.namespaces_of("me", at(8)), ["own"]);
-    store.forget("me", at(10));
+    store.evict_deleted_namespaces("me", at(10));
     assert_eq!(store.namespaces_of("me", at(0)), ["own"]);
 }
 
@@ -120,7 +124,7 @@ fn restarts_and_lasting_trouble_of_system_pods_are_incidents() {
     put("starts", "True", 0, 5);
     put("dns", "True", 7, 0);
     put("dns", "False", 8, 10);
-    // It is gone when the API server is back.
+    // The pods no longer exist when the API server is reachable again.
     store.start_relist(Resource::Pods);
     store.finish_relist(Resource::Pods, at(50));
     let incidents = store.incidents(at(60));
@@ -137,7 +141,7 @@ fn a_file_of_a_newer_version_is_refused() {
 
 #[test]
 fn the_image_of_a_volume_is_named_instead_of_the_containers() {
-    let (mut store, mut status) = (store(), pulling("r.example/busybox:1"));
+    let (mut store, mut status) = (store(), image_pull_backoff_status("r.example/busybox:1"));
     status["containerStatuses"][0]["state"]["waiting"]["message"] =
         json!("Failed to pull image \"r.example/kitten:1.8\": not found");
     store.put(Resource::Pods, pod("own", "cat", status), at(1));
@@ -148,7 +152,7 @@ fn the_image_of_a_volume_is_named_instead_of_the_containers() {
 #[test]
 fn every_reason_for_a_missing_image_is_an_obstacle_of_that_kind() {
     for reason in ["SignatureValidationFailed", "InvalidImageName", "ErrImageNeverPull"] {
-        let (mut store, mut status) = (store(), pulling("r.example/busybox:1"));
+        let (mut store, mut status) = (store(), image_pull_backoff_status("r.example/busybox:1"));
         status["containerStatuses"][0]["state"]["waiting"]["reason"] = json!(reason);
         store.put(Resource::Pods, pod("own", "cat", status), at(1));
         assert_eq!(obstacles(&snapshot(&store, 0, 40))[0].kind, ObstacleKind::Image, "{reason}");

@@ -69,7 +69,8 @@ fn walk(
         let path = &entry.path_bytes().into_owned();
         let target = &entry.link_name_bytes().unwrap_or_default().into_owned();
         visit(Entry { kind, path, target, header_size, start, size, content: &mut entry })?;
-        // A PAX header can override the stored size, so the next header's offset would be unknown.
+        // Reject a sparse file with a PAX header. That header can override `stored_size`, so the offset of the next
+        // header, on which the limit depends, would be unknown.
         if kind.is_gnu_sparse() && entry.pax_extensions()?.is_some() {
             return Err(io::Error::other("a sparse file has an extended header"));
         }

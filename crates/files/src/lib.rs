@@ -1,4 +1,5 @@
-//! Reads input with a limit, replaces files atomically, walks archives, and waits for slow readers.
+//! I/O helpers: size-limited reads, atomic file replacement, tar and gzip readers, and blocking writes to non-blocking
+//! pipes.
 //!
 //! This crate is only for the other crates of Multibeam, and may change in any release.
 

@@ -33,16 +33,17 @@ pub struct PendingFile<'a> {
 // === impl AtomicFile ===
 
 impl<'a> AtomicFile<'a> {
-    /// Prepares to write `path`. Each writer has its own hidden `.part` file beside it, so several may write at once.
+    /// Prepares to write `path` through a uniquely named, hidden `.part` file in the same directory, so that concurrent
+    /// writers do not collide.
     #[doc(hidden)]
-    pub fn unique(path: &'a Path) -> Self {
+    pub fn with_unique_temp(path: &'a Path) -> Self {
         Self { path, temporary: None, mode: None, is_synced: false }
     }
 
     /// Prepares to write `path` through a fixed temporary name, so that a file left by a killed process can be found.
     /// `temporary` must be on the same file system, and have no other writer.
     pub fn new(path: &'a Path, temporary: PathBuf) -> Self {
-        Self { temporary: Some(temporary), ..Self::unique(path) }
+        Self { temporary: Some(temporary), ..Self::with_unique_temp(path) }
     }
 
     /// Creates the file with these permissions, less the umask.
@@ -103,7 +104,7 @@ fn next_name() -> String {
 // === impl PendingFile ===
 
 impl PendingFile<'_> {
-    /// Renames the temporary file to its final path. After an error, the content is still in [`Self::temporary`].
+    /// Renames the temporary file to its final path. After an error, the content is still at [`Self::temporary_path`].
     pub fn commit(&mut self) -> io::Result<()> {
         if self.is_synced {
             self.file.sync_all()?;
@@ -115,7 +116,7 @@ impl PendingFile<'_> {
 
     /// The path of the temporary file.
     #[must_use]
-    pub fn temporary(&self) -> &Path {
+    pub fn temporary_path(&self) -> &Path {
         &self.temporary
     }
 }

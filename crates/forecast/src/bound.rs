@@ -12,19 +12,21 @@ use multibeam_model::plan::TargetPlan;
 /// processes, and `K` the number of clusters. Then the limit is `max(longest parallel group, P/N) + S` on one
 /// cluster, because nothing runs next to a serial group, and `max(longest group, (P/N + S)/K)` on several.
 #[must_use]
-pub fn limit(plan: &TargetPlan, clusters: u32, processes: u32) -> Option<Duration> {
+pub fn uniform_lower_bound(plan: &TargetPlan, clusters: u32, processes: u32) -> Option<Duration> {
     lower_bound(plan, &vec![processes; clusters as usize])
 }
 
-/// [`limit`] for clusters with different numbers of processes (`sizes`).
+/// [`uniform_lower_bound`] for clusters with different numbers of processes (`sizes`).
 ///
-/// A serial group keeps fewer processes idle on a small cluster. For any size `n`, treat smaller clusters as if they
-/// had `n` processes. Then each second of a serial group takes at least `n` seconds from the processes, and so the
-/// target needs at least `P + n × S`, divided by all processes.
+/// A serial group idles all processes of its cluster, so it wastes less on a small cluster. To get a bound, pick a size
+/// `n` and enlarge all smaller clusters to `n` processes, which can only speed up the run. Serial groups then use at
+/// least `n × S` of process time, so the target takes at least `(P + n × S) / total processes`. The result is the
+/// highest such bound over all cluster sizes.
 pub(crate) fn lower_bound(plan: &TargetPlan, sizes: &[u32]) -> Option<Duration> {
     let sizes: Vec<u32> = sizes.iter().copied().filter(|size| *size > 0).collect();
-    let groups =
-        |serial: bool| plan.groups.iter().filter(move |group| group.takes_cluster() == serial);
+    let groups = |serial: bool| {
+        plan.groups.iter().filter(move |group| group.needs_exclusive_cluster() == serial)
+    };
     let sum = |serial| groups(serial).map(|group| group.expected).sum::<Duration>();
     let longest = |serial| groups(serial).map(|group| group.expected).max().unwrap_or_default();
     let (parallel, serial) = (sum(false), sum(true));

@@ -1,5 +1,7 @@
 //! The forecast API of earlier releases, implemented on top of `Environment`.
 
+mod methods;
+
 use std::collections::BTreeMap;
 
 use multibeam_model::load::Load;
@@ -34,7 +36,7 @@ impl Conditions {
         self.environment().forecast(scenario)
     }
 
-    /// Each target's expected duration and range under these conditions. See [`planned`](crate::planned).
+    /// Each target's expected duration and range under these conditions. See [`crate::initial_forecasts`].
     ///
     /// # Errors
     /// [`ForecastError`] if a target has nothing to run on.
@@ -45,7 +47,7 @@ impl Conditions {
         self.environment().initial_forecasts(scenario)
     }
 
-    /// The simulated run with expected durations under these conditions. See [`planned_course`](crate::planned_course).
+    /// The simulated run with expected durations under these conditions. See [`crate::expected_run`].
     ///
     /// # Errors
     /// [`ForecastError`] if a target has nothing to run on.
@@ -67,17 +69,25 @@ impl Conditions {
         durations: &ActualDurations,
         times: &[Moment],
     ) -> Vec<Scheduler> {
-        self.environment().replay(scenario, durations, times)
+        self.environment().scheduler_snapshots(scenario, durations, times)
     }
 }
 
 // Released names of renamed items, grouped by the module that exports them.
 
 pub(crate) mod root_names {
+    pub use crate::bound::uniform_lower_bound as limit;
+    pub use crate::forecast::{
+        WHAT_IF_EXTRA_PROCESSES as MORE_PROCESSES, expected_run as planned_course,
+        initial_forecasts as planned, max_simulated_groups as planned_groups,
+    };
+    pub use crate::orders::{PendingOrders as Orders, ProcessAction as Next};
     pub use crate::random::SeededRng as Draw;
     pub use crate::remaining::remaining_times as rest;
+    pub use crate::scenario::ProcessOverheads as Costs;
     pub use crate::schedule::{
         GroupExecution as Bar, ProcessLifetime as Life, SimulatedRun as Course,
     };
+    pub use crate::simulation::record_scheduler_inputs as record;
     pub use crate::simulation::{ActualDurations as Takes, simulate as play};
 }

@@ -11,7 +11,7 @@ use multibeam_model::{ClusterId, TargetId};
 
 use crate::bound::lower_bound;
 use crate::random::SeededRng;
-use crate::scenario::{ClusterScenario, Costs, Environment, Scenario, TargetScenario};
+use crate::scenario::{ClusterScenario, Environment, ProcessOverheads, Scenario, TargetScenario};
 use crate::schedule::{GroupExecution, SimulatedRun};
 use crate::simulation::ActualDurations;
 
@@ -28,8 +28,8 @@ const GROUPS_PER_SECOND: usize = 100;
 /// logarithm. With 0.3, two of three specs are within a third of what was expected.
 const DEFAULT_SPREAD: f64 = 0.3;
 
-/// Bounds for measured spreads. A spec that took the same time in three runs can still be late, and one that varied
-/// wildly is no reason to expect hours.
+/// Bounds for measured spreads, which come from few samples. The lower bound allows for some variation in any spec, and
+/// the upper bound keeps an erratic spec from adding hours to the forecast.
 const SPREAD_RANGE: std::ops::RangeInclusive<f64> = 0.05..=1.0;
 
 /// On a shared host, a spec's busy time grows by up to this fraction. The actual value depends on the speed of the
@@ -37,7 +37,7 @@ const SPREAD_RANGE: std::ops::RangeInclusive<f64> = 0.05..=1.0;
 const MAX_CONTENTION: f64 = 1.0;
 
 /// How many more processes per cluster [`TargetForecast::with_processes`] assumes.
-pub const MORE_PROCESSES: u32 = 8;
+pub const WHAT_IF_EXTRA_PROCESSES: u32 = 8;
 
 /// The forecast of a run.
 #[derive(Clone, Debug)]
@@ -58,17 +58,17 @@ pub struct TargetForecast {
     pub range: (Duration, Duration),
     /// The lower bound for any schedule on the target's clusters, without start-up times and other targets.
     pub limit: Duration,
-    /// The critical path, in order: on the cluster that finishes last, the groups of the process that the
-    /// serial phase waits for, and then the serial groups.
+    /// The critical path, in order. It lies on the cluster that finishes last, and consists of the groups of the last
+    /// process to finish its parallel groups, followed by the serial groups.
     pub critical: Vec<GroupExecution>,
     /// When the target would finish with one more cluster like its largest.
     pub with_cluster: Duration,
-    /// When the target would finish with [`MORE_PROCESSES`] more on each of its clusters.
+    /// When the target would finish with [`WHAT_IF_EXTRA_PROCESSES`] more on each of its clusters.
     pub with_processes: Duration,
 }
 
 impl TargetForecast {
-    /// The expected time as a multiple of the limit.
+    /// The expected time as a multiple of the theoretical lower bound.
     #[must_use]
     pub fn ratio(&self) -> f64 {
         self.expected.as_secs_f64() / self.limit.as_secs_f64().max(0.001)
@@ -127,7 +127,9 @@ pub fn forecast(scenario: &Scenario) -> Result<Forecast, ForecastError> {
 ///
 /// # Errors
 /// As [`forecast`].
-pub fn planned(scenario: &Scenario) -> Result<BTreeMap<TargetId, InitialForecast>, ForecastError> {
+pub fn initial_forecasts(
+    scenario: &Scenario,
+) -> Result<BTreeMap<TargetId, InitialForecast>, ForecastError> {
     Environment::default().initial_forecasts(scenario)
 }
 
@@ -135,7 +137,7 @@ pub fn planned(scenario: &Scenario) -> Result<BTreeMap<TargetId, InitialForecast
 ///
 /// # Errors
 /// As [`forecast`].
-pub fn planned_course(scenario: &Scenario) -> Result<SimulatedRun, ForecastError> {
+pub fn expected_run(scenario: &Scenario) -> Result<SimulatedRun, ForecastError> {
     Environment::default().expected_run(scenario)
 }
 
@@ -146,7 +148,7 @@ impl Environment {
     /// As [`forecast`].
     pub fn forecast(&self, scenario: &Scenario) -> Result<Forecast, ForecastError> {
         scenario.check()?;
-        let what_if = |(id, change): &(TargetId, WhatIf)| {
+        let simulate_what_if = |(id, change): &(TargetId, WhatIf)| {
             let (changed, environment) =
                 change(self.restrict_to_related(scenario, *id), self.clone(), *id);
             let simulated = environment.simulate_expected(&changed, scenario.is_large())?;
@@ -160,30 +162,31 @@ impl Environment {
         thread::scope(|scope| {
             let parts = what_ifs.chunks(what_ifs.len().div_ceil(threads).max(1));
             let parts = Vec::from_iter(
-                parts.map(|part| scope.spawn(|| Vec::from_iter(part.iter().map(what_if)))),
+                parts.map(|part| scope.spawn(|| Vec::from_iter(part.iter().map(simulate_what_if)))),
             );
             let simulated = self.expected_run(scenario)?;
-            let planned = self.initial_forecasts_from(scenario, &simulated)?;
-            let ends = parts
+            let initial_forecasts = self.initial_forecasts_from(scenario, &simulated)?;
+            let what_if_ends = parts
                 .into_iter()
                 .flat_map(|part| part.join().unwrap_or_else(|panic| resume_unwind(panic)));
-            let ends: Vec<Duration> = ends.collect::<Result<_, ForecastError>>()?;
-            let targets = planned.into_iter().zip(ends.chunks(changes.len()));
-            let targets = targets.map(|((id, InitialForecast { expected, low, high }), ends)| {
-                TargetForecast {
-                    expected,
-                    range: (low, high),
-                    limit: target_lower_bound(scenario, id),
-                    critical: critical_path(&simulated, id),
-                    with_cluster: ends[0],
-                    with_processes: ends[1],
-                }
-            });
+            let what_if_ends: Vec<Duration> = what_if_ends.collect::<Result<_, ForecastError>>()?;
+            let targets = initial_forecasts.into_iter().zip(what_if_ends.chunks(changes.len()));
+            let targets =
+                targets.map(|((id, InitialForecast { expected, low, high }), what_if_ends)| {
+                    TargetForecast {
+                        expected,
+                        range: (low, high),
+                        limit: target_lower_bound(scenario, id),
+                        critical: critical_path(&simulated, id),
+                        with_cluster: what_if_ends[0],
+                        with_processes: what_if_ends[1],
+                    }
+                });
             Ok(Forecast { targets: targets.collect(), course: simulated })
         })
     }
 
-    /// [`planned`] in this environment.
+    /// [`initial_forecasts`] in this environment.
     ///
     /// # Errors
     /// As [`forecast`].
@@ -207,13 +210,13 @@ impl Environment {
             self.simulate_roughly(scenario, &random_durations(scenario, self, seed))
                 .ok_or(ForecastError::Endless)
         };
-        let count = sample_count(scenario.groups(), simulated.end()) as u64;
+        let count = sample_count(scenario.group_count(), simulated.end()) as u64;
         let samples: Vec<SimulatedRun> = (0..count).map(sample).collect::<Result<_, _>>()?;
         // The start-up time of suites is unknown, so the low estimate assumes that there is none.
-        let without_overhead = Scenario { costs: Costs::NOTHING, ..scenario.clone() };
+        let without_overhead = Scenario { costs: ProcessOverheads::NOTHING, ..scenario.clone() };
         let without_overhead =
             (count > 0).then(|| self.expected_run(&without_overhead)).transpose()?;
-        let planned = scenario.targets().map(|(id, _)| {
+        let forecasts = scenario.targets().map(|(id, _)| {
             let end =
                 |simulated: &SimulatedRun| simulated.ends.get(&id).copied().unwrap_or_default();
             let (expected, mut ends) = (end(simulated), Vec::from_iter(samples.iter().map(end)));
@@ -225,12 +228,16 @@ impl Environment {
                 .min(without_overhead.as_ref().map_or(target_lower_bound(scenario, id), end));
             (id, InitialForecast { expected, low, high: decile(9).max(expected) })
         });
-        Ok(planned.collect())
+        Ok(forecasts.collect())
     }
 
     /// Whether the high end of a target's range is meaningful. On a shared host it depends on the host's unknown speed.
     #[must_use]
-    pub fn has_upper_limit(&self, target: &TargetScenario, forecast: &TargetForecast) -> bool {
+    pub fn has_reliable_high_estimate(
+        &self,
+        target: &TargetScenario,
+        forecast: &TargetForecast,
+    ) -> bool {
         !self.is_on_shared_host(target) && forecast.range.1 > forecast.expected
     }
 
@@ -256,7 +263,7 @@ impl Environment {
         restricted
     }
 
-    /// [`planned_course`] in this environment.
+    /// [`expected_run`] in this environment.
     ///
     /// # Errors
     /// As [`forecast`].
@@ -275,10 +282,10 @@ impl Environment {
     }
 }
 
-/// How many groups [`planned`] simulates at most, which determines how long a call takes.
+/// How many groups [`initial_forecasts`] simulates at most, which determines how long a call takes.
 #[must_use]
-pub fn planned_groups(scenario: &Scenario) -> usize {
-    let groups = scenario.groups();
+pub fn max_simulated_groups(scenario: &Scenario) -> usize {
+    let groups = scenario.group_count();
     groups * (2 + sample_count(groups, Duration::MAX))
 }
 
@@ -343,7 +350,7 @@ fn random_durations(scenario: &Scenario, environment: &Environment, seed: u64) -
     groups.map(|(key, time, spread)| (key, time.mul_f64(rng.log_normal(spread)))).collect()
 }
 
-/// Makes the scenario of a what-if question about a target.
+/// Modifies a scenario to answer a what-if question about a target, such as "what if it had one more cluster?".
 type WhatIf = fn(Scenario, Environment, TargetId) -> (Scenario, Environment);
 
 fn one_more_cluster(
@@ -369,7 +376,7 @@ fn one_more_cluster(
     (scenario, environment)
 }
 
-/// Adds [`MORE_PROCESSES`] to each cluster of a target. With `processes: auto`, assumes that there is memory for them.
+/// Adds [`WHAT_IF_EXTRA_PROCESSES`] to each cluster of a target. With `processes: auto`, assumes that there is memory for them.
 fn more_processes(
     mut scenario: Scenario,
     mut environment: Environment,
@@ -378,14 +385,14 @@ fn more_processes(
     for &id in &scenario.targets[id.0 as usize].clusters {
         let cluster = scenario.clusters.get_mut(id.0 as usize);
         if let Some(slots) = cluster.and_then(|cluster| cluster.workers.first_mut()) {
-            *slots += MORE_PROCESSES;
+            *slots += WHAT_IF_EXTRA_PROCESSES;
         }
-        environment.loads.entry(id).and_modify(|load| load.processes += MORE_PROCESSES);
+        environment.loads.entry(id).and_modify(|load| load.processes += WHAT_IF_EXTRA_PROCESSES);
     }
     (scenario, environment)
 }
 
-/// See [`TargetForecast::critical`].
+/// Finds [`TargetForecast::critical`] among the simulated group executions (`bars`) that completed (`sealed`).
 fn critical_path(simulated: &SimulatedRun, id: TargetId) -> Vec<GroupExecution> {
     let executions =
         || simulated.bars.iter().filter(|execution| execution.target == id && execution.sealed);

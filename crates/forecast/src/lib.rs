@@ -18,18 +18,18 @@ mod simulation;
 mod throughput;
 mod workers;
 
-pub use bound::limit;
+pub use bound::uniform_lower_bound;
 pub use compat::Conditions;
 pub use forecast::{
-    Forecast, ForecastError, MORE_PROCESSES, TargetForecast, forecast, planned, planned_course,
-    planned_groups,
+    Forecast, ForecastError, TargetForecast, WHAT_IF_EXTRA_PROCESSES, expected_run, forecast,
+    initial_forecasts, max_simulated_groups,
 };
-pub use orders::{Next, Orders};
+pub use orders::{PendingOrders, ProcessAction};
 pub use random::SeededRng;
 pub use remaining::remaining_times;
-pub use scenario::{ClusterScenario, Costs, Scenario, TargetScenario};
+pub use scenario::{ClusterScenario, ProcessOverheads, Scenario, TargetScenario};
 pub use schedule::{GroupExecution, ProcessLifetime, SimulatedRun};
-pub use simulation::{ActualDurations, record, simulate};
+pub use simulation::{ActualDurations, record_scheduler_inputs, simulate};
 
 /// The earlier names of the scenario types.
 pub use scenario::{

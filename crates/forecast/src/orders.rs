@@ -11,7 +11,7 @@ use multibeam_model::link::{ProcessEvent, ProcessOrder, StopMode};
 
 /// The pending orders of one suite process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Orders {
+pub struct PendingOrders {
     /// The attempt that the process runs next.
     pub queued: Option<AttemptId>,
     /// Whether the process has asked for a group since it got the last one.
@@ -28,7 +28,7 @@ pub struct Orders {
 
 /// The next action of a process that is not running a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Next {
+pub enum ProcessAction {
     /// Start a group.
     Begin {
         /// The group.
@@ -51,9 +51,10 @@ pub enum Next {
     Finish,
 }
 
-impl Orders {
+impl PendingOrders {
     /// Applies an order. Returns the event that the process responds with, if any.
-    pub fn take(&mut self, order: ProcessOrder) -> Option<ProcessEvent> {
+    #[doc(hidden)]
+    pub fn apply(&mut self, order: ProcessOrder) -> Option<ProcessEvent> {
         match order {
             ProcessOrder::Start(_) => {}
             ProcessOrder::HandOut { attempt } => {
@@ -72,29 +73,33 @@ impl Orders {
         None
     }
 
-    /// Whether the stop also interrupts the running group.
+    /// Whether a stop order interrupts the running group. The mildest mode, `Recall`, lets that group finish.
     #[must_use]
     pub fn is_interrupted(&self) -> bool {
         self.stop > Some(StopMode::Recall)
     }
 
     /// Decides what the process does now.
-    pub fn next(&mut self, is_first_process: bool) -> Next {
+    pub fn next(&mut self, is_first_process: bool) -> ProcessAction {
         let skips = self.skips || self.stop.is_some();
         let (attempt, asks) = if let Some(serial) = &mut self.serial {
-            let Some(attempt) = serial.pop_front() else { return Next::Finish };
+            let Some(attempt) = serial.pop_front() else { return ProcessAction::Finish };
             (attempt, false)
         } else if let Some(attempt) = self.queued.take() {
             self.asked = !self.released;
             (attempt, self.asked)
         } else if self.released || self.stop.is_some() {
-            return if is_first_process { Next::Wait } else { Next::Finish };
+            return if is_first_process { ProcessAction::Wait } else { ProcessAction::Finish };
         } else if std::mem::replace(&mut self.asked, true) {
-            return Next::Wait;
+            return ProcessAction::Wait;
         } else {
-            return Next::Ask;
+            return ProcessAction::Ask;
         };
-        if skips { Next::Skip { attempt, asks } } else { Next::Begin { attempt, asks } }
+        if skips {
+            ProcessAction::Skip { attempt, asks }
+        } else {
+            ProcessAction::Begin { attempt, asks }
+        }
     }
 }
 
@@ -110,31 +115,34 @@ mod tests {
 
     #[test]
     fn a_process_runs_what_it_is_given_and_then_ends() {
-        let mut orders = Orders::default();
-        assert_eq!((orders.next(false), orders.next(false)), (Next::Ask, Next::Wait));
-        orders.take(ProcessOrder::HandOut { attempt: attempt(1) });
-        assert_eq!(orders.next(false), Next::Begin { attempt: attempt(1), asks: true });
-        orders.take(ProcessOrder::HandOut { attempt: attempt(2) });
-        let given_back = orders.take(ProcessOrder::TakeBack { attempt: attempt(2) });
+        let mut orders = PendingOrders::default();
+        assert_eq!(
+            (orders.next(false), orders.next(false)),
+            (ProcessAction::Ask, ProcessAction::Wait)
+        );
+        orders.apply(ProcessOrder::HandOut { attempt: attempt(1) });
+        assert_eq!(orders.next(false), ProcessAction::Begin { attempt: attempt(1), asks: true });
+        orders.apply(ProcessOrder::HandOut { attempt: attempt(2) });
+        let given_back = orders.apply(ProcessOrder::TakeBack { attempt: attempt(2) });
         assert_eq!(given_back, Some(ProcessEvent::GivenBack { attempt: attempt(2) }));
-        assert_eq!(orders.take(ProcessOrder::TakeBack { attempt: attempt(2) }), None);
-        assert_eq!(orders.next(false), Next::Wait, "it is known that it needs a group");
-        orders.take(ProcessOrder::HandOut { attempt: attempt(3) });
-        orders.take(ProcessOrder::NoMoreGroups);
-        assert_eq!(orders.next(false), Next::Begin { attempt: attempt(3), asks: false });
-        assert_eq!(orders.next(false), Next::Finish);
+        assert_eq!(orders.apply(ProcessOrder::TakeBack { attempt: attempt(2) }), None);
+        assert_eq!(orders.next(false), ProcessAction::Wait, "it is known that it needs a group");
+        orders.apply(ProcessOrder::HandOut { attempt: attempt(3) });
+        orders.apply(ProcessOrder::NoMoreGroups);
+        assert_eq!(orders.next(false), ProcessAction::Begin { attempt: attempt(3), asks: false });
+        assert_eq!(orders.next(false), ProcessAction::Finish);
     }
 
     #[test]
     fn process_1_waits_for_the_others_and_skips_its_remaining_groups_when_stopped() {
-        let mut orders = Orders::default();
-        orders.take(ProcessOrder::NoMoreGroups);
-        assert_eq!(orders.next(true), Next::Wait);
-        orders.take(ProcessOrder::SerialPhase { attempts: vec![attempt(7), attempt(8)] });
-        assert_eq!(orders.next(true), Next::Begin { attempt: attempt(7), asks: false });
-        orders.take(ProcessOrder::Stop(StopMode::Recall));
+        let mut orders = PendingOrders::default();
+        orders.apply(ProcessOrder::NoMoreGroups);
+        assert_eq!(orders.next(true), ProcessAction::Wait);
+        orders.apply(ProcessOrder::SerialPhase { attempts: vec![attempt(7), attempt(8)] });
+        assert_eq!(orders.next(true), ProcessAction::Begin { attempt: attempt(7), asks: false });
+        orders.apply(ProcessOrder::Stop(StopMode::Recall));
         assert!(!orders.is_interrupted(), "the running group goes on");
-        assert_eq!(orders.next(true), Next::Skip { attempt: attempt(8), asks: false });
-        assert_eq!(orders.next(true), Next::Finish);
+        assert_eq!(orders.next(true), ProcessAction::Skip { attempt: attempt(8), asks: false });
+        assert_eq!(orders.next(true), ProcessAction::Finish);
     }
 }

@@ -2,7 +2,7 @@
 
 use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId, TargetId, WorkerId};
 
-use crate::orders::Orders;
+use crate::orders::PendingOrders;
 
 /// The stage of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,9 +32,9 @@ pub(crate) struct Process {
     /// When the process started its latest group.
     pub(crate) group_started_at: Moment,
     pub(crate) stage: Stage,
-    /// The number of the stage, so that timers of earlier stages can be recognised.
+    /// Changes with every stage transition, so that timers from earlier stages can be ignored.
     pub(crate) stage_number: u64,
-    pub(crate) orders: Orders,
+    pub(crate) orders: PendingOrders,
 }
 
 impl Process {

@@ -11,7 +11,7 @@ pub struct SeededRng(pub u64);
 impl SeededRng {
     /// The next 64 bits.
     #[doc(hidden)]
-    pub fn bits(&mut self) -> u64 {
+    pub fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -22,7 +22,7 @@ impl SeededRng {
     /// From `low` to `high`, both included.
     pub fn range(&mut self, low: u32, high: u32) -> u32 {
         let span = u64::from(high - low) + 1;
-        low + u32::try_from(self.bits() % span).unwrap_or_default()
+        low + u32::try_from(self.next_u64() % span).unwrap_or_default()
     }
 
     /// From 0 (included) to 1 (excluded).

@@ -7,18 +7,18 @@ use std::time::Duration;
 use multibeam_model::link::StopMode;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::BuiltInLimit;
-use multibeam_model::{Cause, Moment, TargetId};
+use multibeam_model::{Moment, NotRunCause, TargetId};
 use multibeam_sched::{Input, ProcessView, Scheduler};
 
-use crate::orders::Orders;
+use crate::orders::PendingOrders;
 use crate::process::{Process, Stage};
 use crate::scenario::Scenario;
 use crate::simulation::{ActualDurations, Event, Simulation};
 use crate::throughput::Throughput;
 
-/// Simulates the rest of a run from the current state of its scheduler. Returns how long each target that has
-/// not ended will still take, at the pace measured so far. `None` if that is not known, because the run is
-/// cancelled or has no worker, or because not all workers have sent their inventories.
+/// Simulates the rest of a run from the current state of its scheduler. Returns the remaining time of each unfinished
+/// target, at the pace measured so far. Returns `None` if the run is cancelled or has no worker, or if workers have yet
+/// to report their processes after a coordinator failover.
 ///
 /// `scenario` is the run as it was planned. Only its groups and its costs are used.
 #[must_use]
@@ -30,7 +30,9 @@ pub fn remaining_times(
     remaining_times_with_throughput(&Throughput::default(), scheduler, scenario, now)
 }
 
-/// Like [`remaining_times`], but on saturated clusters the measured throughput determines when the parallel specs end.
+/// Like [`remaining_times`], except for targets whose clusters run at their concurrency limit. For those, the end of
+/// the parallel specs is estimated from the measured throughput, and only the time after that comes from the
+/// simulation.
 #[must_use]
 pub fn remaining_times_with_throughput(
     throughput: &Throughput,
@@ -41,7 +43,7 @@ pub fn remaining_times_with_throughput(
     if scheduler.is_over() || scheduler.is_cancelled() {
         return None;
     }
-    let durations = paced_durations(throughput, scheduler, scenario, now);
+    let durations = rescaled_durations(throughput, scheduler, scenario, now);
     let mut frozen = scheduler.clone();
     // The simulation uses the measured pace, so the scheduler must not adapt to it again.
     frozen.freeze_concurrency();
@@ -54,11 +56,11 @@ pub fn remaining_times_with_throughput(
     simulation.restore_from(scheduler)?;
     simulation.run_to_end()?;
     let elapsed = now.since(Moment::default());
-    // Without a plan, it is not known how long a target takes.
-    let unknown: BTreeSet<TargetId> = scheduler.unprepared().collect();
-    let ends = simulation.result.ends.iter().filter(|(target, _)| !unknown.contains(target));
+    // A target whose specs have not been discovered yet gets no estimate.
+    let unprepared: BTreeSet<TargetId> = scheduler.unprepared_targets().collect();
+    let ends = simulation.result.ends.iter().filter(|(target, _)| !unprepared.contains(target));
     let time_left = |target: TargetId, end: Duration| {
-        let Some(waiting) =
+        let Some(backlog_time) =
             throughput.time_left(target).filter(|_| has_known_load(scenario, target))
         else {
             return end.saturating_sub(elapsed);
@@ -72,24 +74,25 @@ pub fn remaining_times_with_throughput(
         let longest = scheduler
             .longest_remaining_group_time(target, now)
             .min(parallel_end.saturating_sub(elapsed));
-        // Another cluster may run its serial specs meanwhile.
-        let mut serial = BTreeMap::<_, Duration>::new();
+        // Some clusters may run serial specs during the parallel phase, so the target takes at least as long as any one
+        // cluster's serial specs.
+        let mut serial_time_by_cluster = BTreeMap::<_, Duration>::new();
         for execution in simulation
             .result
             .bars
             .iter()
             .filter(|execution| execution.target == target && execution.serial)
         {
-            *serial.entry(execution.cluster).or_default() += execution.length();
+            *serial_time_by_cluster.entry(execution.cluster).or_default() += execution.length();
         }
-        serial
+        serial_time_by_cluster
             .into_values()
-            .fold(waiting.max(longest) + end.saturating_sub(parallel_end), Duration::max)
+            .fold(backlog_time.max(longest) + end.saturating_sub(parallel_end), Duration::max)
     };
     Some(ends.map(|(target, end)| (*target, time_left(*target, *end))).collect())
 }
 
-/// Whether the load of most parallel groups of a target is known. Otherwise its work cannot be measured.
+/// Whether most parallel groups of a target have a known load weight, which is needed to measure throughput.
 fn has_known_load(scenario: &Scenario, target: TargetId) -> bool {
     scenario.targets.get(target.0 as usize).is_some_and(|target| {
         let parallel = || target.plan.groups.iter().filter(|group| !group.serial);
@@ -99,18 +102,18 @@ fn has_known_load(scenario: &Scenario, target: TargetId) -> bool {
 }
 
 /// How long the groups take at the pace measured so far.
-fn paced_durations(
+fn rescaled_durations(
     throughput: &Throughput,
     scheduler: &Scheduler,
     scenario: &Scenario,
     now: Moment,
 ) -> ActualDurations {
     let groups = scenario.targets().flat_map(|(id, target)| {
-        let paces = scheduler.paces(id, now);
+        let ratios = scheduler.duration_ratios(id, now);
         target.plan.groups.iter().map(move |group| {
             // Serial specs run alone, so the contention that slowed the parallel specs does not affect them.
-            let is_exempt = group.takes_cluster() && throughput.was_saturated(id);
-            let time = paces.of(group.expected);
+            let is_exempt = group.needs_exclusive_cluster() && throughput.was_saturated(id);
+            let time = ratios.scale(group.expected);
             ((id, group.id), if is_exempt { time.min(group.expected) } else { time })
         })
     });
@@ -127,9 +130,9 @@ impl Simulation<'_> {
         for view in scheduler.processes(self.now)? {
             self.restore_process(view);
         }
-        // Otherwise the scheduler would wait for their plans.
-        for target in scheduler.unprepared() {
-            let cause = Cause::Refused(String::new());
+        // Drop the targets whose specs have not been discovered, or the simulated scheduler would wait for them.
+        for target in scheduler.unprepared_targets() {
+            let cause = NotRunCause::Refused(String::new());
             let refused = Input::TargetRefused { target, cause, verdict: Verdict::Environment };
             self.schedule_after(Duration::ZERO, Event::SchedulerInput(refused));
         }
@@ -168,7 +171,7 @@ impl Simulation<'_> {
             group_started_at: self.now,
             stage,
             stage_number: 0,
-            orders: Orders {
+            orders: PendingOrders {
                 queued: view.queued,
                 asked: view.wants,
                 released: view.released,
@@ -179,7 +182,7 @@ impl Simulation<'_> {
         };
         self.processes.insert(id, process);
         match time {
-            // This already accounts for the pace of the cluster.
+            // Schedule the timer directly, because `time` needs no further scaling by the cluster's pace.
             Some(time) => self.schedule_after(time, Event::Timer(id, 0)),
             None => self.advance_process(id),
         }
@@ -195,7 +198,7 @@ mod tests {
 
     use super::*;
     use crate::random::SeededRng;
-    use crate::scenario::{ClusterScenario, Costs, Environment, TargetScenario};
+    use crate::scenario::{ClusterScenario, Environment, ProcessOverheads, TargetScenario};
     use crate::simulation::simulate;
 
     const TARGET: TargetId = TargetId(0);
@@ -218,7 +221,7 @@ mod tests {
         let ids = (0..3).map(ClusterId).collect();
         let spread = BTreeMap::new();
         let target = TargetScenario { name: "t".to_owned(), clusters: ids, plan, spread };
-        let (costs, concurrency) = (Costs::default(), Concurrency::default());
+        let (costs, concurrency) = (ProcessOverheads::default(), Concurrency::default());
         Scenario { targets: vec![target], clusters, costs, concurrency }
     }
 
@@ -228,7 +231,8 @@ mod tests {
         let moments = (0..20).map(|twentieth| end * twentieth / 20);
         let pairs = moments.map(|at| {
             let now = Moment::default() + at;
-            let scheduler = Environment::default().replay(scenario, durations, &[now]).remove(0);
+            let scheduler =
+                Environment::default().scheduler_snapshots(scenario, durations, &[now]).remove(0);
             let left =
                 remaining_times(&scheduler, scenario, now).expect("it is in progress")[&TARGET];
             (left.as_secs_f64(), (end - at).as_secs_f64())
@@ -280,7 +284,8 @@ mod tests {
             let environment = Environment { loads, ..Environment::default() };
             let times: Vec<Moment> =
                 (1..=16).map(|n| Moment::default() + Duration::from_secs(5 * n)).collect();
-            let schedulers = environment.replay(&scenario, &ActualDurations::new(), &times);
+            let schedulers =
+                environment.scheduler_snapshots(&scenario, &ActualDurations::new(), &times);
             let mut throughput = Throughput::default();
             for (scheduler, now) in schedulers.iter().zip(&times) {
                 throughput.measure(scheduler, TARGET, *now);
@@ -297,7 +302,7 @@ mod tests {
     #[test]
     fn there_is_no_forecast_for_a_run_without_workers() {
         let scenario = example_scenario();
-        let idle = Scheduler::new(scenario.shape(), None);
+        let idle = Scheduler::new(scenario.scheduler_config(), None);
         assert_eq!(remaining_times(&idle, &scenario, Moment::default()), None);
     }
 }

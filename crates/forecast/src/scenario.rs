@@ -8,7 +8,7 @@ use multibeam_model::load::{HostId, Load};
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::run::{Concurrency, Limits};
 use multibeam_model::{ClusterId, GroupId, TargetId};
-use multibeam_sched::{Hints, RunShape, TargetShape};
+use multibeam_sched::{Hints, SchedulerConfig, SchedulerTarget};
 
 /// The description of a run to simulate.
 #[derive(Clone, Debug)]
@@ -18,7 +18,7 @@ pub struct Scenario {
     /// The clusters, by [`ClusterId`].
     pub clusters: Vec<ClusterScenario>,
     /// The time that processes need in addition to their specs.
-    pub costs: Costs,
+    pub costs: ProcessOverheads,
     /// The concurrency limits per cluster. The adaptive limit has no effect, because no simulated cluster gets
     /// overloaded.
     pub concurrency: Concurrency,
@@ -55,7 +55,7 @@ pub struct TargetScenario {
 pub struct ClusterScenario {
     /// The cluster's name.
     pub name: String,
-    /// The slots of each worker.
+    /// For each worker, how many suite processes it can run.
     pub workers: Vec<u32>,
     /// How long everything takes on this cluster, in percent of the normal duration.
     pub pace: u32,
@@ -65,19 +65,18 @@ pub struct ClusterScenario {
 
 /// The time that processes need in addition to their specs.
 ///
-/// The default is an assumption, "a few seconds each": an `e2e.test` of Kubernetes takes seconds of CPU to
-/// build its spec tree, its before-suite waits for nodes and system pods, and its after-suite does little.
-/// All of that happens once per process, and the main part of the before-suite once per session. So it hardly
-/// matters in a run that takes minutes.
+/// The default assumes a few seconds for each step. Kubernetes' `e2e.test` needs that long to build its spec tree and
+/// to wait for nodes and system pods. These steps happen at most once per process, so their exact length hardly matters
+/// in a run that takes minutes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Costs {
+pub struct ProcessOverheads {
     /// From the order to start a process until its spec tree is built.
     pub boot: Duration,
     /// The part of the before-suite that process 1 runs while all others wait.
     pub before_suite: Duration,
     /// From the last spec of a process to its end.
     pub after_suite: Duration,
-    /// The time for a message between coordinator and worker, including the commit.
+    /// The time for a message between coordinator and worker, including its commit to the ledger.
     pub latency: Duration,
 }
 
@@ -109,7 +108,7 @@ impl ClusterScenario {
     }
 }
 
-impl Default for Costs {
+impl Default for ProcessOverheads {
     fn default() -> Self {
         Self {
             boot: Duration::from_secs(2),
@@ -120,7 +119,7 @@ impl Default for Costs {
     }
 }
 
-impl Costs {
+impl ProcessOverheads {
     /// Nothing but the specs takes any time.
     pub const NOTHING: Self = Self {
         boot: Duration::ZERO,
@@ -133,24 +132,26 @@ impl Costs {
 impl Scenario {
     /// The total number of groups.
     #[must_use]
-    pub fn groups(&self) -> usize {
+    #[doc(hidden)]
+    pub fn group_count(&self) -> usize {
         self.targets.iter().map(|target| target.plan.groups.len()).sum()
     }
 
     /// Whether an exact simulation would take seconds.
     pub(crate) fn is_large(&self) -> bool {
-        self.groups() >= 2_000
+        self.group_count() >= 2_000
     }
 
     /// The scheduler's configuration for this scenario.
     #[must_use]
-    pub fn shape(&self) -> RunShape {
-        let target = |target: &TargetScenario| TargetShape {
+    #[doc(hidden)]
+    pub fn scheduler_config(&self) -> SchedulerConfig {
+        let target = |target: &TargetScenario| SchedulerTarget {
             name: target.name.clone(),
             clusters: target.clusters.clone(),
         };
         let concurrency = Concurrency { adaptive: false, ..self.concurrency.clone() };
-        RunShape {
+        SchedulerConfig {
             targets: self.targets.iter().map(target).collect(),
             clusters: self.clusters.iter().map(|cluster| cluster.name.clone()).collect(),
             limits: Limits { concurrency, ..Limits::default() },

@@ -24,7 +24,8 @@ pub type ActualDurations = BTreeMap<(TargetId, GroupId), Duration>;
 const EVENTS_PER_GROUP: u64 = 100;
 const BASE_EVENT_LIMIT: u64 = 100_000;
 
-/// After how many events, or how much time, the scheduler makes a full pass in a rough simulation.
+/// After how many events, or how much time, the scheduler reevaluates its whole state in
+/// [`Environment::simulate_roughly`].
 const FULL_PASS_DEFERRAL: (usize, Duration) = (64, Duration::from_secs(10));
 
 /// A scheduled event of the simulation.
@@ -38,7 +39,7 @@ pub(crate) enum Event {
     Order(Order),
     /// A worker learns that a before-suite is over.
     BeforeSuiteDone(WorkerId, SessionId),
-    /// A stage of a process is over.
+    /// A stage of a process is over. The number identifies the stage, so that outdated timers can be ignored.
     Timer(ProcessId, u64),
     /// The workers of a cluster die.
     KillCluster(ClusterId),
@@ -72,7 +73,7 @@ impl Environment {
 
     /// Snapshots of a simulated run's scheduler at the ascending `times`, until the run is over.
     #[must_use]
-    pub fn replay(
+    pub fn scheduler_snapshots(
         &self,
         scenario: &Scenario,
         durations: &ActualDurations,
@@ -92,7 +93,10 @@ impl Environment {
 /// Simulates a run, and returns all inputs of the scheduler with their times. A scheduler that gets the same
 /// inputs makes the same decisions.
 #[must_use]
-pub fn record(scenario: &Scenario, durations: &ActualDurations) -> Option<Vec<(Moment, Input)>> {
+pub fn record_scheduler_inputs(
+    scenario: &Scenario,
+    durations: &ActualDurations,
+) -> Option<Vec<(Moment, Input)>> {
     let mut simulation = Simulation::from_start(scenario, &Environment::default(), durations);
     simulation.recorded_inputs = Some(Vec::new());
     simulation.run_to_end()?;
@@ -128,7 +132,8 @@ impl<'a> Simulation<'a> {
         environment: &Environment,
         durations: &'a ActualDurations,
     ) -> Self {
-        let mut simulation = Self::new(scenario, durations, Scheduler::new(scenario.shape(), None));
+        let mut simulation =
+            Self::new(scenario, durations, Scheduler::new(scenario.scheduler_config(), None));
         simulation.set_up(environment);
         simulation
     }
@@ -137,7 +142,7 @@ impl<'a> Simulation<'a> {
     pub(crate) fn new(
         scenario: &'a Scenario,
         durations: &'a ActualDurations,
-        sched: Scheduler,
+        scheduler: Scheduler,
     ) -> Self {
         let plans = scenario.targets().flat_map(|(id, target)| {
             target.plan.groups.iter().map(move |group| ((id, group.id), group))
@@ -148,7 +153,7 @@ impl<'a> Simulation<'a> {
             scenario,
             durations,
             plans,
-            scheduler: sched,
+            scheduler,
             now: Moment::default(),
             queue: BTreeMap::new(),
             event_count: 0,
@@ -183,8 +188,13 @@ impl<'a> Simulation<'a> {
                 let worker = WorkerId(format!("{}-{n:04}", setup.name));
                 self.workers.insert(worker.clone(), cluster);
                 if let Some(load) = environment.loads.get(&cluster) {
-                    // This has no effect before the worker joins.
-                    self.scheduler.observe(self.now, worker.clone(), *load, &mut self.out);
+                    // The scheduler stores the sample, and applies it when the worker joins.
+                    self.scheduler.handle_load_sample(
+                        self.now,
+                        worker.clone(),
+                        *load,
+                        &mut self.out,
+                    );
                 }
                 let joined = Input::WorkerJoined { worker: worker.clone(), cluster, slots };
                 self.schedule_after(Duration::ZERO, Event::SchedulerInput(joined));
@@ -285,29 +295,31 @@ impl<'a> Simulation<'a> {
         self.out = out;
     }
 
+    /// Plays the coordinator and the ledger for one scheduler output: delivers orders after the latency, and confirms
+    /// lost or returned attempts with `Input::EndsTaken`.
     fn perform(&mut self, output: Output) {
         let latency = self.scenario.costs.latency;
         match output {
-            Output::Commit { decisions, then } => {
-                let mut attempts = Vec::new();
+            Output::Commit { decisions, then: orders } => {
+                let mut ended_attempts = Vec::new();
                 for decision in decisions {
                     match decision {
                         Decision::OpenSession { session, target, cluster } => {
                             self.sessions.insert(session, (target, cluster));
                         }
                         Decision::Lose { attempt, .. } | Decision::Return { attempt } => {
-                            attempts.push(attempt);
+                            ended_attempts.push(attempt);
                         }
                         _ => {}
                     }
                 }
-                if !attempts.is_empty() {
+                if !ended_attempts.is_empty() {
                     self.schedule_after(
                         latency,
-                        Event::SchedulerInput(Input::EndsTaken { attempts }),
+                        Event::SchedulerInput(Input::EndsTaken { attempts: ended_attempts }),
                     );
                 }
-                for order in then {
+                for order in orders {
                     self.schedule_after(latency, Event::Order(order));
                 }
             }

@@ -1,8 +1,8 @@
 //! Predicts the end of the parallel specs from the work that is left, and from the rate at which work gets done.
 //!
-//! On a cluster that is short of CPUs, specs slow each other down. A simulation notices the slowdown late, because the
-//! long specs that start first mostly wait, and so end on time. But such a cluster starts work at a nearly constant
-//! rate, which can be extrapolated.
+//! On a cluster that is short of CPUs (saturated), specs slow each other down. A forecast from finished specs detects
+//! this late, because the first specs to start are long ones that mostly sleep and still finish on time. A saturated
+//! cluster does work through its queue at a nearly constant rate, though, and that rate can be extrapolated.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,10 +10,10 @@ use std::time::Duration;
 use multibeam_model::{Moment, TargetId};
 use multibeam_sched::Scheduler;
 
-/// The work of a spec besides its expected time, in seconds. The cluster creates and deletes a namespace for each.
+/// The extra work per spec, in seconds, for creating and deleting its namespace.
 const SPEC_OVERHEAD_SECS: f64 = 0.7;
 
-/// After how many seconds a measurement counts half.
+/// The age, in seconds, at which a measurement has half its original weight.
 const HALF_LIFE_SECS: f64 = 150.0;
 
 /// How many seconds of measurements a prediction needs.

@@ -9,7 +9,7 @@ use multibeam_model::run::Limits;
 use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId, SessionId, SpecState, WorkerId};
 use multibeam_sched::{Input, Order};
 
-use crate::orders::{Next, Orders};
+use crate::orders::{PendingOrders, ProcessAction};
 use crate::process::{Process, Stage};
 use crate::schedule::{GroupExecution, ProcessLifetime};
 use crate::simulation::{Event, Simulation};
@@ -23,6 +23,8 @@ impl Simulation<'_> {
         self.schedule_after(self.scenario.costs.latency, event);
     }
 
+    /// Applies a scheduler order to a simulated process. A start order that carries setup results (`facts`) means that
+    /// the before-suite is already done.
     pub(crate) fn handle_order(&mut self, order: Order) {
         let Order { worker, process: id, order } = order;
         if !self.workers.contains_key(&worker) {
@@ -44,10 +46,10 @@ impl Simulation<'_> {
                 group_started_at: self.now,
                 stage: Stage::Booting,
                 stage_number: 0,
-                orders: Orders::default(),
+                orders: PendingOrders::default(),
             };
             self.processes.insert(id, process);
-            // Starting a process takes seconds of CPU time, and small clusters often share the worker's host.
+            // CPU contention on the cluster slows the start too, because small clusters often run on the worker's host.
             let boot = self.scenario.costs.boot.mul_f64(self.scheduler.cpu_contention(cluster));
             return self.enter_stage(id, Stage::Booting, boot);
         }
@@ -57,7 +59,7 @@ impl Simulation<'_> {
         if order == ProcessOrder::Stop(StopMode::Kill) {
             return self.exit_process(id, false);
         }
-        if let Some(event) = process.orders.take(order) {
+        if let Some(event) = process.orders.apply(order) {
             self.send_event(id, event);
         }
         self.advance_process(id);
@@ -98,6 +100,8 @@ impl Simulation<'_> {
         self.schedule_after(time * pace / 100, Event::Timer(id, stage_number));
     }
 
+    /// Moves a process on when the timer of its current stage expires. A finished group is reported as `Sealed`
+    /// (complete).
     pub(crate) fn finish_stage(&mut self, id: ProcessId) {
         let Some(process) = self.processes.get_mut(&id) else {
             return;
@@ -148,22 +152,22 @@ impl Simulation<'_> {
         }
     }
 
-    fn perform_action(&mut self, id: ProcessId, next: Next) {
+    fn perform_action(&mut self, id: ProcessId, next: ProcessAction) {
         match next {
-            Next::Begin { attempt, asks } => {
+            ProcessAction::Begin { attempt, asks } => {
                 self.send_event(id, ProcessEvent::Started { attempt });
                 if asks {
                     self.send_event(id, ProcessEvent::WantsGroup);
                 }
                 self.start_group(id, attempt);
             }
-            Next::Skip { attempt, .. } => {
+            ProcessAction::Skip { attempt, .. } => {
                 self.send_event(id, ProcessEvent::NotRun { attempt });
                 self.advance_process(id);
             }
-            Next::Ask => self.send_event(id, ProcessEvent::WantsGroup),
-            Next::Wait => {}
-            Next::Finish => {
+            ProcessAction::Ask => self.send_event(id, ProcessEvent::WantsGroup),
+            ProcessAction::Wait => {}
+            ProcessAction::Finish => {
                 self.enter_stage(id, Stage::AfterSuite, self.scenario.costs.after_suite)
             }
         }
@@ -200,7 +204,7 @@ impl Simulation<'_> {
     }
 
     /// Records an execution that has just ended.
-    fn record_execution(&mut self, id: ProcessId, attempt: AttemptId, sealed: bool) {
+    fn record_execution(&mut self, id: ProcessId, attempt: AttemptId, has_completed: bool) {
         let Some(process) = self.processes.get(&id) else {
             return;
         };
@@ -211,8 +215,8 @@ impl Simulation<'_> {
             process: id,
             group: attempt.group,
             serial: process.orders.serial.is_some()
-                || plan.is_some_and(|plan| plan.takes_cluster()),
-            sealed,
+                || plan.is_some_and(|plan| plan.needs_exclusive_cluster()),
+            sealed: has_completed,
             from: process.group_started_at.since(Moment::default()),
             to: self.elapsed(),
         });

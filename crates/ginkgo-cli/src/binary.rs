@@ -14,7 +14,8 @@ const STRINGS_SECTION: &str = ".rodata\0";
 /// How much is read at once. It fits into the CPU cache.
 const WINDOW_BYTES: usize = 128 << 10;
 
-/// The prefix of the stamp that Ginkgo links into a binary to name the test function that calls `RunSpecs`.
+/// Ginkgo links a *stamp* into a binary: a string constant that names the test function that calls `RunSpecs`. This is
+/// the stamp's prefix.
 const STAMP_PREFIX: &str = "ginkgo-suite-entrypoint[";
 
 /// Maximum length of the function name in a stamp.
@@ -30,7 +31,7 @@ pub(crate) fn entrypoint_stamp_flag(test: &str) -> String {
     format!("-X github.com/onsi/ginkgo/v2/internal.SuiteEntrypoint={STAMP_PREFIX}{test}]")
 }
 
-/// The test function that calls `RunSpecs`, if the binary was linked with a [`entrypoint_stamp_flag`].
+/// The test function that calls `RunSpecs`, if the binary was linked with an [`entrypoint_stamp_flag`].
 pub(crate) fn read_stamped_entrypoint(binary: &Path) -> Option<String> {
     let file = File::open(binary).ok()?;
     let mut name = [0; MAX_NAME_BYTES];
@@ -71,7 +72,8 @@ fn find_section(file: &File, name: &str) -> Option<Range<u64>> {
     if !has_bytes_at(0, "\x7fELF\x02\x01") {
         return None;
     }
-    // The fields are e_shoff, e_shnum, and e_shstrndx of the file, and sh_name, sh_offset, and sh_size of a section.
+    // The ELF header has e_shoff at 0x28, e_shnum at 0x3c, and e_shstrndx at 0x3e. Each 64-byte section header has
+    // sh_name at 0, sh_offset at 0x18, and sh_size at 0x20.
     let (section_table, section_count, name_section) =
         (read_number(0x28, 8)?, read_number(0x3c, 2)?, read_number(0x3e, 2)?);
     let section_field = |index: u64, offset, length| {

@@ -18,21 +18,22 @@ use crate::packages::Package;
 /// Assigns output paths to test binaries. While this value lives, it holds locks that keep other `multibeam ginkgo`
 /// invocations from replacing or removing the binaries.
 pub(crate) struct BinaryPaths<'a> {
-    /// A file in the cache in which one byte is locked for each package.
+    /// A shared file in the cache. Locking a package means locking one byte of this file, at the offset given by the
+    /// hash of the package's path.
     lock_file: Option<File>,
     scratch_dir: &'a Path,
     notices: Notices,
 }
 
 impl<'a> BinaryPaths<'a> {
-    pub(crate) fn new(scratch: &'a Path, notices: Notices) -> Self {
-        let locks = File::create(cache::directory(&notices).join("ginkgo-binaries.lock")).ok();
-        Self { lock_file: locks, scratch_dir: scratch, notices }
+    pub(crate) fn new(scratch_dir: &'a Path, notices: Notices) -> Self {
+        let lock_file = File::create(cache::directory(&notices).join("ginkgo-binaries.lock")).ok();
+        Self { lock_file, scratch_dir, notices }
     }
 
     /// Reserves a path for a package's binary. A read-only package is mirrored with symlinks in the scratch directory.
     /// If another invocation has locked the package, the binary gets a unique name.
-    pub(crate) fn claim(&self, package: &Package) -> PathBuf {
+    pub(crate) fn reserve_path(&self, package: &Package) -> PathBuf {
         let Package { directory, name, display_path, number, .. } = package;
         let binary_name = format!("{name}.test");
         if is_read_only(directory) {
@@ -40,7 +41,7 @@ impl<'a> BinaryPaths<'a> {
                 "{display_path} is read-only, so its binary lies elsewhere, beside links to its files"
             ));
             let mirror = self.scratch_dir.join(number.to_string());
-            // An error here surfaces when the build fails.
+            // If the directory cannot be created, the build fails later and reports the error.
             let _ = fs::create_dir(&mirror);
             let entries = fs::read_dir(directory).into_iter().flatten().flatten();
             for entry in entries.filter(|entry| entry.file_name() != *binary_name) {
@@ -66,8 +67,8 @@ impl<'a> BinaryPaths<'a> {
             l_len: 1,
             l_pid: 0,
         };
-        self.lock_file.as_ref().is_none_or(|locks| {
-            fcntl(locks, FcntlArg::F_OFD_SETLK(&byte_range)) != Err(Errno::EAGAIN)
+        self.lock_file.as_ref().is_none_or(|lock_file| {
+            fcntl(lock_file, FcntlArg::F_OFD_SETLK(&byte_range)) != Err(Errno::EAGAIN)
         })
     }
 }

@@ -17,7 +17,7 @@ use crate::context::GinkgoCliContext;
 use crate::flags::{CommandLine, FlagPurpose};
 use crate::packages::{self, Package, relative_path};
 use crate::project::go_command;
-use crate::release::{PRINTS_BUILT_PATH, STRIPS_SYMBOLS};
+use crate::release::{PRINTS_BUILT_PATH_SINCE, STRIPS_SYMBOLS_SINCE};
 
 #[derive(Clone, Debug)]
 pub(crate) enum BuildOutcome {
@@ -30,7 +30,7 @@ pub(crate) enum BuildOutcome {
 
 /// Background builds, started in package order. Each package is built once.
 pub(crate) struct BackgroundBuilds {
-    /// The finished builds, by the number of the package.
+    /// The finished builds, by package number.
     outcomes: BTreeMap<usize, BuildOutcome>,
     results: mpsc::UnboundedReceiver<(usize, BuildOutcome)>,
     interrupts: watch::Receiver<u32>,
@@ -52,12 +52,13 @@ impl BackgroundBuilds {
         binary_path: impl Fn(&Package) -> PathBuf,
     ) -> Self {
         let (sender, results) = mpsc::unbounded_channel();
-        let (mut done, mut builds) = (BTreeMap::new(), Vec::new());
+        let (mut outcomes, mut builds) = (BTreeMap::new(), Vec::new());
         let mut outputs = BTreeMap::new();
         let is_stopped = Arc::new(AtomicBool::new(false));
         for package in packages {
             if let Some(binary) = &package.binary {
-                done.insert(package.number, BuildOutcome::Binary(binary.clone(), String::new()));
+                outcomes
+                    .insert(package.number, BuildOutcome::Binary(binary.clone(), String::new()));
                 continue;
             }
             let (binary, sender, package) = (binary_path(package), sender.clone(), package.clone());
@@ -83,7 +84,7 @@ impl BackgroundBuilds {
             }
             stream::iter(builds).buffer_unordered(compilers).collect().await
         });
-        Self { outcomes: done, results, interrupts, outputs, is_stopped, task }
+        Self { outcomes, results, interrupts, outputs, is_stopped, task }
     }
 
     /// Stops building, and removes the binaries.
@@ -119,7 +120,7 @@ impl BackgroundBuilds {
 }
 
 /// `ginkgo build`: leaves the binary of each package in its directory, or where `-o` says.
-pub(crate) async fn build_command(
+pub(crate) async fn run_build_subcommand(
     command_line: &CommandLine,
     working_dir: &Path,
     context: &mut GinkgoCliContext<'_>,
@@ -152,7 +153,7 @@ pub(crate) async fn build_command(
         match builds.wait_for(package).await {
             None => return Ok(1),
             Some(BuildOutcome::Binary(_, compiler_output))
-                if !command_line.release.is_at_least(PRINTS_BUILT_PATH) =>
+                if !command_line.release.is_at_least(PRINTS_BUILT_PATH_SINCE) =>
             {
                 context.print_line(format_args!("{compiler_output}Compiled {}.test", package.name))
             }
@@ -194,9 +195,12 @@ fn compile_command(
     go
 }
 
-/// The value of `-ldflags` that Ginkgo builds with. Any value replaces the one in `GOFLAGS`.
+/// The `-ldflags` value that Ginkgo would build with: the user's flags or those that strip symbols, plus a stamp that
+/// names the test function that calls `RunSpecs`. Passing `-ldflags` overrides any such flag in `GOFLAGS`, so the stamp
+/// is passed alone only if `GOFLAGS` has none.
 fn linker_flags(package: &Package, command_line: &CommandLine) -> Option<String> {
-    let strips_symbols = !command_line.is_build && command_line.release.is_at_least(STRIPS_SYMBOLS);
+    let strips_symbols =
+        !command_line.is_build && command_line.release.is_at_least(STRIPS_SYMBOLS_SINCE);
     let goflags_lacks_ldflags = || {
         let output = go_command()
             .into_std()

@@ -1,9 +1,11 @@
 //! Starts suite processes as `ginkgo` does, waits for them, and forwards interrupts.
 //!
-//! The processes stay in Multibeam's process group, so that they can use the terminal and get Ctrl-C from it. A signal
-//! to Multibeam alone must be forwarded. A signal to the whole group must not, because Ginkgo skips the clean-up at the
-//! second interrupt. A watchdog shell in the same group tells the two cases apart: only a signal to the group
-//! terminates it. The watchdog also kills the processes if Multibeam is killed.
+//! The processes stay in Multibeam's process group, so that they can use the terminal and receive its Ctrl-C. A signal
+//! sent to Multibeam alone must be forwarded to them. A signal sent to the whole group must not be forwarded: the
+//! processes would get it twice, and Ginkgo skips the clean-up at the second interrupt.
+//!
+//! A watchdog shell in the same group tells the two cases apart: if the shell has died, the signal went to the whole
+//! group. The watchdog also kills the processes if Multibeam is killed.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read as _, Write as _};
@@ -113,6 +115,8 @@ impl ChildProcesses {
         }
     }
 
+    /// Forwards an interrupt if the watchdog survived it. Otherwise the whole process group already got the signal, and
+    /// only the watchdog is restarted. From the second interrupt on, also schedules a kill.
     fn interrupt(&mut self) {
         if self.watchdog.as_mut().is_none_or(Watchdog::is_alive) {
             self.signal(Signal::SIGINT);

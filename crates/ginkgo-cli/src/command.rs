@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use multibeam_ginkgo::argv::given::duration;
+use multibeam_ginkgo::argv::given::parse_go_duration;
 use multibeam_ginkgo::order::permutation;
 use multibeam_runfile::MAX_PROCESSES;
 use multibeam_runner::files::{write_error, write_file};
@@ -16,13 +16,13 @@ use crate::binary::binary_contains_string;
 use crate::binary_paths::BinaryPaths;
 use crate::builds::{BackgroundBuilds, BuildOutcome};
 use crate::context::{GinkgoCliContext, palette_from_args};
-use crate::describe::engine_run_config;
 use crate::direct::{parallel, single};
+use crate::engine_config::engine_run_config;
 use crate::execution_mode::ExecutionMode;
 use crate::flags::{CommandLine, FlagPurpose, format_go_duration, parse_go_integer};
 use crate::packages::{self, Package};
 use crate::record::InvocationRecord;
-use crate::release::STRICT_ARGUMENTS;
+use crate::release::STRICT_ARGUMENTS_SINCE;
 use crate::reports::{OutputFiles, coverage_summary, remove_or_truncate};
 use crate::suite::{FOCUS_EXIT_STATUS, SuiteExit, SuiteInvocation};
 
@@ -39,14 +39,15 @@ pub(crate) struct RunCommand<'a, 'b> {
     processes: u32,
     /// `None` with `--timeout=0`, which leaves the limit to each suite.
     deadline: Option<Instant>,
-    /// The seed of the current attempt. Without `--seed`, the engine chooses its own.
+    /// The seed of the current attempt (one pass over all suites). Suites that run with the engine use it only if it
+    /// came from `--seed`.
     seed: i64,
     /// The failed suites, each with a suffix for its line in the summary.
     failed_suites: Vec<(Package, String)>,
     has_programmatic_focus: bool,
     /// The coverage profiles of the current attempt. They are listed here because a package that did not run may have a
     /// stale profile on disk.
-    profiles: Vec<PathBuf>,
+    coverage_profiles: Vec<PathBuf>,
 }
 
 impl<'a, 'b> RunCommand<'a, 'b> {
@@ -71,10 +72,9 @@ impl<'a, 'b> RunCommand<'a, 'b> {
             return Err(
                 Error::input("--repeat and --until-it-fails are both set").hint("use only one")
             );
-        } else if let Some(path) = files
-            .profile_name()
-            .filter(|name| name.contains('/') && command_line.release.is_at_least(STRICT_ARGUMENTS))
-        {
+        } else if let Some(path) = files.coverage_profile_name().filter(|name| {
+            name.contains('/') && command_line.release.is_at_least(STRICT_ARGUMENTS_SINCE)
+        }) {
             return Err(Error::input(format!(
                 "--coverprofile expects a filename but was given a path: {path}"
             ))
@@ -82,8 +82,10 @@ impl<'a, 'b> RunCommand<'a, 'b> {
         } else if let Some(directory) = command_line.flag_value("output-dir").map(Path::new) {
             std::fs::create_dir_all(directory).map_err(|error| write_error(directory, error))?;
         }
-        let timeout =
-            command_line.flag_value("timeout").and_then(duration).unwrap_or(DEFAULT_TIMEOUT);
+        let timeout = command_line
+            .flag_value("timeout")
+            .and_then(parse_go_duration)
+            .unwrap_or(DEFAULT_TIMEOUT);
         let deadline = (!timeout.is_zero()).then(|| Instant::now() + timeout);
         Ok(Self {
             command_line,
@@ -95,17 +97,18 @@ impl<'a, 'b> RunCommand<'a, 'b> {
             seed: 0,
             failed_suites: Vec::new(),
             has_programmatic_focus: false,
-            profiles: Vec::new(),
+            coverage_profiles: Vec::new(),
         })
     }
 
+    /// Finds, builds, and runs the suites, merges their reports, and returns the exit status.
     pub(crate) async fn run(mut self) -> Result<u8, Error> {
-        let (line, started_at) = (self.command_line, Instant::now());
+        let (command_line, started_at) = (self.command_line, Instant::now());
         let (skipped, mut packages): (Vec<_>, Vec<_>) =
-            packages::find(line, self.files.working_dir)?
+            packages::find(command_line, self.files.working_dir)?
                 .into_iter()
-                .partition(|package| package.is_skipped(line));
-        packages::version_mismatch_warning(&packages, line)
+                .partition(|package| package.is_skipped(command_line));
+        packages::version_mismatch_warning(&packages, command_line)
             .into_iter()
             .for_each(|warning| self.context.print_line(warning));
         if !skipped.is_empty() {
@@ -123,10 +126,10 @@ impl<'a, 'b> RunCommand<'a, 'b> {
         self.shuffle(&mut packages);
         let binary_paths = BinaryPaths::new(self.files.scratch_dir, self.context.notices.clone());
         let interrupts = self.context.interrupts.clone();
-        let binary_path = |package: &Package| binary_paths.claim(package);
+        let binary_path = |package: &Package| binary_paths.reserve_path(package);
         let mut builds = BackgroundBuilds::start(
             &packages,
-            line,
+            command_line,
             self.files.working_dir,
             interrupts,
             binary_path,
@@ -164,10 +167,10 @@ impl<'a, 'b> RunCommand<'a, 'b> {
         let command_line = self.command_line;
         let attempts = u64::from(command_line.numeric_flag("repeat").unwrap_or(0)) + 1;
         for attempt in 1.. {
-            self.profiles.clear();
+            self.coverage_profiles.clear();
             for package in &*packages {
                 self.run_package(package, builds, packages.len()).await?;
-                self.files.copy_reports(package)?;
+                self.files.copy_reports_for_merge(package)?;
             }
             if !self.failed_suites.is_empty() {
                 if attempt > 1 {
@@ -190,14 +193,14 @@ impl<'a, 'b> RunCommand<'a, 'b> {
 
     /// Merges the reports and the coverage profiles of all suites.
     async fn merge_files(&mut self, packages: &[Package]) -> Result<(), Error> {
-        let profile = self.files.merge(packages, &self.profiles)?;
+        let profile = self.files.merge(packages, &self.coverage_profiles)?;
         profile.iter().try_for_each(|profile| self.record.add_coverage_profile(profile))?;
         let Some(name) = self.files.merged_profile_name() else { return Ok(()) };
         let total_coverage = match profile {
             Some(profile) => Some(coverage_summary(&self.files.merged_path(name), &profile).await),
             None => None,
         };
-        // The spelling is Ginkgo's.
+        // "programatically" is misspelled on purpose, to match Ginkgo's message.
         let focused = "included programatically focused specs";
         match (total_coverage, self.has_programmatic_focus) {
             (Some(total_coverage), false) => self.context.print_line(format_args!("composite {total_coverage}")),
@@ -230,8 +233,9 @@ impl<'a, 'b> RunCommand<'a, 'b> {
             self.context.print_line("\nThere were failures detected in the following suites:");
             let width =
                 self.failed_suites.iter().map(|(package, _)| package.name.len()).max().unwrap_or(0);
-            let palette =
-                palette_from_args(&self.command_line.arguments(FlagPurpose::Suite, "--ginkgo."));
+            let palette = palette_from_args(
+                &self.command_line.flags_as_args(FlagPurpose::Suite, "--ginkgo."),
+            );
             for (Package { name, display_path, .. }, remark) in &self.failed_suites {
                 let name = palette.paint("red", format_args!("{name:>width$}"));
                 self.context.print_line(format_args!(
@@ -275,13 +279,13 @@ impl<'a, 'b> RunCommand<'a, 'b> {
             Some(BuildOutcome::Binary(binary, compiler_output)) => {
                 compiler_output.lines().for_each(|line| self.context.print_line(line));
                 match self.run_binary(package, &binary, suite_count).await {
-                    Ok(SuiteExit { has_passed, is_focused, .. }) => {
-                        self.has_programmatic_focus |= is_focused;
+                    Ok(SuiteExit { has_passed, has_programmatic_focus, .. }) => {
+                        self.has_programmatic_focus |= has_programmatic_focus;
                         self.failed_suites
                             .extend((!has_passed).then(|| (package.clone(), String::new())));
                         return Ok(());
                     }
-                    Err(error) => (self.context.notices.announce(error).to_string(), "Error"),
+                    Err(error) => (self.context.notices.announce_error(error).to_string(), "Error"),
                 }
             }
         };
@@ -290,6 +294,7 @@ impl<'a, 'b> RunCommand<'a, 'b> {
         files.write_empty_reports(package, &reason, false)
     }
 
+    /// Runs a compiled suite in the execution mode that suits it, records a failure, and saves its coverage profile.
     async fn run_binary(
         &mut self,
         package: &Package,
@@ -302,12 +307,13 @@ impl<'a, 'b> RunCommand<'a, 'b> {
             args: self.suite_arguments(package, suite_count),
             processes: self.processes,
             user_arg_count: if package.is_ginkgo { self.command_line.suite_args.len() } else { 0 },
-            coverage_profile: self.files.profile_path(package),
+            coverage_profile: self.files.coverage_profile_path(package),
         };
         self.files.remove_stale(package);
         let mut mode = ExecutionMode::choose(&suite)?;
         if mode == ExecutionMode::Engine {
-            // Use a private path: the engine merges into an existing profile, and shards may share a directory.
+            // Write the profile to a scratch path. The engine merges into any existing profile, and the final path may
+            // hold the profile of another shard that runs in the same directory.
             suite.coverage_profile =
                 suite.coverage_profile.map(|_| self.files.scratch_copy_path(package, "out"));
             suite.coverage_profile.iter().cloned().for_each(remove_or_truncate);
@@ -317,10 +323,10 @@ impl<'a, 'b> RunCommand<'a, 'b> {
         let context = &mut self.context;
         let mut outcome = loop {
             match mode {
-                ExecutionMode::Plain => {
+                ExecutionMode::NoSpecs => {
                     break single::run_without_html_report(&suite, context).await?;
                 }
-                ExecutionMode::Single => break single::run(&suite, context).await?,
+                ExecutionMode::SingleProcess => break single::run(&suite, context).await?,
                 ExecutionMode::Parallel => break parallel::run(&suite, context).await?,
                 ExecutionMode::Engine => {
                     match context
@@ -329,7 +335,7 @@ impl<'a, 'b> RunCommand<'a, 'b> {
                     {
                         Some(outcome) => break outcome,
                         None => {
-                            mode = ExecutionMode::Plain;
+                            mode = ExecutionMode::NoSpecs;
                             suite.processes = 1;
                         }
                     }
@@ -363,7 +369,7 @@ impl<'a, 'b> RunCommand<'a, 'b> {
         mode: ExecutionMode,
         outcome: SuiteExit,
     ) -> Result<(), Error> {
-        let Some(path) = self.files.profile_path(suite.package) else { return Ok(()) };
+        let Some(path) = self.files.coverage_profile_path(suite.package) else { return Ok(()) };
         let parts = if mode == ExecutionMode::Parallel {
             parallel::coverage_profile_paths(suite)
         } else {
@@ -374,11 +380,11 @@ impl<'a, 'b> RunCommand<'a, 'b> {
         if let Some(profile) = profile? {
             let copy = self.files.scratch_copy_path(suite.package, "out");
             [&path, &copy].into_iter().try_for_each(|path| write_file(path, profile.as_bytes()))?;
-            self.profiles.push(copy);
+            self.coverage_profiles.push(copy);
             if matches!(mode, ExecutionMode::Parallel | ExecutionMode::Engine) {
                 self.context.print_line(coverage_summary(&path, &profile).await);
             }
-        } else if outcome.is_focused {
+        } else if outcome.has_programmatic_focus {
             self.context.print_line(
                 "coverage: no coverfile was generated because specs are programmatically focused",
             );
@@ -393,7 +399,7 @@ impl<'a, 'b> RunCommand<'a, 'b> {
         }
         let mut args = self.command_line.forwarded_args(FlagPurpose::Suite, "--ginkgo.");
         if let Some(deadline) = self.deadline {
-            // Zero would be no limit.
+            // Pass at least 1 ns, because Ginkgo treats a timeout of zero as unlimited.
             let remaining =
                 deadline.saturating_duration_since(Instant::now()).max(Duration::from_nanos(1));
             args.push(format!("--ginkgo.timeout={}", format_go_duration(remaining)));
@@ -404,7 +410,7 @@ impl<'a, 'b> RunCommand<'a, 'b> {
             args.push("--ginkgo.succinct".to_owned());
         }
         for (format, path) in self.files.report_paths(package) {
-            args.push(format.argument(&path));
+            args.push(format.suite_argument(&path));
         }
         args.extend(self.command_line.suite_args.iter().cloned());
         args
@@ -416,8 +422,8 @@ impl<'a, 'b> RunCommand<'a, 'b> {
         flags.extend(
             (!self.command_line.has_flag("seed")).then(|| format!("--ginkgo.seed={}", self.seed)),
         );
-        // Suites built with Ginkgo before 2.3 reject `grace-period`. A file without even `flake-attempts` is a wrapper
-        // script, which is assumed to accept the flag.
+        // Suites built with Ginkgo before 2.3 reject `grace-period`. Every Ginkgo binary contains the string
+        // `flake-attempts`, so a file without it is a wrapper script, which is assumed to accept `grace-period`.
         let accepts_grace_period = binary_contains_string(binary, "grace-period")
             || !binary_contains_string(binary, "flake-attempts");
         if accepts_grace_period && !self.command_line.has_flag("grace-period") {

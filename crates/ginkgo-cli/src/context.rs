@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 /// The output streams and the interrupt signal that the caller provides.
 pub struct GinkgoCliContext<'a> {
-    /// Ginkgo's console. CI runner commands in suite output are escaped before they are written here.
+    /// Receives Ginkgo's console output. Text that a CI runner would execute as a command is escaped first.
     pub out: &'a mut dyn Write,
     /// Receives warnings, errors, and the path of each run's HTML report.
     pub notices: Notices,
@@ -26,7 +26,8 @@ impl GinkgoCliContext<'_> {
         self.print(escape_ci_commands(&format!("{line}\n")).as_bytes());
     }
 
-    /// Prints text that is already escaped. As under `ginkgo`, a full disk does not stop the tests.
+    /// Prints text that is already escaped. Write errors are ignored so that, as under `ginkgo`, a full disk does not
+    /// stop the tests.
     pub(crate) fn print(&mut self, text: impl AsRef<[u8]>) {
         let _ = self.out.write_all(text.as_ref()).and_then(|()| self.out.flush());
     }

@@ -5,8 +5,8 @@
 //! |---|---|
 //! | `single`, `output` | one process, and its console output |
 //! | `parallel` | several processes and their connections |
-//! | `session` | the answers to those processes, their console, and their merged report |
-//! | `counter` | which group each process runs next |
+//! | `session` | answers those processes' requests, renders the console, and merges their reports |
+//! | `counter` | chooses which spec or Ordered container each process runs next |
 //! | `filter` | keeps secrets and CI runner commands out of suite output |
 //! | `suite_cache` | the HTML reports and timings of earlier runs |
 

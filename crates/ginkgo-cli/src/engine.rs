@@ -10,19 +10,19 @@ use multibeam_ginkgo::render::console::Console;
 use multibeam_ginkgo::render::{RenderError, ReportSource};
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_model::event::EventKind;
-use multibeam_results::layout::{PAGE, RunDirectory};
+use multibeam_results::layout::{HTML_REPORT, RunDirectory};
 use multibeam_rt::drain::SignalDebouncer;
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::suites::{cache, discovery};
-use multibeam_runner::{Error, ErrorKind, Event, Feed, Location, Piece, Run};
-use multibeam_state::{has_run_here, observe_phase};
+use multibeam_runner::{Error, ErrorKind, Event, Location, ReportFeedItem, Run, SpecReportFeed};
+use multibeam_state::{observe_phase, was_executed_in};
 use multibeam_text::ci::escape_ci_commands;
 use multibeam_worker::internal::progress_reports;
 
 use crate::cache::remove_old_runs;
 use crate::context::GinkgoCliContext;
-use crate::describe::EngineRunConfig;
-use crate::record::{InvocationRecord, kept_results_directory};
+use crate::engine_config::EngineRunConfig;
+use crate::record::{InvocationRecord, requested_results_dir};
 use crate::suite::SuiteExit;
 
 /// How often the console is updated.
@@ -35,7 +35,8 @@ impl GinkgoCliContext<'_> {
         config: EngineRunConfig,
         record: &mut InvocationRecord,
     ) -> Result<Option<SuiteExit>, Error> {
-        let EngineRunConfig { spec, console: settings, palette, report_dir, reports } = config;
+        let EngineRunConfig { run_spec: spec, console_settings, palette, report_dir, report_paths } =
+            config;
         let (suite, processes) = (spec.targets[0].suite.clone(), spec.clusters[0].processes);
         let location =
             Location { results: Some(self.results_directory(&spec.name)), ..Location::default() };
@@ -45,23 +46,23 @@ impl GinkgoCliContext<'_> {
         let run = run.probe(Some(multibeam_runner::ProbeMode::Off)).keep_arguments();
         let mut run = run.notices(self.notices.clone()).start();
         let (mut report_feed, mut has_started, mut suite_outcome) =
-            (None::<Feed>, false, Ok(SuiteExit::default()));
+            (None::<SpecReportFeed>, false, Ok(SuiteExit::default()));
         let (mut console, mut render_error) = (None::<Console>, None::<RenderError>);
         let (mut refresh, mut pending_cancels) =
             (tokio::time::interval(REFRESH_INTERVAL), FuturesUnordered::new());
-        let (mut debounce, mut is_cancelled) = (SignalDebouncer::default(), false);
+        let (mut debouncer, mut is_cancelled) = (SignalDebouncer::default(), false);
         let mut progress = progress_reports();
         loop {
-            let mut render_piece = |piece: Piece<'_>| {
-                let rendered = match (piece, &mut console) {
-                    (Piece::Begin(report), console) => {
+            let mut render_item = |item: ReportFeedItem<'_>| {
+                let rendered = match (item, &mut console) {
+                    (ReportFeedItem::Begin(report), console) => {
                         let mut suite = report.suite().clone();
                         suite.suite_config.parallel_total = processes.into();
-                        Console::with_palette(&suite, report.dialect(), settings, palette)
+                        Console::with_palette(&suite, report.dialect(), console_settings, palette)
                             .map(|new| *console = Some(new))
                     }
-                    (Piece::Spec(json), console) => {
-                        console.as_mut().map_or(Ok(()), |console| console.spec(json))
+                    (ReportFeedItem::Spec(json), console) => {
+                        console.as_mut().map_or(Ok(()), |console| console.add_spec_report(json))
                     }
                 };
                 render_error = render_error.take().or(rendered.err());
@@ -70,7 +71,8 @@ impl GinkgoCliContext<'_> {
                 event = run.next_event() => match event {
                     Some(Event::Starting { .. }) => has_started = true,
                     Some(Event::Reports(mut feeds)) => report_feed = feeds.pop(),
-                    // A snapshot means that events were missed, so take the readiness warnings from the current status.
+                    // The engine sends a snapshot in place of events that this loop has missed. Those may have included
+                    // warnings about unready clusters, so derive the warnings from the current status.
                     Some(Event::Snapshot(_)) => {
                         for cluster in run.status().clusters.iter().filter(|cluster| cluster.unready) {
                             self.notices.warn(&cluster.detail);
@@ -79,36 +81,37 @@ impl GinkgoCliContext<'_> {
                     Some(Event::Run(event)) => self.warn_about_event(&event.what),
                     // Read the final report now, while the ledger is still open.
                     Some(Event::Ended) => {
-                        let Some(report) = report_feed.take().map(|report_feed| report_feed.end(&mut render_piece)) else { continue };
+                        let Some(report) = report_feed.take().map(|report_feed| report_feed.end(&mut render_item)) else { continue };
                         suite_outcome = report.or_fail(ErrorKind::Environment).and_then(|report| {
-                            console.as_mut().map(|console| console.end(&report)).transpose().or_fail(ErrorKind::Environment)?;
-                            reports.iter().try_for_each(|(format, path)| format.write(path, &ReportFileView::new(&report), report.dialect()))?;
+                            console.as_mut().map(|console| console.add_summary(&report)).transpose().or_fail(ErrorKind::Environment)?;
+                            report_paths.iter().try_for_each(|(format, path)| format.write(path, &ReportFileView::new(&report), report.dialect()))?;
                             let suite = report.suite();
-                            Ok(SuiteExit { has_passed: suite.suite_succeeded, is_focused: suite.suite_has_programmatic_focus, has_no_tests: false })
+                            Ok(SuiteExit { has_passed: suite.suite_succeeded, has_programmatic_focus: suite.suite_has_programmatic_focus, has_no_tests: false })
                         });
                     }
                     Some(_) => {}
                     None => break,
                 },
                 Ok(report) = progress.recv() => {
-                    // The banner comes first.
-                    drop(report_feed.as_mut().map(|report_feed| report_feed.advance(&mut render_piece)));
+                    // Render pending feed items first, so that the suite's banner precedes the progress report.
+                    drop(report_feed.as_mut().map(|report_feed| report_feed.advance(&mut render_item)));
                     drop(console.as_mut().map(|console| console.add_progress_report(&report)));
                 }
-                // Errors are ignored here, because they recur at the end.
-                _ = refresh.tick() => drop(report_feed.as_mut().map(|report_feed| report_feed.advance(&mut render_piece))),
+                // Errors from the feed are ignored here, because reading the final report hits them again and reports
+                // them.
+                _ = refresh.tick() => drop(report_feed.as_mut().map(|report_feed| report_feed.advance(&mut render_item))),
                 Ok(()) = self.interrupts.changed() => {
                     if !has_started {
                         return Err(Error::new(ErrorKind::Interrupted, "interrupted before the suite started"));
                     }
-                    if debounce.is_new_signal() {
+                    if debouncer.is_new_signal() {
                         pending_cancels.push(run.control().cancel(std::mem::replace(&mut is_cancelled, true)));
                     }
                 }
                 // Cancelling fails only if the run is over.
                 Some(_) = pending_cancels.next() => {}
             }
-            let text = console.as_mut().map(|console| console.take(escape_ci_commands));
+            let text = console.as_mut().map(|console| console.take_output(escape_ci_commands));
             if let Some(text) = text.filter(|text| !text.is_empty()) {
                 self.print(&text);
             }
@@ -122,7 +125,7 @@ impl GinkgoCliContext<'_> {
             outcome => outcome?,
         };
         render_error.map_or(Ok(()), Err).or_fail(ErrorKind::Environment)?;
-        self.announce_html_report(&outcome.directory.path().join(PAGE));
+        self.announce_html_report(&outcome.directory.path().join(HTML_REPORT));
         let has_passed = outcome.conclusion()?.has_passed();
         record.add_run(&outcome, has_passed)?;
         suite_outcome.map(|suite_outcome| {
@@ -145,17 +148,16 @@ impl GinkgoCliContext<'_> {
         }
     }
 
-    /// The results directory. Results that are not needed afterwards go to the cache, to keep the user's directory
-    /// clean.
+    /// The results directory that the user requested, or else one in the cache, to keep the working directory clean.
     fn results_directory(&self, name: &str) -> PathBuf {
-        if let Some(results) = kept_results_directory() {
+        if let Some(results) = requested_results_dir() {
             return results;
         }
         let results = cache::directory(&self.notices).join("ginkgo").join(name);
-        // Another command may still be using one of the runs.
+        // Remove only finished runs, because another command may be running the same suite.
         remove_old_runs(&results, |run| {
             let run = RunDirectory::at(run);
-            has_run_here(&run) && !observe_phase(&run).is_active()
+            was_executed_in(&run) && !observe_phase(&run).is_active()
         });
         results
     }

@@ -1,21 +1,21 @@
 //! Chooses whether `multibeam ginkgo` runs a suite directly or with Multibeam's engine.
 
-use multibeam_ginkgo::argv::given::value_of;
+use multibeam_ginkgo::argv::given::last_flag_value;
 use multibeam_runner::Error;
 use multibeam_worker::discover::KUBERNETES_SUITE;
 
 use crate::binary::binary_contains_string;
-use crate::describe::is_shard;
-use crate::record::kept_results_directory;
+use crate::engine_config::is_shard;
+use crate::record::requested_results_dir;
 use crate::suite::{DRY_RUN_FLAGS, SuiteInvocation};
 
 /// How a test binary runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ExecutionMode {
     /// In one process and without an HTML report, because no specs run.
-    Plain,
+    NoSpecs,
     /// Directly, in one process.
-    Single,
+    SingleProcess,
     /// Directly, in several processes.
     Parallel,
     /// With the engine of `multibeam run`, which lists the specs first and records each result on disk. Used when
@@ -31,14 +31,14 @@ impl ExecutionMode {
         } else if is_dry_run && is_shard() {
             Err(Error::input("--dry-run cannot show a shard").hint("`multibeam list --shard` does"))
         } else if is_dry_run || !suite.package.is_ginkgo {
-            Ok(Self::Plain)
-        } else if kept_results_directory().is_some()
-            || value_of(&suite.args, "kubeconfig").is_some_and(|path| !path.is_empty())
+            Ok(Self::NoSpecs)
+        } else if requested_results_dir().is_some()
+            || last_flag_value(&suite.args, "kubeconfig").is_some_and(|path| !path.is_empty())
             || binary_contains_string(suite.binary, KUBERNETES_SUITE)
         {
             Ok(Self::Engine)
         } else {
-            Ok(if suite.processes == 1 { Self::Single } else { Self::Parallel })
+            Ok(if suite.processes == 1 { Self::SingleProcess } else { Self::Parallel })
         }
     }
 }

@@ -3,14 +3,16 @@
 use std::path::Path;
 use std::time::Duration;
 
-use multibeam_ginkgo::argv::given::{boolean, duration};
-use multibeam_ginkgo::report::duration::display;
+use multibeam_ginkgo::argv::given::{parse_go_bool, parse_go_duration};
+use multibeam_ginkgo::report::duration::format_nanos;
 use multibeam_ginkgo::version::Version;
 use multibeam_runner::Error;
 
 use self::FlagPurpose::{Build, Cli, Delegated, Ignored, Suite};
 use self::ValueType::{List, Number, Switch, Text, Time};
-use crate::release::{GinkgoRelease, PASSES_SEED_ZERO, STRICT_ARGUMENTS, TRIMS_SKIP_PACKAGE};
+use crate::release::{
+    GinkgoRelease, PASSES_SEED_ZERO_SINCE, STRICT_ARGUMENTS_SINCE, TRIMS_SKIP_PACKAGE_SINCE,
+};
 
 /// The type of a flag's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,17 +30,18 @@ enum ValueType {
 pub(crate) enum FlagPurpose {
     /// `multibeam ginkgo` itself.
     Cli,
-    /// The suite, with `ginkgo.` before its name.
+    /// The suite binary, which gets the flag as `--ginkgo.<name>`.
     Suite,
     /// `go test -c`.
     Build,
-    /// None: the flag changes neither what runs nor what is written.
+    /// No component: the flag is accepted, but has no effect.
     Ignored,
     /// The real `ginkgo`, which then gets the whole command line.
     Delegated,
 }
 
-/// The flags by purpose and value. Other spellings follow a name after `|`.
+/// All flags, grouped by purpose and value type. Spaces separate flags, and `|` separates a flag's name from its
+/// aliases.
 const FLAGS: &[(FlagPurpose, ValueType, &str)] = &[
     (Cli, Switch, "p r keep-going|keepGoing until-it-fails|untilItFails"),
     (Cli, Switch, "require-suite|requireSuite randomize-suites|randomizeSuites"),
@@ -58,7 +61,7 @@ const FLAGS: &[(FlagPurpose, ValueType, &str)] = &[
     (Build, Switch, "race cover a buildvcs linkshared modcacherw asan msan n trimpath work x"),
     (Build, Text, "vet covermode asmflags buildmode compiler gccgoflags gcflags installsuffix"),
     (Build, Text, "ldflags mod modfile pkgdir tags toolexec"),
-    // Ginkgo ignores them too.
+    // Deprecated flags, which Ginkgo also ignores.
     (Ignored, Switch, "regexScansFilePath debug progress noisyPendings noisySkippings"),
     (Ignored, Switch, "stream notify always-emit-ginkgo-writer"),
     (Ignored, Text, "slowSpecThreshold slow-spec-threshold"),
@@ -73,7 +76,7 @@ const FLAGS: &[(FlagPurpose, ValueType, &str)] = &[
 const DELEGATED_COMMANDS: &str =
     "watch bootstrap generate labels outline list-pending unfocus completion convert blur nodot";
 
-/// The flags that `build` has beside those of Go.
+/// The flags that `ginkgo build` accepts in addition to Go's build flags.
 const BUILD_COMMAND_FLAGS: [&str; 6] =
     ["r", "skip-package", "require-suite", "compilers", "coverpkg", "o"];
 
@@ -105,25 +108,28 @@ impl CommandLine {
     pub(crate) fn parse(args: &[String]) -> Result<Self, Error> {
         let ginkgo_args = args.split(|arg| arg == "--").next().unwrap_or_default();
         let suite_args = args.get(ginkgo_args.len() + 1..).unwrap_or_default().to_vec();
-        let mut line = Self { suite_args, ..Self::default() };
+        let mut command_line = Self { suite_args, ..Self::default() };
         let mut remaining_args = ginkgo_args.iter().peekable();
         if let Some(command) = remaining_args
             .peek()
             .filter(|argument| DELEGATED_COMMANDS.split(' ').any(|name| name == **argument))
         {
-            return Ok(Self { delegated_feature: Some(format!("`ginkgo {command}`")), ..line });
+            return Ok(Self {
+                delegated_feature: Some(format!("`ginkgo {command}`")),
+                ..command_line
+            });
         }
         let command = remaining_args.next_if(|argument| *argument == "run" || *argument == "build");
-        line.is_build = command.is_some_and(|command| command == "build");
+        command_line.is_build = command.is_some_and(|command| command == "build");
         while let Some(argument) = remaining_args.next_if(|argument| is_flag(argument)) {
             let argument = argument.strip_prefix("--").unwrap_or(&argument[1..]);
             let (name, value) = argument
                 .split_once('=')
                 .map_or((argument, None), |(name, value)| (name, Some(value)));
-            line.set_flag(name, value, || remaining_args.next().map(String::as_str))?;
+            command_line.set_flag(name, value, || remaining_args.next().map(String::as_str))?;
         }
-        line.packages = remaining_args.cloned().collect();
-        Ok(line)
+        command_line.packages = remaining_args.cloned().collect();
+        Ok(command_line)
     }
 
     /// Applies the rules of a specific Ginkgo release.
@@ -132,14 +138,14 @@ impl CommandLine {
         if let Some(first) = self.packages.iter().position(|arg| is_flag(arg)) {
             let trailing_args = self.packages.split_off(first);
             let flag = trailing_args[0].split('=').next().unwrap_or_default();
-            if release.is_at_least(STRICT_ARGUMENTS) {
+            if release.is_at_least(STRICT_ARGUMENTS_SINCE) {
                 return Err(Error::input(format!("Malformed arguments - detected a flag after the package list: expected {flag} before the packages"))
                     .hint("the order is `ginkgo FLAGS PACKAGES -- ARGUMENTS OF THE SUITE`"));
             }
             self.warnings.push(format!("{flag} has no effect after the packages"));
-            self.packages.extend(trailing_args.into_iter().filter(|arg| names_suites(arg)));
+            self.packages.extend(trailing_args.into_iter().filter(|arg| is_suite_path(arg)));
         }
-        if !release.is_at_least(TRIMS_SKIP_PACKAGE)
+        if !release.is_at_least(TRIMS_SKIP_PACKAGE_SINCE)
             && self.skip_package_patterns().any(str::is_empty)
         {
             self.warnings.push("an empty part of --skip-package skips every package".to_owned());
@@ -149,14 +155,17 @@ impl CommandLine {
         Ok(self)
     }
 
-    /// A subcommand or flag that must be delegated to the project's `ginkgo`: a word that may be a subcommand of a
-    /// newer release, or a flag that this release or subcommand may reject. Flags are not delegated if only prebuilt
-    /// binaries run, because those may not belong to the project.
+    /// Finds an argument whose meaning only the project's own `ginkgo` can decide. That is either a first word that may
+    /// be a new subcommand, if the release is newer than any known one, or a flag that the release (or `build`) may
+    /// reject.
+    ///
+    /// Flags are not delegated if only prebuilt binaries run, because the binaries may have been built outside the
+    /// project.
     fn release_dependent_feature(&self) -> Option<String> {
         let first = self.packages.first();
         if self.release.0.is_some_and(Version::is_newer_than_known)
             && let Some(command) =
-                first.filter(|arg| self.given_names.is_empty() && !names_suites(arg))
+                first.filter(|arg| self.given_names.is_empty() && !is_suite_path(arg))
         {
             return Some(format!("`ginkgo {command}`"));
         }
@@ -178,7 +187,7 @@ impl CommandLine {
     pub(crate) fn skip_package_patterns(&self) -> impl Iterator<Item = &str> {
         let parts = self.flag_value("skip-package").into_iter().flat_map(|parts| parts.split(','));
         parts.filter_map(|part| {
-            if self.release.is_at_least(TRIMS_SKIP_PACKAGE) {
+            if self.release.is_at_least(TRIMS_SKIP_PACKAGE_SINCE) {
                 Some(part.trim()).filter(|part| !part.is_empty())
             } else {
                 Some(part)
@@ -186,6 +195,8 @@ impl CommandLine {
         })
     }
 
+    /// Validates and stores one flag, and notes if it is deprecated or needs the real `ginkgo`. `next_arg` supplies the
+    /// value of a flag written without `=`.
     fn set_flag<'a>(
         &mut self,
         given_name: &str,
@@ -201,16 +212,17 @@ impl CommandLine {
         let value =
             value.ok_or_else(|| Error::input(format!("flag needs an argument: -{given_name}")))?;
         let is_set = match kind {
-            Switch => boolean(value),
+            Switch => parse_go_bool(value),
             Number => parse_go_integer(value).map(|number| number != 0 || name == "seed"),
-            Time => duration(value)
+            Time => parse_go_duration(value)
                 .map(|time| !time.is_zero() || ["timeout", "grace-period"].contains(&name)),
             Text => Some(!value.is_empty()),
             List => Some(true),
         };
         let invalid_value =
             || Error::input(format!("invalid value {value:?} for flag -{given_name}"));
-        // `--succinct=false` counts as set, because it overrides the succinct default for several suites.
+        // `--succinct=false` counts as set, because it must override the default: succinct output is on when several
+        // suites run.
         let is_set = is_set.ok_or_else(invalid_value)? || name == "succinct";
         if purpose == Delegated && is_set {
             self.delegated_feature.get_or_insert_with(|| format!("--{given_name}"));
@@ -239,25 +251,30 @@ impl CommandLine {
     }
 
     /// The flags with one purpose, as `name=value` arguments that start with `prefix`.
-    pub(crate) fn arguments(&self, purpose: FlagPurpose, prefix: &str) -> Vec<String> {
+    pub(crate) fn flags_as_args(&self, purpose: FlagPurpose, prefix: &str) -> Vec<String> {
         let flags = self.flags.iter().filter(|flag| flag.0 == purpose);
         flags.map(|(_, name, value)| format!("{prefix}{name}={value}")).collect()
     }
 
-    /// The flags with one purpose as Ginkgo forwards them, with `prefix` before their names.
+    /// Like [`Self::flags_as_args`], but formatted as `ginkgo` forwards flags: switches have no value, and numbers and
+    /// durations are normalized.
     pub(crate) fn forwarded_args(&self, purpose: FlagPurpose, prefix: &str) -> Vec<String> {
-        let export = |(_, name, value): &(FlagPurpose, &str, String)| {
+        let format_flag = |(_, name, value): &(FlagPurpose, &str, String)| {
             let value = match look_up_flag(name)?.1 {
-                Switch => return boolean(value)?.then(|| format!("{prefix}{name}")),
+                Switch => return parse_go_bool(value)?.then(|| format!("{prefix}{name}")),
                 Number => parse_go_integer(value)
-                    .filter(|number| *number != 0 || self.release.is_at_least(PASSES_SEED_ZERO))?
+                    .filter(|number| {
+                        *number != 0 || self.release.is_at_least(PASSES_SEED_ZERO_SINCE)
+                    })?
                     .to_string(),
-                Time => format_go_duration(duration(value).filter(|time| !time.is_zero())?),
+                Time => {
+                    format_go_duration(parse_go_duration(value).filter(|time| !time.is_zero())?)
+                }
                 Text | List => value.clone(),
             };
             Some(format!("{prefix}{name}={value}"))
         };
-        self.flags.iter().filter(|flag| flag.0 == purpose).filter_map(export).collect()
+        self.flags.iter().filter(|flag| flag.0 == purpose).filter_map(format_flag).collect()
     }
 }
 
@@ -278,7 +295,7 @@ pub(crate) fn is_test_binary(arg: &str) -> bool {
     [".test", ".exe"].iter().any(|ending| arg.ends_with(ending)) && Path::new(arg).is_file()
 }
 
-fn names_suites(arg: &str) -> bool {
+fn is_suite_path(arg: &str) -> bool {
     is_test_binary(arg) || Path::new(arg.trim_end_matches("/...")).is_dir()
 }
 
@@ -290,7 +307,7 @@ pub(crate) fn parse_go_integer(text: &str) -> Option<i64> {
 
 /// A duration as Go prints it.
 pub(crate) fn format_go_duration(time: Duration) -> String {
-    display(i64::try_from(time.as_nanos()).unwrap_or(i64::MAX))
+    format_nanos(i64::try_from(time.as_nanos()).unwrap_or(i64::MAX))
 }
 
 #[cfg(test)]
@@ -311,10 +328,10 @@ mod tests {
         let line = parse(line).unwrap();
         assert_eq!((line.numeric_flag("procs"), line.has_flag("v")), (Some(4), false));
         assert_eq!(
-            line.arguments(Suite, "-"),
+            line.flags_as_args(Suite, "-"),
             ["-focus=a", "-focus=", "-flake-attempts=2", "-seed=0"]
         );
-        assert_eq!(line.arguments(Build, "-"), ["-tags=e2e", "-race=true"]);
+        assert_eq!(line.flags_as_args(Build, "-"), ["-tags=e2e", "-race=true"]);
         assert_eq!([line.packages.join(" "), line.suite_args.join(" ")], ["./a b", "-v -- x"]);
     }
 

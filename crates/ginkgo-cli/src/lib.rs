@@ -10,7 +10,7 @@
 //! | `binary` | searches a test binary for strings |
 //! | `command`, `execution_mode` | run the suites in turn, each directly or with the engine |
 //! | `direct` | runs a suite as `ginkgo` does |
-//! | `describe`, `engine` | run a suite with discovery and a ledger |
+//! | `engine_config`, `engine` | run a suite with discovery and a ledger |
 //! | `reports` | puts reports and coverage profiles where Ginkgo does |
 //! | `record` | records the command's result for `merge` |
 
@@ -22,9 +22,9 @@ mod children;
 mod command;
 mod compat;
 mod context;
-mod describe;
 mod direct;
 mod engine;
+mod engine_config;
 mod execution_mode;
 mod flags;
 mod labels;
@@ -48,10 +48,10 @@ use tokio::sync::watch;
 use self::command::RunCommand;
 pub use self::context::GinkgoCliContext;
 use self::context::{BrokenPipeWatcher, raise_interrupt_count};
-use self::describe::is_shard;
+use self::engine_config::is_shard;
 use self::flags::CommandLine;
 use self::project::{GoModule, delegate_to_ginkgo};
-use self::record::{InvocationRecord, kept_results_directory};
+use self::record::{InvocationRecord, requested_results_dir};
 use self::release::GinkgoRelease;
 use self::reports::OutputFiles;
 pub use crate::compat::root_names::*;
@@ -93,24 +93,26 @@ pub async fn run(args: &[String], context: GinkgoCliContext<'_>) -> Result<u8, E
     Ok(if out.is_pipe_broken { BROKEN_PIPE_EXIT_STATUS } else { status })
 }
 
+/// Handles `version`, `help`, and `build`, delegates unsupported commands and flags to the project's own `ginkgo`, and
+/// otherwise runs the suites.
 async fn dispatch(args: &[String], mut context: GinkgoCliContext<'_>) -> Result<u8, Error> {
     let working_dir = packages::working_directory().or_fail(ErrorKind::Environment)?;
     let ginkgo_args =
         Vec::from_iter(args.iter().map(String::as_str).take_while(|arg| *arg != "--"));
     if ginkgo_args.first() == Some(&"version") {
-        context.print_line(version(&working_dir));
+        context.print_line(version_line(&working_dir));
         return Ok(0);
     }
     if ginkgo_args.first() == Some(&"help")
         || ginkgo_args.iter().any(|arg| matches!(*arg, "-h" | "-help" | "--help"))
     {
-        let names_command = ginkgo_args.len() == 2 && !ginkgo_args[0].starts_with('-');
-        if names_command
+        let is_subcommand_help = ginkgo_args.len() == 2 && !ginkgo_args[0].starts_with('-');
+        if is_subcommand_help
             && let Ok(status) = delegate_to_ginkgo("this help", args, &working_dir, &context).await
         {
             return Ok(status);
         }
-        context.print_line(format_args!("{}\n\n{USAGE}", version(&working_dir)));
+        context.print_line(format_args!("{}\n\n{USAGE}", version_line(&working_dir)));
         return Ok(0);
     }
     let command_line = CommandLine::parse(args);
@@ -122,11 +124,11 @@ async fn dispatch(args: &[String], mut context: GinkgoCliContext<'_>) -> Result<
     let directory =
         if GoModule::containing(&directory).is_some() { directory } else { working_dir.clone() };
     let release = GinkgoRelease::detect(&[&directory, &working_dir]);
-    // If parsing failed, try the project's own `ginkgo`: another release or a fork may accept the command line.
-    // Otherwise that `ginkgo` prints its own error.
+    // If parsing failed, try the project's own `ginkgo`. It may be a release or fork that accepts the command line; if
+    // not, it prints its own error.
     if command_line.is_err()
         && release.0.is_some()
-        && kept_results_directory().is_none()
+        && requested_results_dir().is_none()
         && let Ok(status) =
             delegate_to_ginkgo("this command line", args, &working_dir, &context).await
     {
@@ -139,7 +141,7 @@ async fn dispatch(args: &[String], mut context: GinkgoCliContext<'_>) -> Result<
         .for_each(|warning| context.notices.warn(warning));
     match &command_line {
         Ok(CommandLine { delegated_feature: Some(feature), .. }) if !is_shard() => {
-            if kept_results_directory().is_some() {
+            if requested_results_dir().is_some() {
                 context
                     .notices
                     .warn(format_args!("MULTIBEAM_RESULTS has no effect with {feature}"));
@@ -147,7 +149,7 @@ async fn dispatch(args: &[String], mut context: GinkgoCliContext<'_>) -> Result<
             delegate_to_ginkgo(feature, args, &directory, &context).await
         }
         Ok(command_line) if command_line.is_build => {
-            builds::build_command(command_line, &working_dir, &mut context).await
+            builds::run_build_subcommand(command_line, &working_dir, &mut context).await
         }
         _ => {
             let mut record = InvocationRecord::start(args, &working_dir)?;
@@ -161,7 +163,7 @@ async fn dispatch(args: &[String], mut context: GinkgoCliContext<'_>) -> Result<
 
 /// The version line. Inside a Go module that uses Ginkgo, the line matches the real `ginkgo` exactly, because Makefiles
 /// compare the version with go.mod.
-fn version(working_dir: &Path) -> String {
+fn version_line(working_dir: &Path) -> String {
     match GoModule::containing(working_dir).as_ref().and_then(GoModule::ginkgo_version) {
         Some(version) => format!("Ginkgo Version {version}"),
         None => {
@@ -183,8 +185,8 @@ async fn run_suites(
     if std::env::var_os("ACK_GINKGO_DEPRECATIONS").is_none() {
         command_line.deprecations.iter().for_each(|warning| context.notices.warn(warning));
     }
-    // The binaries of read-only packages are built in the cache, because the system's temporary directory may be
-    // `noexec`.
+    // The scratch directory receives the test binaries of read-only packages. It is created in the cache, because the
+    // system's temporary directory may be mounted `noexec`.
     let cache = multibeam_runner::suites::cache::directory(&context.notices);
     let scratch =
         tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir_in(cache);

@@ -4,10 +4,10 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 use multibeam_runner::Error;
-use multibeam_runner::files::read;
+use multibeam_runner::files::read_limited;
 
 use crate::flags::{CommandLine, is_test_binary};
-use crate::release::{FINDS_ENTRYPOINT_TEST, GinkgoRelease};
+use crate::release::{FINDS_ENTRYPOINT_SINCE, GinkgoRelease};
 
 /// The largest test file that is searched for an import of Ginkgo.
 const MAX_SOURCE_BYTES: usize = 64 << 20;
@@ -53,7 +53,8 @@ pub(crate) fn find(command_line: &CommandLine, working_dir: &Path) -> Result<Vec
                 let package = Package::in_directory(directory, working_dir);
                 packages.push(Package { name, binary: Some(path), ..package });
             }
-            // Ginkgo ignores such a path. Reject it here, because a typo would go unnoticed if other suites are listed.
+            // Ginkgo silently ignores a path that is neither a directory nor a test binary. Reject it here, because a
+            // typo would go unnoticed if other suites are listed.
             _ if !path.is_dir() => {
                 let message = format!("expected a directory or a .test binary, got {arg:?}");
                 return Err(Error::input(message));
@@ -87,7 +88,7 @@ fn collect_packages(
     let is_test =
         |(path, is_dir): &&(PathBuf, bool)| !is_dir && path.to_string_lossy().ends_with("_test.go");
     let uses_ginkgo = |(path, _): &(PathBuf, bool)| {
-        let source = read(path, MAX_SOURCE_BYTES).unwrap_or_default();
+        let source = read_limited(path, MAX_SOURCE_BYTES).unwrap_or_default();
         let source = String::from_utf8_lossy(&source);
         GINKGO_MARKERS.iter().any(|marker| source.contains(marker))
     };
@@ -128,12 +129,13 @@ impl Package {
 
     /// The one test function that calls `RunSpecs`. `None` before Ginkgo 2.35, which introduced this lookup.
     pub(crate) fn entrypoint_test(&self) -> Option<String> {
-        if GinkgoRelease::detect(&[&self.directory]).0? < FINDS_ENTRYPOINT_TEST {
+        if GinkgoRelease::detect(&[&self.directory]).0? < FINDS_ENTRYPOINT_SINCE {
             return None;
         }
         let files = fs::read_dir(&self.directory).ok()?.flatten().map(|entry| entry.path());
         let files = files.filter(|path| path.to_string_lossy().ends_with("_test.go"));
-        let sources = Vec::from_iter(files.filter_map(|path| read(&path, MAX_SOURCE_BYTES).ok()));
+        let sources =
+            Vec::from_iter(files.filter_map(|path| read_limited(&path, MAX_SOURCE_BYTES).ok()));
         only_caller_of_run_specs(&String::from_utf8_lossy(&sources.join(&b'\n'))).map(str::to_owned)
     }
 }
@@ -148,7 +150,8 @@ fn only_caller_of_run_specs(source: &str) -> Option<&str> {
     (is_inside && is_code && is_test && !after.contains("RunSpecs(")).then_some(name)
 }
 
-/// Ginkgo's warning about packages whose Ginkgo version differs from the emulated one, if there are any.
+/// Ginkgo's warning about packages whose Ginkgo version differs from the `ginkgo` release that this command imitates,
+/// if there are any.
 pub(crate) fn version_mismatch_warning(
     packages: &[Package],
     command_line: &CommandLine,
@@ -168,7 +171,8 @@ pub(crate) fn working_directory() -> std::io::Result<PathBuf> {
     Ok(logical.filter(|path| path.canonicalize().is_ok_and(|path| path == real)).unwrap_or(real))
 }
 
-/// Resolves `path` against `working_dir`. Symlinks are kept, unless `..` leads out of one.
+/// Resolves `path` against `working_dir` without following symlinks. If removing `..` textually would name a different
+/// file, because it follows a symlink, returns the canonical path instead.
 pub(crate) fn absolute_path(working_dir: &Path, path: &str) -> PathBuf {
     let joined = working_dir.join(path);
     let logical = normalize_path(&joined);

@@ -29,7 +29,8 @@ impl GoModule {
         })
     }
 
-    /// The version of Ginkgo that the module is built with, without the `v`. A fork counts as the release that it replaces.
+    /// The version of Ginkgo that the module is built with, without the `v`. If a `replace` directive points to a fork,
+    /// this is the version in the `require` directive.
     pub(crate) fn ginkgo_version(&self) -> Option<&str> {
         let (mut block, mut required, mut replaced) = (None, None, Vec::new());
         for line in self.go_mod.lines().filter_map(|line| line.split("//").next()) {
@@ -117,7 +118,8 @@ async fn build_ginkgo(
         }
     };
     let Err(error) = install(go_command(), "").await else { return Ok(()) };
-    // The vendor directory or go.sum may lack dependencies that only the `ginkgo` command needs.
+    // Retry with an explicit version, which builds independently of the module. The module's vendor directory or go.sum
+    // may lack dependencies that only the `ginkgo` command needs.
     let Some(version) = version else { return Err(error) };
     let mut go = go_command();
     go.env("GOFLAGS", "-mod=mod").env("GOWORK", "off");

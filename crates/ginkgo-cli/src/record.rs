@@ -3,23 +3,23 @@
 
 use std::path::{Path, PathBuf};
 
-use multibeam_ginkgo::argv::given::take;
+use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_runner::shards::{CommandRecorder, PER_ATTEMPT_FLAGS, Sharding};
 use multibeam_runner::{Error, Outcome};
 
-use crate::describe::is_shard;
+use crate::engine_config::is_shard;
 use crate::flags::{CommandLine, FlagPurpose};
 use crate::labels::labels_from_env;
 use crate::packages::Package;
 use crate::project::GoModule;
 use crate::suite::FOCUS_EXIT_STATUS;
 
-/// The record of this invocation. It does nothing if results are not kept.
+/// The record of this invocation. It does nothing without a [`requested_results_dir`].
 pub(crate) struct InvocationRecord(Option<CommandRecorder>);
 
-/// The results directory, if the user wants the results afterwards.
-pub(crate) fn kept_results_directory() -> Option<PathBuf> {
+/// The directory in which the user wants results kept: `MULTIBEAM_RESULTS`, or the default directory for a shard.
+pub(crate) fn requested_results_dir() -> Option<PathBuf> {
     let configured = std::env::var_os("MULTIBEAM_RESULTS").filter(|value| !value.is_empty());
     configured.map(PathBuf::from).or_else(|| is_shard().then(|| DEFAULT_RESULTS_DIR.into()))
 }
@@ -31,7 +31,7 @@ impl InvocationRecord {
         key.extend(labels_from_env()?.iter().map(|label| format!(" {label:?}")));
         let start_recorder =
             |results| CommandRecorder::start(results, &key, Sharding::default().shard());
-        kept_results_directory().map(start_recorder).transpose().map(Self)
+        requested_results_dir().map(start_recorder).transpose().map(Self)
     }
 
     pub(crate) fn add_run(&mut self, outcome: &Outcome, has_passed: bool) -> Result<(), Error> {
@@ -39,7 +39,7 @@ impl InvocationRecord {
     }
 
     pub(crate) fn add_coverage_profile(&mut self, profile: &str) -> Result<(), Error> {
-        self.0.as_mut().map_or(Ok(()), |recorder| recorder.add_profile(profile))
+        self.0.as_mut().map_or(Ok(()), |recorder| recorder.save_coverage_profile(profile))
     }
 
     /// Records a package that failed without leaving run results.
@@ -75,10 +75,11 @@ fn invocation_key(args: &[String], working_dir: &Path) -> String {
         |_| vec![args.to_vec()],
         |line| {
             let purposes = [FlagPurpose::Cli, FlagPurpose::Suite, FlagPurpose::Build];
-            let ginkgo_flags = purposes.iter().flat_map(|purpose| line.arguments(*purpose, "--"));
+            let ginkgo_flags =
+                purposes.iter().flat_map(|purpose| line.flags_as_args(*purpose, "--"));
             let mut flags = [ginkgo_flags.collect(), line.suite_args.clone()];
             for flags in &mut flags {
-                take(flags, &PER_ATTEMPT_FLAGS);
+                take_flag_values(flags, &PER_ATTEMPT_FLAGS);
             }
             flags.into_iter().chain([line.packages]).collect()
         },
@@ -86,7 +87,8 @@ fn invocation_key(args: &[String], working_dir: &Path) -> String {
     let shard = Sharding::default().shard().map(|shard| shard.to_string());
     let matrix_cell = std::env::var("MULTIBEAM_NAME").ok();
     let key = format!("{shard:?} {matrix_cell:?} {} {args:?}", working_dir.display());
-    // A retry on another CI runner may have the source in another directory.
+    // Replace the module's root directory in the key with the `module` line of go.mod, because a retry on another CI
+    // runner may check out the source in a different directory.
     let portable_key = GoModule::containing(working_dir).and_then(|GoModule { root, go_mod }| {
         Some(key.replace(root.to_str()?, go_mod.lines().find(|line| line.starts_with("module"))?))
     });

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 
-use multibeam_ginkgo::render::{Dialect, MemorySource, ReportSource, json, junit};
+use multibeam_ginkgo::render::{MemorySource, ReportDialect, ReportSource, json, junit};
 use multibeam_ginkgo::report::SuiteHeader;
 use multibeam_ginkgo::version::Version;
 use multibeam_results::ExportError;
@@ -39,7 +39,7 @@ impl ReportFormat {
     }
 
     /// The argument that makes a suite write this report.
-    pub(crate) fn argument(self, path: &Path) -> String {
+    pub(crate) fn suite_argument(self, path: &Path) -> String {
         format!("--ginkgo.{}={}", self.flag(), path.display())
     }
 
@@ -54,7 +54,7 @@ impl ReportFormat {
         self,
         path: &Path,
         report: &impl ReportSource,
-        dialect: Dialect,
+        dialect: ReportDialect,
     ) -> Result<(), Error> {
         write_creating_dirs(path, |out| {
             let write_result = match self {
@@ -92,18 +92,19 @@ impl OutputFiles<'_> {
     }
 
     /// The file name of coverage profiles, if coverage is requested.
-    pub(crate) fn profile_name(&self) -> Option<&str> {
+    pub(crate) fn coverage_profile_name(&self) -> Option<&str> {
         let is_requested =
             ["cover", "covermode", "coverpkg"].iter().any(|flag| self.command_line.has_flag(flag));
         self.command_line.flag_value("coverprofile").or(is_requested.then_some("coverprofile.out"))
     }
 
     /// The coverage profile of a suite.
-    pub(crate) fn profile_path(self, package: &Package) -> Option<PathBuf> {
-        Some(self.suite_file_path(package, self.profile_name()?, SEPARATE_PROFILES_FLAG))
+    pub(crate) fn coverage_profile_path(self, package: &Package) -> Option<PathBuf> {
+        Some(self.suite_file_path(package, self.coverage_profile_name()?, SEPARATE_PROFILES_FLAG))
     }
 
-    /// The path at which Ginkgo has a suite write a file. `keep_flag` is the flag that keeps the file there, unmerged.
+    /// Where a suite writes its report or profile called `name`, following Ginkgo's rules. For a read-only package, the
+    /// file goes to the scratch directory, unless `keep_flag` (such as `keep-separate-reports`) asks to keep it.
     fn suite_file_path(self, package: &Package, name: &str, keep_flag: &str) -> PathBuf {
         normalize_path(&match self.command_line.flag_value("output-dir") {
             Some(directory) => absolute_path(self.working_dir, directory)
@@ -122,7 +123,7 @@ impl OutputFiles<'_> {
     }
 
     /// Copies the reports that a suite has now, for [`Self::merge`].
-    pub(crate) fn copy_reports(self, package: &Package) -> Result<(), Error> {
+    pub(crate) fn copy_reports_for_merge(self, package: &Package) -> Result<(), Error> {
         for (format, path) in self
             .report_paths(package)
             .into_iter()
@@ -159,7 +160,7 @@ impl OutputFiles<'_> {
         };
         let report = MemorySource::new(suite, []).unwrap_or_default();
         let write = |(format, path): (ReportFormat, PathBuf)| {
-            format.write(&path, &report, Dialect::new(Version::NEWEST))
+            format.write(&path, &report, ReportDialect::new(Version::NEWEST))
         };
         self.report_paths(package).into_iter().try_for_each(write)
     }
@@ -167,7 +168,7 @@ impl OutputFiles<'_> {
     /// Removes the files of a suite's earlier run, so that a crash cannot leave a report that says "passed".
     pub(crate) fn remove_stale(self, package: &Package) {
         let reports = self.report_paths(package).into_iter().map(|(_, path)| path);
-        reports.chain(self.profile_path(package)).for_each(remove_or_truncate);
+        reports.chain(self.coverage_profile_path(package)).for_each(remove_or_truncate);
     }
 
     /// Whether a report of a suite that has run is missing.
@@ -186,7 +187,7 @@ impl OutputFiles<'_> {
                 .report_paths(package)
                 .into_iter()
                 .filter(|_| !self.command_line.has_flag(SEPARATE_REPORTS_FLAG));
-            let profile = self.merged_profile_name().and(self.profile_path(package));
+            let profile = self.merged_profile_name().and(self.coverage_profile_path(package));
             reports.map(|(_, path)| path).chain(profile).for_each(remove_or_truncate);
         }
         for format in ReportFormat::ALL
@@ -213,7 +214,7 @@ impl OutputFiles<'_> {
 
     /// The file name of the merged coverage profile, if one is requested.
     pub(crate) fn merged_profile_name(&self) -> Option<&str> {
-        self.profile_name().filter(|_| !self.command_line.has_flag(SEPARATE_PROFILES_FLAG))
+        self.coverage_profile_name().filter(|_| !self.command_line.has_flag(SEPARATE_PROFILES_FLAG))
     }
 }
 
@@ -240,7 +241,8 @@ pub(crate) async fn coverage_summary(path: &Path, profile: &str) -> String {
     }
 }
 
-/// The total of `go tool cover -func`, which needs the source. It omits function literals in package variables.
+/// The total coverage according to `go tool cover -func`, which ignores function literals in package variables. `None`
+/// if the tool fails, for example because the source is missing.
 async fn percent_in_functions(path: &Path) -> Option<f64> {
     let path = Some(path).filter(|path| path.is_file())?;
     let output = go_command().args(["tool", "cover", "-func"]).arg(path).output().await.ok()?;

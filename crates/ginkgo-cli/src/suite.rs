@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 
-use multibeam_ginkgo::argv::given::{take, take_switch};
-use multibeam_ginkgo::render::{Settings, Verbosity};
+use multibeam_ginkgo::argv::given::{take_flag_values, take_switch};
+use multibeam_ginkgo::render::{ConsoleSettings, Verbosity};
 use multibeam_runner::Error;
 use tokio::process::Command;
 
@@ -36,7 +36,7 @@ pub(crate) struct SuiteInvocation<'a> {
     pub(crate) binary: &'a Path,
     /// The arguments that Ginkgo would pass, except those for parallel processes and for coverage.
     pub(crate) args: Vec<String>,
-    /// How many of the last arguments the user has given after `--`.
+    /// The number of arguments at the end of `args` that the user passed after `--`.
     pub(crate) user_arg_count: usize,
     pub(crate) processes: u32,
     /// The path of the coverage profile, if one is requested.
@@ -48,7 +48,7 @@ pub(crate) struct SuiteInvocation<'a> {
 pub(crate) struct SuiteExit {
     pub(crate) has_passed: bool,
     /// Whether the suite has programmatic focus, such as `FIt`.
-    pub(crate) is_focused: bool,
+    pub(crate) has_programmatic_focus: bool,
     /// Whether Go found no test function to run.
     pub(crate) has_no_tests: bool,
 }
@@ -56,8 +56,12 @@ pub(crate) struct SuiteExit {
 impl SuiteExit {
     /// Interprets the exit status of one process.
     pub(crate) fn from_process(status: ExitStatus, has_no_tests: bool) -> Self {
-        let is_focused = status.code() == Some(FOCUS_EXIT_STATUS.into());
-        Self { has_passed: status.success() || is_focused, is_focused, has_no_tests }
+        let has_programmatic_focus = status.code() == Some(FOCUS_EXIT_STATUS.into());
+        Self {
+            has_passed: status.success() || has_programmatic_focus,
+            has_programmatic_focus,
+            has_no_tests,
+        }
     }
 }
 
@@ -82,7 +86,7 @@ impl SuiteInvocation<'_> {
     }
 
     /// The argument that makes a process write a coverage profile, with `suffix` appended to the file name.
-    pub(crate) fn profile_argument(&self, suffix: &str) -> Option<String> {
+    pub(crate) fn coverage_argument(&self, suffix: &str) -> Option<String> {
         self.coverage_profile
             .as_ref()
             .map(|path| format!("--test.coverprofile={}{suffix}", path.display()))
@@ -99,21 +103,22 @@ impl SuiteInvocation<'_> {
     }
 }
 
-/// Takes the flags for report files out of the arguments. The suite reads relative paths from its own directory.
+/// Removes the report file flags from `args`, and returns their paths, resolved against the suite's `directory`.
 pub(crate) fn take_report_flags(
     args: &mut Vec<String>,
     directory: &Path,
 ) -> Vec<(ReportFormat, PathBuf)> {
     let report = |format: ReportFormat| {
         let deprecated_flag = if format == ReportFormat::Junit { "ginkgo.reportFile" } else { "" };
-        let file = take(args, &[&format!("ginkgo.{}", format.flag()), deprecated_flag]).pop();
+        let file =
+            take_flag_values(args, &[&format!("ginkgo.{}", format.flag()), deprecated_flag]).pop();
         Some((format, directory.join(file.filter(|file| !file.is_empty())?)))
     };
     ReportFormat::ALL.into_iter().filter_map(report).collect()
 }
 
 /// Takes the flags for the console out of the arguments.
-pub(crate) fn take_console_settings(args: &mut Vec<String>) -> Result<Settings, Error> {
+pub(crate) fn take_console_settings(args: &mut Vec<String>) -> Result<ConsoleSettings, Error> {
     let mut take_flag = |name: &str| take_switch(args, &[&format!("ginkgo.{name}")]) == Some(true);
     let levels = [
         ("succinct", Verbosity::Succinct),
@@ -126,7 +131,7 @@ pub(crate) fn take_console_settings(args: &mut Vec<String>) -> Result<Settings, 
         [(_, level)] => level,
         _ => return Err(Error::input("expected only one of --succinct, -v, and -vv")),
     };
-    Ok(Settings {
+    Ok(ConsoleSettings {
         verbosity,
         silence_skips: take_flag("silence-skips"),
         force_newlines: take_flag("force-newlines"),

@@ -8,11 +8,12 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use crate::catalog::{Catalog, ReadError};
+pub use crate::compat::admission_names::*;
 use crate::dryrun::{DryRun, DryRunError};
 
 /// The discovery results that are stored when a target (a cluster configuration under test) is admitted to a run.
 #[derive(Clone, Debug)]
-pub struct Admission {
+pub struct DiscoveryRecord {
     /// The suite's specs and groups.
     pub catalog: Catalog,
     /// The specs of the dry run, in the order of the catalog.
@@ -21,9 +22,9 @@ pub struct Admission {
     pub report: Bytes,
 }
 
-/// Why stored bytes are not an admission.
+/// Why stored bytes are not a discovery record.
 #[derive(Debug, Error)]
-pub enum AdmissionError {
+pub enum DiscoveryRecordError {
     /// The first line is not the length of the catalog, or fewer bytes follow.
     #[error("expected the length of a catalog, and then the catalog")]
     Frame,
@@ -35,8 +36,8 @@ pub enum AdmissionError {
     DryRun(#[from] DryRunError),
 }
 
-impl Admission {
-    /// Encodes an admission for storage. `dry_run` is the dry run's JSON report, as the suite wrote it.
+impl DiscoveryRecord {
+    /// Encodes a record for storage. `dry_run` is the dry run's JSON report, as the suite wrote it.
     #[must_use]
     pub fn encode(catalog: &Catalog, dry_run: &[u8]) -> Vec<u8> {
         let catalog = catalog.to_json();
@@ -47,18 +48,19 @@ impl Admission {
         bytes
     }
 
-    /// Reads a stored admission.
+    /// Reads a stored record.
     ///
     /// # Errors
-    /// [`AdmissionError`] if the bytes are something else, or have another format.
-    pub fn decode(bytes: &Bytes) -> Result<Self, AdmissionError> {
-        let line_end = bytes.iter().position(|byte| *byte == b'\n').ok_or(AdmissionError::Frame)?;
+    /// [`DiscoveryRecordError`] if the bytes are something else, or have another format.
+    pub fn decode(bytes: &Bytes) -> Result<Self, DiscoveryRecordError> {
+        let line_end =
+            bytes.iter().position(|byte| *byte == b'\n').ok_or(DiscoveryRecordError::Frame)?;
         let catalog_length =
             std::str::from_utf8(&bytes[..line_end]).ok().and_then(|text| text.parse().ok());
-        let catalog_length: usize = catalog_length.ok_or(AdmissionError::Frame)?;
+        let catalog_length: usize = catalog_length.ok_or(DiscoveryRecordError::Frame)?;
         let payload = bytes.slice(line_end + 1..);
         if catalog_length > payload.len() {
-            return Err(AdmissionError::Frame);
+            return Err(DiscoveryRecordError::Frame);
         }
         let report = payload.slice(catalog_length..);
         Ok(Self {
@@ -76,12 +78,12 @@ mod tests {
     #[test]
     fn other_bytes_are_refused() {
         for bytes in ["", "x\n", "99\n{}", "-1\n"] {
-            let read = Admission::decode(&Bytes::from(bytes));
-            assert!(matches!(read, Err(AdmissionError::Frame)), "{bytes:?}");
+            let read = DiscoveryRecord::decode(&Bytes::from(bytes));
+            assert!(matches!(read, Err(DiscoveryRecordError::Frame)), "{bytes:?}");
         }
         assert!(matches!(
-            Admission::decode(&Bytes::from("2\n{}[]")),
-            Err(AdmissionError::Catalog(_))
+            DiscoveryRecord::decode(&Bytes::from("2\n{}[]")),
+            Err(DiscoveryRecordError::Catalog(_))
         ));
     }
 }

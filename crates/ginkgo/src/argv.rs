@@ -1,8 +1,9 @@
 //! Builds the command lines of Ginkgo suite binaries, for running specs and for discovery. Discovery lists the specs
-//! with a dry run, or with a [probe](crate::probe): a parallel run that skips every spec.
+//! with a dry run, or with a [probe](crate::probe): a parallel run in which no spec is executed.
 //!
-//! If a flag is repeated, Go's flag package uses the last value, and it stops at the first word that is not
-//! a flag. So our own flags come first, and users cannot set them again.
+//! If a flag is repeated, Go's flag package uses the last value, and it stops at the first word that is not a flag. So
+//! Multibeam's flags come first, where they are certain to be parsed, and user arguments that would override them are
+//! rejected.
 
 mod filters;
 mod flake;
@@ -15,12 +16,13 @@ use std::time::Duration;
 use thiserror::Error;
 
 pub use flake::flake_attempts;
-pub use patterns::{quote_meta, skip_exactly};
+pub use patterns::{exact_skip_patterns, quote_meta};
 
 pub use self::filters::Filters;
+pub use crate::compat::argv_names::*;
 
 /// Maximum length of an argument, in bytes. Linux accepts 128 KiB, including the final NUL; this leaves a margin.
-pub const MAX_ARGUMENT: usize = 100 * 1024;
+pub const MAX_ARGUMENT_BYTES: usize = 100 * 1024;
 
 /// Time limit for the whole suite. Ginkgo's own default of one hour is too short for a conformance run.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
@@ -133,7 +135,7 @@ pub enum ArgvError {
     },
     /// The argument is too long for the kernel.
     #[error(
-        "expected arguments shorter than {MAX_ARGUMENT} bytes, got one of {length} bytes that begins with {start:?}"
+        "expected arguments shorter than {MAX_ARGUMENT_BYTES} bytes, got one of {length} bytes that begins with {start:?}"
     )]
     TooLong {
         /// Length in bytes.
@@ -164,7 +166,7 @@ enum FlagAction<'a> {
 
 /// The settings for one suite process in a parallel Ginkgo run.
 #[derive(Debug, Clone)]
-pub struct Process<'a> {
+pub struct ProcessSettings<'a> {
     /// The process's number, from 1.
     pub process: u32,
     /// The value of `--ginkgo.parallel.total`. Below 2, Ginkgo does not use a server.
@@ -177,7 +179,7 @@ pub struct Process<'a> {
     pub randomize_all: bool,
     /// The filters, according to the dry run.
     pub filters: &'a Filters,
-    /// Regular expressions for specs that this process must not run, from [`skip_exactly`].
+    /// Regular expressions for specs that this process must not run, from [`exact_skip_patterns`].
     pub not_here: &'a [String],
     /// Replaces the value of flags such as `--report-dir`, if the user set them.
     pub output_directory: Option<&'a str>,
@@ -205,17 +207,21 @@ impl SuiteOptions {
                 remaining_args.next();
             }
         }
-        self.dry_run("", 0).iter().try_for_each(|argument| check_argument(argument))
+        self.dry_run_args("", 0).iter().try_for_each(|argument| check_argument(argument))
     }
 
-    /// The arguments of a dry run, which writes all specs to `report`. Reporting nodes run.
-    pub fn dry_run(&self, report: &str, seed: i64) -> Vec<String> {
+    /// The arguments of a dry run, which lists all specs in the JSON file `report`. Even in a dry run, Ginkgo runs the
+    /// suite's reporting nodes, such as `ReportAfterSuite`.
+    #[doc(hidden)]
+    pub fn dry_run_args(&self, report: &str, seed: i64) -> Vec<String> {
         let mode_args = ["--ginkgo.dry-run".to_owned(), format!("--ginkgo.json-report={report}")];
         self.discovery_args(mode_args, seed)
     }
 
-    /// The arguments of a quiet probe, which lists specs without running them: process 1 of 2, with the user's filters.
-    pub fn quiet_probe(&self, host: &str, seed: i64) -> Vec<String> {
+    /// The arguments of a quiet probe, which lists the specs without running any of the suite's nodes, not even
+    /// reporting nodes. The suite runs as process 1 of 2, with the user's filters.
+    #[doc(hidden)]
+    pub fn quiet_probe_args(&self, host: &str, seed: i64) -> Vec<String> {
         let mode_args = [
             "--ginkgo.parallel.process=1".to_owned(),
             "--ginkgo.parallel.total=2".to_owned(),
@@ -226,13 +232,15 @@ impl SuiteOptions {
 
     /// The same options, but with all specs skipped, whatever the other filters are.
     #[must_use]
-    pub fn skipped(&self) -> Self {
-        // No text is empty, because every one begins with the suite description and a space.
+    #[doc(hidden)]
+    pub fn with_all_specs_skipped(&self) -> Self {
+        // `.` matches every spec: Ginkgo matches against the suite description, a space, and the spec's text, which
+        // together are never empty.
         Self { skip: vec![".".to_owned()], ..self.clone() }
     }
 
-    /// The user's `--ginkgo.output-interceptor-mode`, if set. Discovery uses Ginkgo's default mode instead, in which it
-    /// can observe whether output is being captured.
+    /// The user's `--ginkgo.output-interceptor-mode`, if set. Discovery drops this flag, because it needs Ginkgo's
+    /// default mode to observe whether output is being captured.
     pub fn interceptor_mode(&self) -> Option<String> {
         let args = self.user_args(|name| {
             if name == INTERCEPTOR_MODE_FLAG { FlagAction::Join } else { FlagAction::Keep }
@@ -243,7 +251,7 @@ impl SuiteOptions {
         args.iter().rev().find_map(value)
     }
 
-    /// The same options, but with all groups shuffled.
+    /// The same options, but with `--ginkgo.randomize-all`.
     #[must_use]
     pub fn shuffled(&self) -> Self {
         Self { randomize_all: true, ..self.clone() }
@@ -270,10 +278,13 @@ impl SuiteOptions {
 
     /// The arguments that decide, together with the binary, which specs there are, which are selected, and
     /// their order. Runs can share results only if these arguments are the same.
-    pub fn effective(&self, seed: i64) -> Vec<String> {
+    #[doc(hidden)]
+    pub fn identifying_args(&self, seed: i64) -> Vec<String> {
         self.selection_args(seed, &[])
     }
 
+    /// The seed, ordering, and filter flags, followed by the user's arguments without `dropped_flags` and output
+    /// directories.
     fn selection_args(&self, seed: i64, dropped_flags: &[&str]) -> Vec<String> {
         let mut args = vec![format!("--ginkgo.seed={seed}")];
         if self.randomize_all {
@@ -296,9 +307,10 @@ impl SuiteOptions {
 
     /// The arguments of a plain probe, the fallback if a quiet probe is impossible: process 1 of 2, with a focus that
     /// matches no spec.
-    pub fn plain_probe(&self, host: &str, seed: i64, randomize_all: bool) -> Vec<String> {
+    #[doc(hidden)]
+    pub fn plain_probe_args(&self, host: &str, seed: i64, randomize_all: bool) -> Vec<String> {
         let filters = Filters { focus: vec![MATCHES_NOTHING.to_owned()], ..Filters::default() };
-        self.process(&Process {
+        self.process_args(&ProcessSettings {
             process: 1,
             total: 2,
             host,
@@ -311,26 +323,27 @@ impl SuiteOptions {
     }
 
     /// The arguments of a suite process that runs specs.
-    pub fn process(&self, process: &Process<'_>) -> Vec<String> {
+    #[doc(hidden)]
+    pub fn process_args(&self, settings: &ProcessSettings<'_>) -> Vec<String> {
         let mut args = vec![
-            format!("--ginkgo.parallel.process={}", process.process),
-            format!("--ginkgo.parallel.total={}", process.total),
-            format!("--ginkgo.parallel.host={}", process.host),
-            format!("--ginkgo.seed={}", process.seed),
+            format!("--ginkgo.parallel.process={}", settings.process),
+            format!("--ginkgo.parallel.total={}", settings.total),
+            format!("--ginkgo.parallel.host={}", settings.host),
+            format!("--ginkgo.seed={}", settings.seed),
             format!("--ginkgo.timeout={}s", self.timeout.as_secs().max(1)),
             "--ginkgo.no-color".to_owned(),
         ];
-        if process.randomize_all {
+        if settings.randomize_all {
             args.push("--ginkgo.randomize-all".to_owned());
         }
-        let filters = process.filters;
+        let filters = settings.filters;
         push_repeated_flag(&mut args, "focus", &filters.focus);
         // Ginkgo joins skip patterns with `|`. An empty pattern alone skips nothing, but joined with others it skips
         // everything.
-        if filters.skip != [""] || process.not_here.is_empty() {
+        if filters.skip != [""] || settings.not_here.is_empty() {
             push_repeated_flag(&mut args, "skip", &filters.skip);
         }
-        push_repeated_flag(&mut args, "skip", process.not_here);
+        push_repeated_flag(&mut args, "skip", settings.not_here);
         push_repeated_flag(&mut args, "focus-file", &filters.focus_files);
         push_repeated_flag(&mut args, "skip-file", &filters.skip_files);
         for (name, value) in
@@ -343,13 +356,15 @@ impl SuiteOptions {
         args.extend(self.user_args(|name| match name {
             name if FILTER_FLAGS.contains(&name) => FlagAction::Drop,
             name if OUTPUT_DIRECTORY_FLAGS.contains(&name) => {
-                process.output_directory.map_or(FlagAction::Drop, FlagAction::Set)
+                settings.output_directory.map_or(FlagAction::Drop, FlagAction::Set)
             }
             _ => FlagAction::Keep,
         }));
         args
     }
 
+    /// The user's arguments, with each flag kept, rewritten, or dropped according to what `action` returns for its
+    /// name.
     fn user_args<'a>(&self, action: impl Fn(&str) -> FlagAction<'a>) -> Vec<String> {
         let mut out = Vec::new();
         let mut remaining_args = self.args.iter();
@@ -380,7 +395,7 @@ fn check_argument(argument: &str) -> Result<(), ArgvError> {
     if argument.contains('\0') {
         return Err(ArgvError::ZeroByte { argument: argument.to_owned() });
     }
-    if argument.len() > MAX_ARGUMENT {
+    if argument.len() > MAX_ARGUMENT_BYTES {
         return Err(too_long_error(argument));
     }
     Ok(())

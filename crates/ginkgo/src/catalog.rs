@@ -9,10 +9,10 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::argv::{ArgvError, skip_exactly};
+use crate::argv::{ArgvError, exact_skip_patterns};
 use crate::dryrun::{DryRun, PreRunStats, Selection};
 use crate::probe::ProbeOutcome;
-use crate::serial::{self, Neighbours};
+use crate::serial::{self, AdjacentSpecPairs};
 use crate::spec::{CodeLocation, SpecHeader, SpecKey, full_text, match_text};
 use crate::version::GinkgoVersion;
 
@@ -112,7 +112,7 @@ pub struct Catalog {
     pub format: u32,
     /// SHA-256 of the binary, in lower-case hexadecimal digits.
     pub suite_digest: String,
-    /// See [`SuiteOptions::effective`](crate::argv::SuiteOptions::effective). Secrets are redacted.
+    /// The arguments that decide which specs exist, which are selected, and their order. Secrets are redacted.
     pub arguments: Vec<String>,
     /// The random seed, which decides the order.
     pub seed: i64,
@@ -128,13 +128,13 @@ pub struct Catalog {
     pub suite_path: String,
     /// Whether the source focuses specs, for example with `FIt`.
     pub programmatic_focus: bool,
-    /// Counts of the dry run.
+    /// The total and selected numbers of specs, as the dry run reported them.
     pub pre_run_stats: PreRunStats,
     /// The filters for every process of a run.
     pub filters: Filters,
     /// All specs, in the order of a run with one process.
     pub specs: Vec<Spec>,
-    /// The parallel execution groups; the position is the index of `/counter`.
+    /// The parallel execution groups. A process runs `groups[n]` when the `/counter` endpoint answers with `n`.
     pub groups: Vec<Vec<SpecIndex>>,
     /// The serial specs in the order of process 1, split into groups that must stay on one cluster.
     pub serial_groups: Vec<Vec<SpecIndex>>,
@@ -142,8 +142,7 @@ pub struct Catalog {
     /// of earlier versions do not send it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub required_tests: Vec<RequiredTest>,
-    /// Descriptions of the settings that the suite overrides in its code; see
-    /// [`own_settings`](crate::own_settings::own_settings). Workers of earlier versions do not send them.
+    /// Descriptions of the settings that the suite overrides in its code. Workers of earlier versions do not send them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub own_settings: Vec<String>,
     /// The seed that the suite's own code sets, whatever the arguments say. Workers of earlier versions do
@@ -157,7 +156,7 @@ pub struct Catalog {
 pub struct CatalogInputs<'a> {
     /// SHA-256 of the binary, in lower-case hexadecimal digits.
     pub suite_digest: String,
-    /// See [`SuiteOptions::effective`](crate::argv::SuiteOptions::effective).
+    /// The arguments that decide which specs exist, which are selected, and their order.
     pub arguments: Vec<String>,
     /// The seed of the dry run and the probe.
     pub seed: i64,
@@ -171,10 +170,11 @@ pub struct CatalogInputs<'a> {
     pub own_settings: Vec<String>,
     /// The dry run.
     pub dry_run: &'a DryRun,
-    /// The probe, with the same seed and the dry run's `randomize_all_specs`.
+    /// The probe's outcome. The probe must have used the same seed and `randomize_all_specs` setting as the dry run.
     pub probe: &'a ProbeOutcome,
-    /// The pairs of serial specs that are adjacent in every shuffled order.
-    pub lasting: &'a Neighbours,
+    /// The pairs of serial specs that stay adjacent however the suite is shuffled, and so are assumed to share an
+    /// Ordered container.
+    pub lasting: &'a AdjacentSpecPairs,
 }
 
 /// Why the dry run and the probe cannot be combined.
@@ -211,7 +211,8 @@ impl Catalog {
     ///
     /// # Errors
     /// [`CatalogError`] if they do not have the same specs in the same order.
-    pub fn join(inputs: CatalogInputs<'_>) -> Result<Self, CatalogError> {
+    #[doc(hidden)]
+    pub fn from_discovery(inputs: CatalogInputs<'_>) -> Result<Self, CatalogError> {
         let CatalogInputs { dry_run, probe, .. } = inputs;
         let mut matcher = join::SpecMatcher::new(dry_run);
         let groups = probe.parallel.iter().map(|group| matcher.match_reports(group));
@@ -266,7 +267,7 @@ impl Catalog {
     /// The text of a spec in the reports of this suite's Ginkgo version.
     pub fn full_text(&self, index: SpecIndex) -> String {
         let spec = self.spec(index);
-        full_text(&spec.containers, &spec.leaf, self.ginkgo.effective())
+        full_text(&spec.containers, &spec.leaf, self.ginkgo.exact_or_oldest())
     }
 
     /// Whether a report is about the spec at `index`, or one with the same text and location. After a group
@@ -292,7 +293,8 @@ impl Catalog {
     }
 
     /// The number of specs that will run.
-    pub fn selected_specs(&self) -> usize {
+    #[doc(hidden)]
+    pub fn selected_spec_count(&self) -> usize {
         self.specs.iter().filter(|spec| spec.is_selected()).count()
     }
 
@@ -305,7 +307,7 @@ impl Catalog {
         groups_to_run: &BTreeSet<SerialIndex>,
     ) -> Result<Vec<String>, ArgvError> {
         let texts = self.serial_texts_to_skip(groups_to_run);
-        skip_exactly(&self.suite_description, texts.iter().map(String::as_str))
+        exact_skip_patterns(&self.suite_description, texts.iter().map(String::as_str))
     }
 
     /// Parallel groups that the patterns of [`Self::skip_all_serial_but`] also match, because one of their
@@ -325,15 +327,16 @@ impl Catalog {
             .collect()
     }
 
-    /// Whether process 1 still has a selected spec if it skips all serial groups.
+    /// Whether any selected spec remains after the texts of all serial specs are passed to `--ginkgo.skip`.
     #[doc(hidden)]
-    pub fn has_spec_beside_serial_skips(&self) -> bool {
+    pub fn has_specs_after_serial_skips(&self) -> bool {
         let texts = self.selected_serial_texts(|_| true);
         self.specs.iter().any(|spec| spec.is_selected() && !texts.contains(&spec.match_text()))
     }
 
-    /// The texts of the selected serial specs outside `groups_to_run`. A text that a spec in `groups_to_run` shares is
-    /// omitted, because skipping by that text would skip both specs. A spec may then run twice.
+    /// The texts of the selected serial specs outside `groups_to_run`. If such a spec has the same text as a spec
+    /// inside `groups_to_run`, the text is omitted, because it would skip both. The outside spec may then run twice: in
+    /// this process, and in the process that its group is assigned to.
     fn serial_texts_to_skip(&self, groups_to_run: &BTreeSet<SerialIndex>) -> BTreeSet<String> {
         let others = self.selected_serial_texts(|index| !groups_to_run.contains(&index));
         &others - &self.selected_serial_texts(|index| groups_to_run.contains(&index))

@@ -1,5 +1,8 @@
+//! Keeps stored reports and released names compatible.
+//!
 //! Ginkgo's reports have no field for some spec outcomes, such as a crash. This module encodes those outcomes in
-//! failure messages, and parses them back. Stored reports depend on the exact wording.
+//! failure messages, and parses them back. Stored reports depend on the exact wording. The module also holds aliases
+//! for the former names of renamed items.
 
 mod methods;
 
@@ -89,8 +92,8 @@ pub fn not_run_message(reason: &str) -> String {
     format!("{NOT_RUN_PREFIX}{reason}")
 }
 
-/// Whether Multibeam wrote this suite failure reason. Multibeam's reports list every selected spec, including those
-/// that did not run.
+/// Whether Multibeam, rather than Ginkgo, wrote this reason for a suite's failure. If so, the report is known to list
+/// every selected spec, including those that did not run.
 pub fn is_multibeam_reason(reason: &str) -> bool {
     [NOT_RUN_PREFIX, " lost for good", " failed outside of specs"]
         .iter()
@@ -104,8 +107,8 @@ pub fn crash_message(process: &FailedProcess) -> String {
 }
 
 impl FailedProcess {
-    /// Extracts the cause from a failed process's message, by removing the leading process name and number. `name` is
-    /// the report's name; the result is empty unless it is [`Self::NAME`].
+    /// Returns how a process failed: `message` without the leading process name and number. Returns an empty string
+    /// unless `name`, the name of the report entry, is [`Self::NAME`], which identifies entries for failed processes.
     #[must_use]
     pub fn how<'a>(name: &str, message: &'a str) -> &'a str {
         let after_name = message.strip_prefix(Self::NAME).filter(|_| name == Self::NAME);
@@ -125,20 +128,85 @@ pub(crate) mod dryrun_names {
 
 pub(crate) mod order_names {
     pub use crate::order::OrderInferenceError as Gap;
+    pub use crate::order::{
+        ObservedOrder as Order, OrderedContainers as Containers,
+        guess_ordered_containers as explanations,
+    };
 }
 
 pub(crate) mod priority_names {
     pub use crate::priority::priority_tiers as turns;
+    pub use crate::priority::{has_unreported_priorities as is_hidden, infer_priorities as infer};
 }
 
 pub(crate) mod protocol_names {
     pub use crate::protocol::ReceivedBody as Received;
+    pub use crate::protocol::{BodyBuffer as Body, PeerProtocol as Peer};
 }
 
 pub(crate) mod report_cut_names {
     pub use crate::report::cut::TruncationError as Uncuttable;
+    pub use crate::report::cut::{ReportTruncator as Cutter, TRUNCATION_ENTRY_NAME as ENTRY};
 }
 
 pub(crate) mod serial_names {
+    pub use crate::serial::AdjacentSpecPairs as Neighbours;
     pub use crate::serial::StablePairSearch as Lasting;
+}
+
+pub(crate) mod admission_names {
+    pub use crate::admission::{
+        DiscoveryRecord as Admission, DiscoveryRecordError as AdmissionError,
+    };
+}
+
+pub(crate) mod argv_names {
+    pub use crate::argv::{
+        MAX_ARGUMENT_BYTES as MAX_ARGUMENT, ProcessSettings as Process,
+        exact_skip_patterns as skip_exactly,
+    };
+}
+
+pub(crate) mod argv_given_names {
+    pub use crate::argv::given::{
+        last_flag_value as value_of, parse_go_bool as boolean, parse_go_duration as duration,
+        take_flag_values as take,
+    };
+}
+
+pub(crate) mod conclude_names {
+    pub use crate::conclude::{InferredOrder as Conclusion, infer_spec_order as conclude};
+}
+
+pub(crate) mod own_settings_names {
+    pub use crate::own_settings::describe_suite_overrides as own_settings;
+}
+
+pub(crate) mod probe_names {
+    pub use crate::probe::ProbeAction as Step;
+}
+
+pub(crate) mod render_names {
+    pub use crate::render::{ConsoleSettings as Settings, ReportDialect as Dialect};
+}
+
+pub(crate) mod render_junit_names {
+    pub use crate::render::junit::case_name_and_outcome as case;
+}
+
+pub(crate) mod reorder_names {
+    pub use crate::reorder::predict_discovery as reorder;
+}
+
+pub(crate) mod report_names {
+    pub use crate::report::SyntheticOutcome as Substitute;
+}
+
+pub(crate) mod report_duration_names {
+    pub use crate::report::duration::format_nanos as display;
+}
+
+#[cfg(feature = "fixtures")]
+pub(crate) mod sample_names {
+    pub use crate::sample::encoded_discovery_record as admission;
 }

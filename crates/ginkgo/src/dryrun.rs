@@ -138,7 +138,8 @@ pub fn report_from_probe(
     Ok(serde_json::to_vec(&[fields])?.into())
 }
 
-/// Rewrites the few values in a spec's report that differ in a dry run.
+/// Converts a spec's report from a probe to what a dry run would report: a selected spec has passed, and no spec runs
+/// in parallel. All other bytes are preserved.
 fn dry_run_spec_report(listed: &ListedSpec) -> Result<Box<RawValue>, DryRunError> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
@@ -152,7 +153,7 @@ fn dry_run_spec_report(listed: &ListedSpec) -> Result<Box<RawValue>, DryRunError
     let fields: RewrittenFields<'_> = serde_json::from_str(text)?;
     let state = match (listed.selected, listed.header.state) {
         (true, _) => Some("\"passed\""),
-        // The report is reused from an earlier listing, whose filters selected the spec.
+        // An unselected spec can be `passed` if its report was reused from an earlier dry run with different filters.
         (false, SpecState::Passed) => Some("\"skipped\""),
         (false, _) => None,
     };

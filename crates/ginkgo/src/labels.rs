@@ -12,11 +12,12 @@ const MAX_DEPTH: usize = 100;
 
 /// Whether `filter` selects a spec with these labels; `None` if the filter cannot be parsed.
 #[must_use]
-pub fn filter_matches(filter: &str, labels: &[String]) -> Option<bool> {
+pub fn label_filter_matches(filter: &str, labels: &[String]) -> Option<bool> {
     let mut evaluator = FilterEvaluator { unparsed: filter, labels };
     evaluator.disjunction(0).filter(|_| evaluator.unparsed.trim().is_empty())
 }
 
+/// A recursive-descent parser that evaluates the filter against one spec's labels as it parses.
 struct FilterEvaluator<'a> {
     unparsed: &'a str,
     labels: &'a [String],
@@ -59,11 +60,13 @@ impl<'a> FilterEvaluator<'a> {
         }
     }
 
+    /// Evaluates the part after `key: ` in a filter such as `Feature: containsAny {A, B}`, against the values of the
+    /// spec's `key:value` labels.
     fn set_operation(&mut self, key: &str) -> Option<bool> {
         let pairs = self.labels.iter().filter_map(|label| label.split_once(':'));
-        let label_parts = BTreeSet::from_iter(
+        let label_values = BTreeSet::from_iter(
             pairs
-                .filter(|(label_parts, _)| normalize(label_parts) == key)
+                .filter(|(label_key, _)| normalize(label_key) == key)
                 .map(|(_, value)| normalize(value)),
         );
         let operation = normalize(self.consume_until(&[' ', ')']));
@@ -75,11 +78,11 @@ impl<'a> FilterEvaluator<'a> {
         self.consume("}");
         let operands = BTreeSet::from_iter(argument.split(',').map(normalize));
         match operation.as_str() {
-            "isempty" => Some(label_parts.is_empty()),
-            "containsany" => Some(!label_parts.is_disjoint(&operands)),
-            "containsall" => Some(label_parts.is_superset(&operands)),
-            "consistsof" => Some(label_parts == operands),
-            "issubsetof" => Some(label_parts.is_subset(&operands)),
+            "isempty" => Some(label_values.is_empty()),
+            "containsany" => Some(!label_values.is_disjoint(&operands)),
+            "containsall" => Some(label_values.is_superset(&operands)),
+            "consistsof" => Some(label_values == operands),
+            "issubsetof" => Some(label_values.is_subset(&operands)),
             _ => None,
         }
     }
@@ -119,7 +122,7 @@ mod tests {
             ("Feature: isSubsetOf SCTP, Feature: containsAll {SCTP, DNS}", Some(false)),
             ("(a", None),
         ] {
-            assert_eq!(filter_matches(filter, &labels), expected, "{filter}");
+            assert_eq!(label_filter_matches(filter, &labels), expected, "{filter}");
         }
     }
 }

@@ -24,14 +24,15 @@ use self::subsets::index_subsets;
 pub use self::timings::GroupTimings;
 pub use crate::compat::order_names::*;
 use crate::probe::{ListedSpec, ProbeOutcome};
-use crate::serial::Neighbours;
+use crate::serial::AdjacentSpecPairs;
 use crate::spec::{CodeLocation, SpecHeader};
 
 /// Limit on the total number of groups sorted while testing guesses. It allows 128 guesses for a suite of Kubernetes'
 /// size, and all guesses for a small one.
 const MAX_GROUPS_SORTED: usize = 1 << 20;
 
-/// A node in the suite's spec tree, identified by the first `depth` nodes on the path to a spec below it.
+/// A node in the suite's spec tree: the ancestor of `spec` at `depth`, where 1 is the outermost node. A depth of
+/// `usize::MAX` means the spec itself.
 #[derive(Debug, Clone, Copy)]
 pub struct Node<'a> {
     spec: &'a SpecHeader,
@@ -61,14 +62,14 @@ impl Group {
 
 /// A suite's spec order, as observed by one probe (a run that lists the specs without running them).
 #[derive(Clone, Debug)]
-pub struct Order<'a> {
+pub struct ObservedOrder<'a> {
     seed: i64,
     randomize_all: bool,
-    /// The parallel groups, then the serial specs.
+    /// All reported specs: those of the parallel groups, then the serial specs.
     listed: Vec<&'a ListedSpec>,
     parallel: Vec<Group>,
     serial: Vec<Group>,
-    /// Containers whose specs are all serial and follow one another, so that they can be Ordered.
+    /// The serial containers that might be Ordered, because their specs were reported consecutively.
     containers: BTreeMap<Node<'a>, Group>,
 }
 
@@ -82,18 +83,21 @@ pub enum OrderInferenceError {
 }
 
 /// The serial containers of a suite that are Ordered.
-pub type Containers<'a> = BTreeSet<Node<'a>>;
+pub type OrderedContainers<'a> = BTreeSet<Node<'a>>;
 
-impl<'a> Order<'a> {
+impl<'a> ObservedOrder<'a> {
     /// Analyses what a probe reported.
     ///
-    /// Ginkgo reports priorities only since 2.33.1, but Kubernetes v1.36 already prioritizes its slow specs. Slow specs
-    /// are assumed to have priority if that explains the order and the reported priorities do not.
-    pub fn of(probe: &'a ProbeOutcome) -> Self {
+    /// Ginkgo reports priorities only since 2.33.1, but Kubernetes v1.36 already prioritizes its slow specs. So if the
+    /// reported priorities cannot reproduce the observed order, this gives priority to the specs labeled `Slow`, and
+    /// keeps that assumption if it reproduces the order.
+    #[doc(hidden)]
+    pub fn from_probe(probe: &'a ProbeOutcome) -> Self {
         let is_slow = |spec: &SpecHeader| spec.labels().iter().any(|label| label == "Slow");
-        let fits = |order: &Self| explanations(std::slice::from_ref(order)).is_ok();
+        let is_reproducible =
+            |order: &Self| guess_ordered_containers(std::slice::from_ref(order)).is_ok();
         let reported = Self::as_reported(probe);
-        if !probe.specs().any(|listed| is_slow(&listed.header)) || fits(&reported) {
+        if !probe.specs().any(|listed| is_slow(&listed.header)) || is_reproducible(&reported) {
             return reported;
         }
         let mut slow_first = reported.clone();
@@ -102,9 +106,10 @@ impl<'a> Order<'a> {
             let specs = listed[group.spec_range()].iter();
             group.priority = specs.map(|listed| is_slow(&listed.header).into()).max();
         }
-        if fits(&slow_first) { slow_first } else { reported }
+        if is_reproducible(&slow_first) { slow_first } else { reported }
     }
 
+    /// Splits the probe's specs into groups and ranks the groups, using the priorities that Ginkgo reported.
     fn as_reported(probe: &'a ProbeOutcome) -> Self {
         let config = &probe.suite.header.suite_config;
         let listed: Vec<&ListedSpec> = probe.specs().collect();
@@ -155,18 +160,21 @@ impl<'a> Order<'a> {
     }
 
     /// The seed, and whether all groups were shuffled.
-    pub fn shuffle(&self) -> (i64, bool) {
+    #[doc(hidden)]
+    pub fn shuffle_settings(&self) -> (i64, bool) {
         (self.seed, self.randomize_all)
     }
 
-    /// The priorities of the parallel groups that were reported or assumed, if they explain the order.
-    pub(crate) fn explaining_priorities(&self) -> Option<Vec<i64>> {
-        let fits = if self.randomize_all {
-            explanations(std::slice::from_ref(self)).is_ok()
+    /// The priority of each parallel group, or `None` if shuffling with these priorities does not reproduce the
+    /// observed order.
+    pub(crate) fn consistent_priorities(&self) -> Option<Vec<i64>> {
+        let is_reproducible = if self.randomize_all {
+            guess_ordered_containers(std::slice::from_ref(self)).is_ok()
         } else {
             self.arrange_if_consistent(&self.containers.keys().copied().collect()).is_some()
         };
-        fits.then(|| self.parallel.iter().map(|spec| spec.priority.unwrap_or_default()).collect())
+        is_reproducible
+            .then(|| self.parallel.iter().map(|group| group.priority.unwrap_or_default()).collect())
     }
 
     /// The order in which a single process would run the specs, as positions in [`ProbeOutcome::specs`].
@@ -177,7 +185,7 @@ impl<'a> Order<'a> {
     #[doc(hidden)]
     pub fn single_process_order(
         &self,
-        ordered: &Result<Containers<'_>, OrderInferenceError>,
+        ordered: &Result<OrderedContainers<'_>, OrderInferenceError>,
     ) -> Result<Vec<usize>, OrderInferenceError> {
         if self.parallel.is_empty() || self.serial.is_empty() {
             return Ok((0..self.listed.len()).collect());
@@ -199,15 +207,15 @@ impl<'a> Order<'a> {
     /// [`OrderInferenceError`] if `ordered` is unknown.
     pub fn neighbours(
         &self,
-        ordered: &Result<Containers<'_>, OrderInferenceError>,
+        ordered: &Result<OrderedContainers<'_>, OrderInferenceError>,
         seed: i64,
-    ) -> Result<Neighbours, OrderInferenceError> {
+    ) -> Result<AdjacentSpecPairs, OrderInferenceError> {
         let ordered = ordered.as_ref().map_err(|error| *error)?;
         Ok(self.neighbours_among(&sort_and_shuffle(self.groups(ordered), seed, true)))
     }
 
     /// The specs that would follow each other if only outermost nodes were shuffled.
-    pub fn neighbours_in_containers(&self, seed: i64) -> Neighbours {
+    pub fn neighbours_in_containers(&self, seed: i64) -> AdjacentSpecPairs {
         // It makes no difference which containers are Ordered.
         let ordered = self.containers.keys().copied().collect();
         self.neighbours_among(&sort_and_shuffle(self.groups(&ordered), seed, false))
@@ -216,7 +224,7 @@ impl<'a> Order<'a> {
     /// The first spec of each parallel group if all groups were shuffled with `seed`. `None` if that depends on
     /// priorities, or on which containers are Ordered.
     pub(crate) fn shuffled_first_specs(&self, seed: i64) -> Option<Vec<&'a SpecHeader>> {
-        let groups = self.groups(&Containers::new());
+        let groups = self.groups(&OrderedContainers::new());
         let is_predictable =
             self.containers.is_empty() && groups.iter().all(|member| member.priority == Some(0));
         let parallel =
@@ -224,25 +232,25 @@ impl<'a> Order<'a> {
         is_predictable.then(|| parallel.map(|group| &self.listed[group.first].header).collect())
     }
 
-    fn neighbours_among(&self, groups: &[Group]) -> Neighbours {
-        Neighbours::of(
+    fn neighbours_among(&self, groups: &[Group]) -> AdjacentSpecPairs {
+        AdjacentSpecPairs::of(
             groups.iter().flat_map(Group::spec_range).map(|index| &self.listed[index].header),
         )
     }
 
     /// The groups in the order that a single process would have with another seed: whether each is serial, and
     /// its positions in [`ProbeOutcome::specs`].
-    pub(crate) fn shuffled(
+    pub(crate) fn shuffled_groups(
         &self,
-        ordered: &Containers<'_>,
+        ordered: &OrderedContainers<'_>,
         seed: i64,
     ) -> impl Iterator<Item = (bool, Range<usize>)> {
         let groups = sort_and_shuffle(self.groups(ordered), seed, self.randomize_all);
         groups.into_iter().map(|group| (group.serial, group.spec_range()))
     }
 
-    /// The groups in the order in which they were reported.
-    fn groups(&self, ordered: &Containers<'_>) -> Vec<Group> {
+    /// The groups in reported order, with the serial specs of each container in `ordered` merged into one group.
+    fn groups(&self, ordered: &OrderedContainers<'_>) -> Vec<Group> {
         let mut by_first_spec: BTreeMap<usize, Group> = BTreeMap::new();
         for (_, group) in self.containers.iter().filter(|(node, _)| ordered.contains(node)) {
             let longest = by_first_spec.entry(group.first).or_insert(*group);
@@ -260,8 +268,9 @@ impl<'a> Order<'a> {
         groups
     }
 
-    /// The groups in the order of a single process, if that agrees with what was reported.
-    fn arrange_if_consistent(&self, ordered: &Containers<'_>) -> Option<Vec<Group>> {
+    /// Sorts and shuffles the groups as a single process would, assuming that the containers in `ordered` are Ordered.
+    /// Returns `None` if the result contradicts the reported order.
+    fn arrange_if_consistent(&self, ordered: &OrderedContainers<'_>) -> Option<Vec<Group>> {
         let groups = self.groups(ordered);
         let (parallel, serial) = groups.split_at(self.parallel.len());
         let (mut parallel, mut serial) = (parallel.iter(), serial.iter());
@@ -278,28 +287,32 @@ impl<'a> Order<'a> {
 /// containers come first. The list is never empty.
 ///
 /// # Errors
-/// [`OrderInferenceError`] if no guess is consistent.
-pub fn explanations<'a>(orders: &[Order<'a>]) -> Result<Vec<Containers<'a>>, OrderInferenceError> {
+/// [`OrderInferenceError::Open`] if another probe is needed, and [`OrderInferenceError::Unknown`] if no guess is
+/// consistent and more probes would not help.
+pub fn guess_ordered_containers<'a>(
+    orders: &[ObservedOrder<'a>],
+) -> Result<Vec<OrderedContainers<'a>>, OrderInferenceError> {
     // If only outermost nodes are shuffled, any guess fits.
     let mut orders = orders.iter().filter(|order| order.randomize_all);
     let first = orders.next().ok_or(OrderInferenceError::Open)?;
-    let others: Vec<&Order<'_>> = orders.collect();
+    let others: Vec<&ObservedOrder<'_>> = orders.collect();
     let is_in_every_order =
         |node: &&Node<'_>| others.iter().all(|other| other.containers.contains_key(*node));
     let candidates: Vec<Node<'_>> =
         first.containers.keys().filter(is_in_every_order).copied().collect();
 
-    let mut valid_guesses: Vec<(Containers<'_>, Vec<Group>)> = Vec::new();
+    let mut valid_guesses: Vec<(OrderedContainers<'_>, Vec<Group>)> = Vec::new();
     let max_guesses = MAX_GROUPS_SORTED / first.listed.len().max(1);
-    for exceptions in index_subsets(candidates.len()).take(max_guesses.max(1)) {
-        let unless_excepted =
-            |(index, node): (usize, &Node<'a>)| (!exceptions.contains(&index)).then_some(*node);
-        let guess: Containers<'_> =
-            candidates.iter().enumerate().filter_map(unless_excepted).collect();
+    for excluded_indices in index_subsets(candidates.len()).take(max_guesses.max(1)) {
+        let unless_excluded = |(index, node): (usize, &Node<'a>)| {
+            (!excluded_indices.contains(&index)).then_some(*node)
+        };
+        let guess: OrderedContainers<'_> =
+            candidates.iter().enumerate().filter_map(unless_excluded).collect();
         let Some(groups) = first.arrange_if_consistent(&guess) else {
             continue;
         };
-        // A container within an Ordered one changes nothing.
+        // Two guesses give the same groups if they differ only in a container that is nested in an Ordered container.
         let is_duplicate =
             valid_guesses.iter().any(|(_, earlier_groups)| *earlier_groups == groups);
         if !is_duplicate && others.iter().all(|order| order.arrange_if_consistent(&guess).is_some())

@@ -6,12 +6,13 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::argv::{DEFAULT_TIMEOUT, SuiteOptions, flake_attempts};
+pub use crate::compat::own_settings_names::*;
 use crate::dryrun::DryRun;
 use crate::report::SuiteConfig;
 
 /// Describes each setting that the suite overrides, as a phrase that can follow "the suite".
 #[must_use]
-pub fn own_settings(actual: &DryRun, requested: &SuiteOptions) -> Vec<String> {
+pub fn describe_suite_overrides(actual: &DryRun, requested: &SuiteOptions) -> Vec<String> {
     let config = &actual.suite.suite_config;
     let mut overrides = Vec::new();
     let added_patterns = |actual: &[String], requested: &[String]| {
@@ -64,20 +65,24 @@ mod tests {
 
     #[test]
     fn settings_from_the_arguments_are_not_the_suites_own() {
-        let wanted = SuiteOptions {
+        let requested = SuiteOptions {
             focus: vec!["Conformance".to_owned()],
             args: vec!["--ginkgo.flake-attempts=2".to_owned()],
             ..SuiteOptions::default()
         };
         let config = r#""FocusStrings":["Conformance"],"FlakeAttempts":2,"Timeout":86400000000000"#;
-        assert_eq!(own_settings(&dry_run_with(config, ""), &wanted), [] as [&str; 0]);
+        assert_eq!(
+            describe_suite_overrides(&dry_run_with(config, ""), &requested),
+            [] as [&str; 0]
+        );
     }
 
     #[test]
     fn each_setting_is_named() {
         let config = r#""FocusStrings":["x"],"SkipStrings":["\\[Slow\\]"],"LabelFilter":"!slow",
             "FlakeAttempts":3,"Timeout":60000000000,"FailFast":true"#;
-        let own = own_settings(&dry_run_with(config, SPEC), &SuiteOptions::default());
+        let overrides =
+            describe_suite_overrides(&dry_run_with(config, SPEC), &SuiteOptions::default());
         let expected = [
             "focuses \"x\"",
             "skips \"\\\\[Slow\\\\]\"",
@@ -87,6 +92,6 @@ mod tests {
             "sets its timeout to 60 s",
             "stops at the first failed spec (fail fast)",
         ];
-        assert_eq!(own, expected);
+        assert_eq!(overrides, expected);
     }
 }

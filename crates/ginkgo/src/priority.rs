@@ -3,7 +3,7 @@
 //!
 //! Ginkgo has priorities since 2.27, but reports them only since 2.33.1. For the releases in between they are inferred
 //! from shuffled orders: groups that come before all others in every order have a higher priority. This never misses a
-//! priority. After a false positive, the groups still start in an order that Ginkgo produced.
+//! priority. Wrongly inferring one is harmless: the groups still start in an order that Ginkgo produced.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,10 +11,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_model::GroupId;
 use serde::Deserialize;
 
-use crate::admission::Admission;
+use crate::admission::DiscoveryRecord;
 use crate::catalog::SpecIndex;
 pub use crate::compat::priority_names::*;
-use crate::order::Order;
+use crate::order::ObservedOrder;
 use crate::probe::{ListedSpec, Probe, ProbeOutcome};
 use crate::spec::SpecKey;
 use crate::version::Version;
@@ -22,19 +22,21 @@ use crate::version::Version;
 /// The key of an inferred priority in the dry run's report of a selected spec.
 pub(crate) const INFERRED_PRIORITY_KEY: &str = "MultibeamPriority";
 
-/// Above this many groups, one shuffled order without signs of priorities is trusted. The chance that the shuffle alone
-/// puts a prioritized group in the same position is then below one in this number.
+/// For a suite with more groups than this, one shuffled order that matches the order predicted without priorities is
+/// enough to rule priorities out. A priority goes unnoticed only if the shuffle happens to put its group in the same
+/// position, a chance of less than 1 in 100.
 const SMALL_SUITE_MAX_GROUPS: usize = 100;
 
 /// Maximum number of shuffled orders to probe for a small suite. The chance that two groups keep their order in all of
 /// them is 1 in 512.
 const MAX_SHUFFLED_ORDERS: usize = 10;
 
-/// With this many groups or more, listing them all takes longer than starting the suite again.
+/// From this many groups, it pays to probe only the ends of the order first (see [`BoundaryGroups`]), because listing
+/// all groups takes longer than starting the suite again.
 const LARGE_SUITE_MIN_GROUPS: usize = 1_000;
 
-/// How many groups are compared at each end of the order. If half of all groups have a priority, each comparison has a
-/// 50% chance of not revealing that.
+/// How many groups at each end of the order are compared with the prediction. Several are needed: if half of all groups
+/// have a priority, a single comparison misses that half of the time.
 const GROUPS_PER_END: usize = 16;
 
 /// How many more probes with all groups shuffled are needed, each with a new seed.
@@ -43,16 +45,16 @@ pub struct MoreProbes(pub usize);
 
 /// Whether this release has priorities and does not report them.
 #[must_use]
-pub fn is_hidden(ginkgo: Version) -> bool {
+pub fn has_unreported_priorities(ginkgo: Version) -> bool {
     (Version::new(2, 27, 0)..Version::new(2, 33, 1)).contains(&ginkgo)
 }
 
-/// Infers the priorities of the first probe's parallel groups, and writes them into the reports of their
-/// selected specs. The other probes had the argument to shuffle all groups, each with another seed.
+/// Infers the priorities of the first probe's parallel groups, and writes them into the reports of their selected
+/// specs. The other probes must have used `--ginkgo.randomize-all`, each with a different seed.
 ///
 /// # Errors
 /// [`MoreProbes`] if `probes` are too few to decide.
-pub fn infer(probes: &mut [ProbeOutcome]) -> Result<(), MoreProbes> {
+pub fn infer_priorities(probes: &mut [ProbeOutcome]) -> Result<(), MoreProbes> {
     let priorities = infer_group_priorities(probes)?;
     let groups = probes.iter_mut().take(1).flat_map(|probe| &mut probe.parallel);
     for (group, priority) in groups.zip(priorities).filter(|(_, priority)| *priority != 0) {
@@ -80,7 +82,8 @@ impl BoundaryGroups {
     pub fn predict(first_probe: &ProbeOutcome, seed: i64) -> Option<Self> {
         let is_worthwhile = first_probe.parallel.len() >= LARGE_SUITE_MIN_GROUPS
             && !first_probe.suite.header.suite_config.randomize_all_specs;
-        let order = is_worthwhile.then(|| Order::of(first_probe).shuffled_first_specs(seed))??;
+        let order = is_worthwhile
+            .then(|| ObservedOrder::from_probe(first_probe).shuffled_first_specs(seed))??;
         let inner = GROUPS_PER_END..order.len() - GROUPS_PER_END;
         let ends = (0..).zip(order).filter(|(index, _)| !inner.contains(&(*index as usize)));
         Some(Self(ends.map(|(index, spec)| (index, spec.key())).collect()))
@@ -100,7 +103,7 @@ impl BoundaryGroups {
     }
 }
 
-/// Removes the priority that [`infer`] added to a spec's report.
+/// Removes the priority that [`infer_priorities`] added to a spec's report.
 pub(crate) fn remove_inferred_priority(listed: &mut ListedSpec) {
     let marked = listed.raw.strip_prefix(format!("{{\"{INFERRED_PRIORITY_KEY}\":").as_bytes());
     if let Some(fields) = marked.and_then(|rest| rest.splitn(2, |byte| *byte == b',').nth(1)) {
@@ -108,6 +111,7 @@ pub(crate) fn remove_inferred_priority(listed: &mut ListedSpec) {
     }
 }
 
+/// The priority of each parallel group of the first probe, or the number of further probes needed to decide.
 fn infer_group_priorities(probes: &[ProbeOutcome]) -> Result<Vec<i64>, MoreProbes> {
     let Some(first) = probes.first().filter(|first| first.parallel.len() > 1) else {
         return Ok(Vec::new());
@@ -120,7 +124,8 @@ fn infer_group_priorities(probes: &[ProbeOutcome]) -> Result<Vec<i64>, MoreProbe
     let has_new_seed =
         |probe: &&ProbeOutcome| shuffle_seed(probe).is_some_and(|seed| seeds.insert(seed));
     let shuffled: Vec<&ProbeOutcome> = probes.iter().filter(has_new_seed).collect();
-    // The suite's own code sets the seed, or prevents shuffling.
+    // Every probe after the first requested a full shuffle with a new seed. If any probe did not get one, the suite's
+    // code fixes the seed or prevents shuffling.
     let has_fixed_order =
         probes.len() > shuffled.len() + usize::from(shuffle_seed(first).is_none());
     let is_small = first.parallel.len() <= SMALL_SUITE_MAX_GROUPS;
@@ -134,7 +139,7 @@ fn infer_group_priorities(probes: &[ProbeOutcome]) -> Result<Vec<i64>, MoreProbe
         let Some(probe) = shuffled.first().copied().or(has_fixed_order.then_some(first)) else {
             return Err(MoreProbes(1));
         };
-        if let Some(priorities) = Order::of(probe).explaining_priorities() {
+        if let Some(priorities) = ObservedOrder::from_probe(probe).consistent_priorities() {
             return Ok(in_first_probe_order(probe, priorities));
         }
         if has_fixed_order {
@@ -157,8 +162,8 @@ fn group_keys(probe: &ProbeOutcome) -> impl Iterator<Item = SpecKey> {
     probe.parallel.iter().filter_map(key)
 }
 
-/// A rank for each group of the first probe, from 0 for the last group. The rank rises at each position after which all
-/// probes have the same set of groups.
+/// Derives a priority rank for each group of the first probe. The order is split at every position that no shuffle
+/// moved a group across. Groups in the last segment get rank 0, those in the segment before it rank 1, and so on.
 fn stable_ranks(probes: &[&ProbeOutcome]) -> Vec<i64> {
     let orders: Vec<Vec<SpecKey>> =
         probes.iter().map(|probe| group_keys(probe).collect()).collect();
@@ -198,8 +203,8 @@ pub(crate) fn inferred_priority(raw: &[u8]) -> Option<i64> {
 ///
 /// As in Ginkgo, a top-level container has the highest priority of its specs, unless all groups are shuffled.
 #[must_use]
-pub fn priority_tiers(admission: &Admission) -> BTreeMap<GroupId, u32> {
-    let Admission { catalog, dry_run, .. } = admission;
+pub fn priority_tiers(discovery: &DiscoveryRecord) -> BTreeMap<GroupId, u32> {
+    let DiscoveryRecord { catalog, dry_run, .. } = discovery;
     let specs = || dry_run.specs.iter().zip(&catalog.specs);
     let spec_priority: Vec<i64> = specs()
         .map(|(planned, spec)| {

@@ -2,12 +2,14 @@
 //! `/counter` is answered with 0, 1, 2, and so on, the process reports the specs of each group as skipped before it
 //! asks for the next one. The specs reported after `/have-nonprimary-procs-finished` are the serial ones.
 //!
-//! A *quiet* probe runs no node of the suite, not even reporting nodes. It withholds the answer to the first message,
-//! and interrupts the process until Ginkgo skips all nodes, at the third interrupt. Ginkgo then still polls for an
-//! abort: once before each selected spec, and once for each reporting node, during which output is captured. So the
-//! polls that arrive while output is not captured mark the selected specs, whose number is known in advance. If the
-//! suite captures its output in another way, or not at all, a second probe that skips everything (the *baseline*) shows
-//! how many polls come from reporting nodes.
+//! A *quiet* probe runs no node of the suite, not even reporting nodes. It withholds the answer to the process's first
+//! message, and meanwhile interrupts the process. After the third interrupt, Ginkgo skips all nodes.
+//!
+//! Every spec is then reported as skipped, so the selected specs are detected from *abort polls*: requests that ask the
+//! server whether to abort. Ginkgo polls once before each selected spec, and once for each reporting node. It captures
+//! output during reporting nodes, so a poll that arrives while output is not captured marks a selected spec. The result
+//! is checked against Ginkgo's own count of selected specs. If the suite captures its output in another way, or not at
+//! all, a second probe that skips everything (the *baseline*) shows how many polls come from reporting nodes.
 //!
 //! Ginkgo also polls on a timer, half a second after it starts. A quiet probe waits for that poll, so as not to
 //! attribute it to a spec. A *hasty* probe does not wait, because a small suite usually finishes before the timer
@@ -19,6 +21,7 @@
 use bytes::Bytes;
 use thiserror::Error;
 
+pub use crate::compat::probe_names::*;
 use crate::protocol::{Answer, Request, SpecReport, SuiteReport};
 use crate::spec::{SpecHeader, SpecState};
 use crate::version::Version;
@@ -27,15 +30,15 @@ use crate::version::Version;
 /// busy, and more do no harm.
 const INTERRUPT_COUNT: u32 = 5;
 
-/// A hasty probe skips the wait only for suites with at most this many specs. For larger suites, the probe would
-/// usually have to be repeated.
+/// A hasty probe skips the wait for the timer poll only for suites with at most this many specs. With more specs, the
+/// timer would usually fire during the listing, and the probe would have to be repeated.
 const HASTY_MAX_SPECS: u32 = 1000;
 
 /// How often a process may ask for a group again without having reported it.
 const MAX_COUNTER_REPEATS: u32 = 3;
 
-/// The oldest Ginkgo release for quiet probes. Ginkgo polls before each selected spec since 2.9.4; this is the first
-/// later release that can be recognised.
+/// The oldest Ginkgo release for quiet probes. They need the poll before each selected spec, which 2.9.4 added, but
+/// 2.12.0 is the first release since then that can be recognised from its reports.
 const QUIET_MIN_VERSION: Version = Version::new(2, 12, 0);
 
 /// Answers the probed process's requests, and collects the specs that it reports.
@@ -107,7 +110,7 @@ pub struct ProbeOutcome {
 
 /// What to do after a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Step {
+pub enum ProbeAction {
     /// Answer the request.
     Answer(Answer),
     /// Withhold the answer, and interrupt the process: send SIGINT, then SIGUSR1. SIGUSR1 triggers a progress report,
@@ -115,7 +118,7 @@ pub enum Step {
     Hold,
     /// Answer the request, and interrupt the process as for [`Self::Hold`].
     Interrupt(Answer),
-    /// Answer the request, and send [`Answer::Ok`] for the request that was not answered yet.
+    /// Answer this request, and also send [`Answer::Ok`] for the request that [`Self::Hold`] left waiting.
     Release(Answer),
 }
 
@@ -225,7 +228,7 @@ impl Probe {
     ///
     /// # Errors
     /// [`ProbeError`]: the probe has failed, and its process should be killed.
-    pub fn handle(&mut self, request: Request, captured: bool) -> Result<Step, ProbeError> {
+    pub fn handle(&mut self, request: Request, captured: bool) -> Result<ProbeAction, ProbeError> {
         let answer = match request {
             Request::Up
             | Request::ReportBeforeSuiteCompleted(_)
@@ -234,8 +237,8 @@ impl Probe {
             Request::SuiteWillBegin(suite) => return self.on_suite_will_begin(suite),
             Request::ProgressReport(_) => return Ok(self.on_progress_report()),
             Request::ShouldAbort if self.kind == ProbeKind::Plain => Answer::Ok,
-            // A large suite polls before it has started. If it were told to stop now, it would not send the timer poll
-            // that the probe waits for.
+            // In a large suite, the poll timer can fire before the suite has begun. Answering "abort" now would stop
+            // the timer, and the probe would never get the timer poll that it waits for later.
             Request::ShouldAbort if self.suite.is_none() => Answer::Ok,
             Request::ShouldAbort => return Ok(self.on_abort_poll(captured)),
             Request::SuiteDidEnd(_) => {
@@ -257,14 +260,14 @@ impl Probe {
                 return Err(ProbeError::Unexpected { request: request.name() });
             }
         };
-        Ok(Step::Answer(answer))
+        Ok(ProbeAction::Answer(answer))
     }
 
-    fn on_suite_will_begin(&mut self, suite: SuiteReport) -> Result<Step, ProbeError> {
+    fn on_suite_will_begin(&mut self, suite: SuiteReport) -> Result<ProbeAction, ProbeError> {
         let (stats, ginkgo) = (suite.header.pre_run_stats, suite.header.ginkgo);
         self.suite = Some(suite);
         match (self.kind, stats.specs_that_will_run) {
-            (ProbeKind::Plain, _) => return Ok(Step::Answer(Answer::Ok)),
+            (ProbeKind::Plain, _) => return Ok(ProbeAction::Answer(Answer::Ok)),
             (ProbeKind::Quiet, 0) => {
                 return Err(ProbeError::NothingSelected { total: stats.total_specs as usize });
             }
@@ -276,24 +279,25 @@ impl Probe {
         let timer_poll_done = self.kind == ProbeKind::CountOnly
             || self.is_hasty && stats.total_specs <= HASTY_MAX_SPECS;
         self.phase = Phase::Interrupting { received: 0, timer_poll_done };
-        Ok(Step::Hold)
+        Ok(ProbeAction::Hold)
     }
 
     /// A progress report shows that the interrupt before it has arrived.
-    fn on_progress_report(&mut self) -> Step {
+    fn on_progress_report(&mut self) -> ProbeAction {
         match &mut self.phase {
             Phase::Interrupting { received, .. } if *received < INTERRUPT_COUNT => {
                 *received += 1;
                 if *received < INTERRUPT_COUNT {
-                    return Step::Interrupt(Answer::Ok);
+                    return ProbeAction::Interrupt(Answer::Ok);
                 }
                 self.release_if_quiet(Answer::Ok)
             }
-            _ => Step::Answer(Answer::Ok),
+            _ => ProbeAction::Answer(Answer::Ok),
         }
     }
 
-    fn on_abort_poll(&mut self, captured: bool) -> Step {
+    /// Records an abort poll. The answer is always [`Answer::Gone`] (HTTP 410), which tells Ginkgo to abort.
+    fn on_abort_poll(&mut self, captured: bool) -> ProbeAction {
         match &mut self.phase {
             Phase::Interrupting { timer_poll_done, .. } => {
                 *timer_poll_done = true;
@@ -302,24 +306,25 @@ impl Probe {
             _ => {
                 self.abort_polls += 1;
                 self.polled_uncaptured |= !captured;
-                Step::Answer(Answer::Gone)
+                ProbeAction::Answer(Answer::Gone)
             }
         }
     }
 
-    fn release_if_quiet(&mut self, answer: Answer) -> Step {
+    /// Lets the process continue once all interrupts and the timer poll have arrived.
+    fn release_if_quiet(&mut self, answer: Answer) -> ProbeAction {
         if self.phase == (Phase::Interrupting { received: INTERRUPT_COUNT, timer_poll_done: true })
         {
             self.phase = Phase::Starting;
-            return Step::Release(answer);
+            return ProbeAction::Release(answer);
         }
-        Step::Answer(answer)
+        ProbeAction::Answer(answer)
     }
 
     fn on_counter(&mut self) -> Result<Answer, ProbeError> {
         self.phase = Phase::Parallel;
-        // If a connection breaks, the request is repeated and must get the same index. No group is empty,
-        // so if the last one still is, this is a repeated request.
+        // If a connection breaks, the process repeats its request and must get the same index. Every group has at least
+        // one spec, so the request is a repeat if no spec has been reported for the previous index.
         let is_repeated = self.parallel.last().is_some_and(Vec::is_empty);
         let groups_listed = self.parallel.len() - usize::from(is_repeated);
         let index = match &self.group_filter {
@@ -342,7 +347,7 @@ impl Probe {
     fn on_did_run(&mut self, report: SpecReport) -> Result<(), ProbeError> {
         let SpecReport { header, raw } = report;
         let selected = std::mem::take(&mut self.polled_uncaptured);
-        let questions = std::mem::take(&mut self.abort_polls);
+        let abort_polls = std::mem::take(&mut self.abort_polls);
         let was_skipped = matches!(header.state, SpecState::Skipped | SpecState::Pending);
         if !header.is_spec() {
             return if was_skipped || self.kind == ProbeKind::Plain {
@@ -360,7 +365,7 @@ impl Probe {
             (Phase::Parallel, Some(group)) => group,
             _ => return Err(ProbeError::EarlySpec { spec: spec() }),
         };
-        list.push(ListedSpec { header, raw, selected, questions });
+        list.push(ListedSpec { header, raw, selected, questions: abort_polls });
         Ok(())
     }
 
@@ -375,17 +380,19 @@ impl Probe {
     /// [`ProbeError::NotBegun`] or [`ProbeError::Incomplete`] if the process ended too early, and
     /// [`ProbeError::NotQuiet`] if an interrupt ended it.
     pub fn finish(mut self) -> Result<ProbeOutcome, ProbeError> {
-        let seen = self.seen();
+        let listed_count = self.seen();
         match self.suite {
             Some(suite) if self.ended && matches!(self.phase, Phase::Parallel | Phase::Serial) => {
-                // The last index was beyond the last group, and opened an empty one.
+                // The final `/counter` index was past the suite's last group, so the entry created for it stayed empty.
                 if self.parallel.last().is_some_and(Vec::is_empty) {
                     self.parallel.pop();
                 }
                 Ok(ProbeOutcome { parallel: self.parallel, serial: self.serial, suite })
             }
-            Some(_) if self.kind != ProbeKind::Plain && seen == 0 => Err(ProbeError::NotQuiet),
-            Some(_) => Err(ProbeError::Incomplete { seen }),
+            Some(_) if self.kind != ProbeKind::Plain && listed_count == 0 => {
+                Err(ProbeError::NotQuiet)
+            }
+            Some(_) => Err(ProbeError::Incomplete { seen: listed_count }),
             None => Err(ProbeError::NotBegun),
         }
     }

@@ -15,9 +15,9 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use thiserror::Error;
 
-pub use self::body::{Body, ReceivedBody};
+pub use self::body::{BodyBuffer, ReceivedBody};
 pub use self::header::{PreRunStats, SuiteHeader};
-pub use self::peer::{Message, MessageError, Peer, UnknownProtocol};
+pub use self::peer::{Message, MessageError, PeerProtocol, UnknownProtocol};
 pub use crate::compat::protocol_names::*;
 use crate::spec::{SpecHeader, SpecState};
 
@@ -33,7 +33,8 @@ pub fn carries_report(path: &str) -> bool {
     matches!(path, "/did-run" | "/suite-did-end" | "/progress-report")
 }
 
-/// All requests of a suite process.
+/// A request from a suite process. In answers, HTTP 425 ([`Answer::TooEarly`]) means "ask again", and 410
+/// ([`Answer::Gone`]) means "there will never be an answer".
 #[derive(Debug, Clone)]
 pub enum Request {
     /// Sent once at the start. With any answer but [`Answer::Ok`], the process exits with status 1.
@@ -60,14 +61,14 @@ pub enum Request {
     EmitOutput(Bytes),
     /// A `types.ProgressReport`, as sent.
     ProgressReport(Bytes),
-    /// From process 1, before its serial groups and in its after-suite. It starts the serial groups after any
-    /// answer but 425, and also if the connection breaks.
+    /// Process 1 asks whether all other processes have finished, before its serial groups and in its after-suite. The
+    /// process starts the serial groups after any answer but 425, and also if the connection breaks.
     HaveNonprimaryProcsFinished,
     /// From process 1, for each ReportAfterSuite node. Answer with a report, 425, or 410.
     AggregatedNonprimaryProcsReport,
     /// Sent every 500 ms, and since 2.9.4 also before each node. 410 stops the process; other answers do not.
     ShouldAbort,
-    /// A failure with fail-fast, or AbortSuite().
+    /// The process asks to abort the run, because a spec failed in fail-fast mode or called `AbortSuite()`.
     Abort,
 }
 
@@ -96,7 +97,8 @@ pub enum ProtocolError {
 }
 
 impl Request {
-    /// Reads a request. `path` is the part after the token and the process number, such as `/counter`.
+    /// Parses a request. `path` is the endpoint, such as `/counter`, without the URL prefix that identifies the
+    /// process.
     ///
     /// # Errors
     /// [`ProtocolError`] if the endpoint is unknown, or the body is wrong for it.
@@ -106,7 +108,7 @@ impl Request {
             ("POST", "/suite-will-begin") => {
                 let (report, identities) = peer::unwrap_first_report(body)?;
                 let report = SuiteReport::parse("/suite-will-begin", report)?;
-                Self::SuiteWillBegin(SuiteReport { identities, ..report })
+                Self::SuiteWillBegin(SuiteReport { spec_identities: identities, ..report })
             }
             ("POST", "/suite-did-end") => {
                 Self::SuiteDidEnd(SuiteReport::parse("/suite-did-end", body)?)
@@ -186,7 +188,8 @@ pub enum Answer {
 }
 
 impl Answer {
-    /// The answer to [`Request::Counter`]. [`Peer::counter`] adapts it to the process.
+    /// The answer to [`Request::Counter`]. [`PeerProtocol::adapt_counter_answer`] converts it to the format that the
+    /// process's Ginkgo version expects.
     pub fn counter(index: u32) -> Self {
         Self::Json(format!("{{\"Index\":{index}}}").into())
     }
@@ -282,17 +285,18 @@ pub struct SuiteReport {
     /// The JSON as sent.
     pub raw: Bytes,
     path: &'static str,
-    identities: Option<Vec<String>>,
+    spec_identities: Option<Vec<String>>,
 }
 
 impl SuiteReport {
     pub(crate) fn parse(path: &'static str, raw: Bytes) -> Result<Self, ProtocolError> {
-        Ok(Self { header: parse_json(path, &raw)?, raw, path, identities: None })
+        Ok(Self { header: parse_json(path, &raw)?, raw, path, spec_identities: None })
     }
 
-    /// Each spec of the suite as `text  (location)`. Only the first report has them, since Ginkgo 2.37.
+    /// Each spec of the suite as `text  (location)`. Empty unless this is a `/suite-will-begin` report from Ginkgo 2.37
+    /// or later.
     pub fn spec_identities(&self) -> &[String] {
-        self.identities.as_deref().unwrap_or_default()
+        self.spec_identities.as_deref().unwrap_or_default()
     }
 
     /// Parses the embedded spec reports, in the order in which the specs ran.

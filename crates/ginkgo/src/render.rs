@@ -1,6 +1,6 @@
 //! Writes the result files of a target (one cluster configuration under test): the log ([`console`]), the JUnit file
 //! ([`junit`]), and the merged report ([`json`]). They match, byte for byte, the output of the `reporters` package in
-//! the Ginkgo version that the suite was built with ([`Dialect`]).
+//! the Ginkgo version that the suite was built with ([`ReportDialect`]).
 //!
 //! No report is ever completely in memory. A [`ReportSource`] has a small summary of every spec report in
 //! memory, and loads the full reports one at a time. So it does not matter how much captured output a
@@ -25,10 +25,12 @@ mod source;
 mod timeline;
 mod xml;
 
-pub use dialect::Dialect;
+pub use dialect::ReportDialect;
 pub use error::RenderError;
 pub use matrix::{MatrixTarget, matrix_junit};
 #[doc(hidden)]
 pub use palette::Palette;
-pub use settings::{Settings, Verbosity};
+pub use settings::{ConsoleSettings, Verbosity};
 pub use source::{MemorySource, ReportSource};
+
+pub use crate::compat::render_names::*;

@@ -3,8 +3,8 @@
 //! dry run report.
 //!
 //! A seed only decides the order of a suite, by the rules in [`order`](crate::order). Patterns only decide which specs
-//! are selected. But a suite's own code may look at either, and Go reads a few patterns differently. So callers check
-//! the prediction against what the suite reports.
+//! are selected. But a suite's code may read the seed or the patterns, and Go's regex syntax differs slightly from
+//! Rust's. So callers check the prediction against what the suite reports.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -16,19 +16,20 @@ use serde_json::{Map, Value};
 
 use crate::argv::SuiteOptions;
 use crate::catalog::{Catalog, CatalogInputs, SpecIndex};
-use crate::conclude::conclude;
+pub use crate::compat::reorder_names::*;
+use crate::conclude::infer_spec_order;
 use crate::dryrun::{DryRun, Selection, report_from_probe};
-use crate::order::{Order, explanations};
+use crate::order::{ObservedOrder, guess_ordered_containers};
 use crate::priority::{self, inferred_priority};
 use crate::probe::{ListedSpec, ProbeOutcome};
 use crate::protocol::{PreRunStats, SuiteReport};
 use crate::spec::SpecState;
 
-/// Predicts the catalog and the dry run's report for another seed. `earlier` and `report` must come from a discovery of
-/// the same binary, whose options differed at most in focus and skip. Returns `None` if the new order cannot be derived
-/// with certainty.
+/// Predicts the catalog and the dry run's report for `seed` and `options`. `earlier` and `report` must come from a
+/// discovery of the same binary, with the same options apart from focus and skip. Returns `None` if the new order
+/// cannot be derived with certainty.
 #[must_use]
-pub fn reorder(
+pub fn predict_discovery(
     earlier: &Catalog,
     report: &Bytes,
     options: &SuiteOptions,
@@ -43,11 +44,12 @@ pub fn reorder(
         reselect(&mut probe, earlier, options)?;
     }
     let probe = reshuffle(&probe, seed)?;
-    let conclusion = conclude(seed, std::slice::from_ref(&probe)).ok()?;
-    let report = report_from_probe(&probe, &conclusion.alone, options.interceptor_mode()).ok()?;
-    let catalog = Catalog::join(CatalogInputs {
+    let inferred_order = infer_spec_order(seed, std::slice::from_ref(&probe)).ok()?;
+    let report =
+        report_from_probe(&probe, &inferred_order.alone, options.interceptor_mode()).ok()?;
+    let catalog = Catalog::from_discovery(CatalogInputs {
         suite_digest: earlier.suite_digest.clone(),
-        arguments: multibeam_model::secrets::redact_arguments(&options.effective(seed)),
+        arguments: multibeam_model::secrets::redact_arguments(&options.identifying_args(seed)),
         seed,
         ginkgo: earlier.ginkgo,
         suite_version: earlier.suite_version.clone(),
@@ -55,7 +57,7 @@ pub fn reorder(
         own_settings: earlier.own_settings.clone(),
         dry_run: &DryRun::parse(&report).ok()?,
         probe: &probe,
-        lasting: &conclusion.lasting,
+        lasting: &inferred_order.lasting,
     });
     Some((catalog.ok()?, report))
 }
@@ -65,13 +67,15 @@ pub fn reorder(
 #[must_use]
 pub fn has_same_options(earlier: &Catalog, options: &SuiteOptions) -> bool {
     earlier.arguments
-        == multibeam_model::secrets::redact_arguments(&options.effective(earlier.seed))
+        == multibeam_model::secrets::redact_arguments(&options.identifying_args(earlier.seed))
 }
 
-/// Selects the specs of a probe by the focus and the skip of `options`, as Ginkgo does.
+/// Marks the probe's specs as selected or not by the focus and skip patterns of `options`, as Ginkgo would. Returns
+/// `None` if the selection cannot be predicted, or is empty.
 fn reselect(probe: &mut ProbeOutcome, earlier: &Catalog, options: &SuiteOptions) -> Option<()> {
-    let has_own_filters = earlier.programmatic_focus || !earlier.filters.label_filter.is_empty();
-    if has_own_filters || !options.selects_only_by_text() {
+    let has_non_text_filters =
+        earlier.programmatic_focus || !earlier.filters.label_filter.is_empty();
+    if has_non_text_filters || !options.selects_only_by_text() {
         return None;
     }
     let [focus, skip] =
@@ -94,8 +98,8 @@ fn reselect(probe: &mut ProbeOutcome, earlier: &Catalog, options: &SuiteOptions)
         ("SkipStrings", to_json_list(&options.skip)),
     ];
     probe.suite = rewrite_suite_report(&probe.suite, config, stats)?;
-    if earlier.ginkgo.exact.is_some_and(priority::is_hidden) {
-        priority::infer(std::slice::from_mut(probe)).ok()?;
+    if earlier.ginkgo.exact.is_some_and(priority::has_unreported_priorities) {
+        priority::infer_priorities(std::slice::from_mut(probe)).ok()?;
     }
     // Leave an empty selection to a real discovery, which can explain it to the user.
     (stats.specs_that_will_run > 0).then_some(())
@@ -107,7 +111,7 @@ fn reconstruct_probe(earlier: &Catalog, report: &Bytes) -> Option<ProbeOutcome> 
     if dry_run.specs.len() != earlier.specs.len() {
         return None;
     }
-    let listed = |index: &SpecIndex| {
+    let to_listed_spec = |index: &SpecIndex| {
         let spec = &dry_run.specs[index.0 as usize];
         let selected = spec.selection() == Selection::Selected;
         ListedSpec { header: spec.header.clone(), raw: spec.raw.clone(), selected, questions: 0 }
@@ -116,22 +120,27 @@ fn reconstruct_probe(earlier: &Catalog, report: &Bytes) -> Option<ProbeOutcome> 
     let reports: Vec<&RawValue> = serde_json::from_slice(report).ok()?;
     let suite = report.slice_ref(reports.first()?.get().as_bytes());
     Some(ProbeOutcome {
-        parallel: earlier.groups.iter().map(|group| group.iter().map(listed).collect()).collect(),
-        serial: serial.map(|(index, _)| listed(&index)).collect(),
+        parallel: earlier
+            .groups
+            .iter()
+            .map(|group| group.iter().map(to_listed_spec).collect())
+            .collect(),
+        serial: serial.map(|(index, _)| to_listed_spec(&index)).collect(),
         suite: SuiteReport::parse("/suite-will-begin", suite).ok()?,
     })
 }
 
 /// Predicts the probe's result for another seed.
 fn reshuffle(probe: &ProbeOutcome, seed: i64) -> Option<ProbeOutcome> {
-    let order = Order::of(probe);
+    let order = ObservedOrder::from_probe(probe);
     let orders = [order];
-    let guesses = explanations(&orders).ok()?;
-    // Each guess is a possible set of Ordered containers. Several guesses would give different orders.
+    let guesses = guess_ordered_containers(&orders).ok()?;
+    // Each guess is a possible set of Ordered containers, and gives a different order. So a prediction needs exactly
+    // one guess.
     let [ordered] = &guesses[..] else { return None };
     let listed: Vec<&ListedSpec> = probe.specs().collect();
     let (mut parallel, mut serial) = (Vec::<Vec<ListedSpec>>::new(), Vec::new());
-    for (is_serial, specs) in orders[0].shuffled(ordered, seed) {
+    for (is_serial, specs) in orders[0].shuffled_groups(ordered, seed) {
         let specs = listed[specs].iter().map(|listed| (*listed).clone());
         if is_serial { serial.extend(specs) } else { parallel.push(specs.collect()) }
     }

@@ -22,10 +22,12 @@ pub use spec::{
     ReportEntry, SpecEvent, SpecReport, TimelineLocation,
 };
 pub use stream::read_reports;
-pub use substitute::Substitute;
+pub use substitute::SyntheticOutcome;
 pub use suite::{PreRunStats, Report, SuiteConfig, SuiteHeader, parse_reports};
 pub use summary::SpecSummary;
 pub use time::GoTime;
+
+pub use crate::compat::report_names::*;
 
 /// Why a report could not be read.
 #[derive(Debug, thiserror::Error)]

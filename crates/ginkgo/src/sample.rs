@@ -3,9 +3,10 @@
 
 use serde_json::json;
 
-use crate::admission::Admission;
+use crate::admission::DiscoveryRecord;
 use crate::argv::Filters;
 use crate::catalog::{Catalog, FORMAT, GroupIndex, Placement, Spec, SpecIndex};
+pub use crate::compat::sample_names::*;
 use crate::dryrun::{PreRunStats, Selection};
 use crate::spec::CodeLocation;
 use crate::version::{GinkgoVersion, Version};
@@ -50,9 +51,9 @@ pub fn catalog<'a>(names: impl IntoIterator<Item = &'a str>) -> Catalog {
     }
 }
 
-/// The stored form of a catalog and its dry run report (an [`Admission`]), for specs with these names.
+/// An encoded [`DiscoveryRecord`] (a catalog and its dry run report) for specs with these names.
 #[must_use]
-pub fn admission<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<u8> {
+pub fn encoded_discovery_record<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<u8> {
     let catalog = catalog(names);
     let reports = catalog.specs.iter();
     let reports = reports
@@ -62,7 +63,7 @@ pub fn admission<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<u8> {
         "SuiteConfig": {"RandomSeed": catalog.seed},
         "SpecReports": reports.collect::<Vec<_>>(),
     }]);
-    Admission::encode(&catalog, dry_run.to_string().as_bytes())
+    DiscoveryRecord::encode(&catalog, dry_run.to_string().as_bytes())
 }
 
 #[cfg(test)]
@@ -70,8 +71,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_sample_can_be_read_like_a_real_admission() {
-        let read = Admission::decode(&admission(["a", "b"]).into()).unwrap();
+    fn a_sample_decodes_like_a_real_discovery_record() {
+        let read = DiscoveryRecord::decode(&encoded_discovery_record(["a", "b"]).into()).unwrap();
         assert_eq!(read.catalog, catalog(["a", "b"]));
         assert_eq!(read.dry_run.specs.len(), 2);
     }

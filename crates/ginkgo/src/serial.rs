@@ -5,9 +5,10 @@
 //! are shuffled one by one. So two serial specs are kept together if the second follows the first in
 //! *every* known order, in the same outermost container.
 //!
-//! This rule never splits an Ordered container, but may keep unrelated specs together. After a shuffle of n groups, two
-//! neighbours remain adjacent with a probability of about 1/n. So about one false pair survives one extra order, and
-//! 1/n pairs survive two. False pairs only spread specs across clusters slightly less evenly.
+//! This rule never splits an Ordered container, but may keep unrelated specs together by chance. Among n unrelated
+//! specs, each of the roughly n adjacent pairs survives a shuffle with a probability of about 1/n. So about one false
+//! pair is left after one extra shuffle, and usually none after two. A false pair only makes the distribution of specs
+//! across clusters slightly less even.
 
 use std::collections::BTreeSet;
 
@@ -16,10 +17,10 @@ use crate::spec::{SpecHeader, SpecKey};
 
 /// Pairs of specs in the same outermost container, where the second directly follows the first.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Neighbours(BTreeSet<(SpecKey, SpecKey)>);
+pub struct AdjacentSpecPairs(BTreeSet<(SpecKey, SpecKey)>);
 
-impl Neighbours {
-    /// The neighbours in an order of specs.
+impl AdjacentSpecPairs {
+    /// Collects the adjacent pairs in an order of specs.
     pub fn of<'a>(order: impl IntoIterator<Item = &'a SpecHeader>) -> Self {
         let mut pairs = BTreeSet::new();
         let mut previous: Option<&SpecHeader> = None;
@@ -32,7 +33,7 @@ impl Neighbours {
         Self(pairs)
     }
 
-    /// Keeps only the pairs that are also neighbours in `other`.
+    /// Keeps only the pairs that are also adjacent in `other`.
     pub fn intersect(&mut self, other: &Self) {
         self.0.retain(|pair| other.0.contains(pair));
     }
@@ -43,11 +44,12 @@ impl Neighbours {
     }
 }
 
-/// Finds the pairs of specs that are adjacent in every order, by comparing more shuffled orders. After two comparisons,
-/// about 1/n pairs among n specs are still adjacent by chance, which only matters for small suites.
+/// Finds the *stable* pairs of specs: those that are adjacent in every shuffled order. Two extra orders are usually
+/// enough, because a false pair then remains with a probability of only about 1/n for n specs. The search continues, up
+/// to a limit, while each new order still removes pairs.
 #[derive(Debug)]
 pub struct StablePairSearch {
-    pairs: Neighbours,
+    pairs: AdjacentSpecPairs,
     /// How many further orders were compared.
     orders_compared: i64,
     /// Whether the last comparison removed pairs.
@@ -58,12 +60,13 @@ impl StablePairSearch {
     const MAX_ORDERS: i64 = 4;
 
     /// Starts with the pairs of the orders that are already known.
-    pub fn new(pairs: Neighbours) -> Self {
+    pub fn new(pairs: AdjacentSpecPairs) -> Self {
         Self { pairs, orders_compared: 0, changed: true }
     }
 
     /// The number of the next order to compare, from 1; `None` if no more are needed.
-    pub fn next(&self) -> Option<i64> {
+    #[doc(hidden)]
+    pub fn next_order_number(&self) -> Option<i64> {
         let needs_more = !self.pairs.is_empty()
             && self.orders_compared < Self::MAX_ORDERS
             && (self.orders_compared < 2 || self.changed);
@@ -71,7 +74,8 @@ impl StablePairSearch {
     }
 
     /// Keeps only the pairs that are also adjacent in `order`.
-    pub fn look_at(&mut self, order: &Neighbours) {
+    #[doc(hidden)]
+    pub fn retain_adjacent_in(&mut self, order: &AdjacentSpecPairs) {
         let before = self.pairs.0.len();
         self.pairs.intersect(order);
         self.changed = self.pairs.0.len() != before;
@@ -79,7 +83,7 @@ impl StablePairSearch {
     }
 
     /// The pairs that are left.
-    pub fn pairs(self) -> Neighbours {
+    pub fn pairs(self) -> AdjacentSpecPairs {
         self.pairs
     }
 }
@@ -94,12 +98,13 @@ fn share_container(a: &SpecHeader, b: &SpecHeader) -> bool {
     }
 }
 
-/// Splits the serial list into groups that must stay together: stable pairs, and adjacent specs with the same text.
-/// Each group is a contiguous range of indexes into `serial`, because process 1 runs that list in order. Specs with the
-/// same text that are further apart are in different groups, which the scheduler keeps together.
+/// Splits the serial list into groups that must run on one cluster. Two neighbours share a group if they are in
+/// `stable_pairs`, or have the same text. Each group is a contiguous range of indexes into `serial`, because process 1
+/// runs that list in order. So non-adjacent specs with the same text are in different groups, and the scheduler is
+/// responsible for keeping those groups together.
 pub fn groups<'a>(
     serial: impl IntoIterator<Item = &'a SpecHeader>,
-    stable_pairs: &Neighbours,
+    stable_pairs: &AdjacentSpecPairs,
 ) -> Vec<Vec<usize>> {
     let keys = Vec::from_iter(serial.into_iter().map(SpecHeader::key).enumerate());
     let chunks = keys.chunk_by(|(_, a), (_, b)| {
@@ -127,10 +132,10 @@ mod tests {
         }
     }
 
-    fn stable_pairs(orders: &[Vec<SpecHeader>]) -> Neighbours {
-        let mut neighbours = Neighbours::of(&orders[0]);
+    fn stable_pairs(orders: &[Vec<SpecHeader>]) -> AdjacentSpecPairs {
+        let mut neighbours = AdjacentSpecPairs::of(&orders[0]);
         for order in &orders[1..] {
-            neighbours.intersect(&Neighbours::of(order));
+            neighbours.intersect(&AdjacentSpecPairs::of(order));
         }
         neighbours
     }
@@ -153,7 +158,10 @@ mod tests {
     #[test]
     fn groups_keep_the_order_of_the_list_when_specs_have_the_same_text() {
         let order = vec![spec(1, "same"), spec(2, "b"), spec(3, "same"), spec(4, "same")];
-        assert_eq!(groups(&order, &Neighbours(BTreeSet::new())), [vec![0], vec![1], vec![2, 3]]);
+        assert_eq!(
+            groups(&order, &AdjacentSpecPairs(BTreeSet::new())),
+            [vec![0], vec![1], vec![2, 3]]
+        );
     }
 
     proptest! {

@@ -120,7 +120,7 @@ go_structs! {
         pub run_time: i64,
         /// Number of the process that reported the spec.
         pub parallel_process: u32,
-        /// How often the spec can run until it passes, according to its own decorator.
+        /// The maximum number of attempts that the spec's own `FlakeAttempts` decorator allows.
         pub max_flake_attempts: i64,
         /// Set for a failure and for Skip().
         pub failure: Option<Failure>,
@@ -138,9 +138,11 @@ impl SpecHeader {
         self.failure.as_ref().map(|failure| failure.message.as_str())
     }
 
-    /// Whether Ginkgo did not run the spec at all: it is `skipped` without a `Failure`. Skip() always records a
-    /// `Failure`, even with an empty message. So a *selected* spec with such a report does not have an outcome yet.
-    pub fn was_passed_over(&self) -> bool {
+    /// Whether Ginkgo did not run the spec at all: it is `skipped` without a `Failure`. By contrast, a spec that runs
+    /// and calls `Skip()` always has a `Failure`, even if the message is empty. If this returns true for a selected
+    /// spec, the spec still has to be run.
+    #[doc(hidden)]
+    pub fn was_skipped_without_running(&self) -> bool {
         self.state == SpecState::Skipped && self.failure.is_none()
     }
 
@@ -233,10 +235,15 @@ mod tests {
     #[test]
     fn skip_with_a_message_is_an_outcome() {
         let parse = |json| serde_json::from_str::<SpecHeader>(json).unwrap();
-        assert!(parse(r#"{"State":"skipped"}"#).was_passed_over());
-        assert!(!parse(r#"{"State":"skipped","Failure":{"Message":"no"}}"#).was_passed_over());
-        assert!(!parse(r#"{"State":"skipped","Failure":{"Message":""}}"#).was_passed_over());
-        assert!(!parse(r#"{"State":"passed"}"#).was_passed_over());
+        assert!(parse(r#"{"State":"skipped"}"#).was_skipped_without_running());
+        assert!(
+            !parse(r#"{"State":"skipped","Failure":{"Message":"no"}}"#)
+                .was_skipped_without_running()
+        );
+        assert!(
+            !parse(r#"{"State":"skipped","Failure":{"Message":""}}"#).was_skipped_without_running()
+        );
+        assert!(!parse(r#"{"State":"passed"}"#).was_skipped_without_running());
     }
 
     #[test]

@@ -16,7 +16,8 @@ pub fn split_alternatives(pattern: &str) -> Vec<&str> {
             ('\\', _) => is_escaped = true,
             ('[', None) => class_start = Some(index),
             (']', Some(open)) => {
-                // `]` is a class member in `[]a]`, and the first `]` in `[[:alpha:]]` ends only the name.
+                // Not every `]` closes the character class: a leading one is a literal (`[]a]`), and the first one in
+                // `[[:alpha:]]` closes only `[:alpha:]`.
                 let members = &pattern[open + 1..index];
                 let class_continues = ["", "^"].contains(&members)
                     || members.ends_with(':') && members.contains("[:");
@@ -56,7 +57,8 @@ pub struct SpecPatternMatcher<'a> {
 }
 
 impl<'a> SpecPatternMatcher<'a> {
-    /// `description` is the first argument of `RunSpecs`. `None` for the few patterns that only Go can read.
+    /// Compiles `pattern`. `description` is the suite description passed to `RunSpecs`. Returns `None` if the pattern
+    /// uses Go regex syntax that Rust's regex engine rejects.
     #[must_use]
     pub fn new(pattern: &str, description: &'a str) -> Option<Self> {
         Some(Self { regex: Regex::new(pattern).ok()?, suite_description: description })

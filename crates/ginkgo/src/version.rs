@@ -40,8 +40,8 @@ impl Version {
         numbers.next().is_none().then_some(version)
     }
 
-    /// Finds the version in the output of a dry run (see
-    /// [`SuiteOptions::dry_run`](crate::argv::SuiteOptions::dry_run)).
+    /// Finds the version in the deprecation warning at the end of a suite's output. Multibeam triggers that warning on
+    /// purpose, by passing a deprecated flag when it lists the specs.
     pub fn in_output(output: &str) -> Option<Self> {
         let (_, rest) = output.rsplit_once("ACK_GINKGO_DEPRECATIONS=")?;
         let end = rest.find(|c: char| !c.is_ascii_alphanumeric() && !"._+-".contains(c));
@@ -83,12 +83,12 @@ const VERSION_MARKER_KEYS: [(&str, Version); 7] = [
 /// A suite's Ginkgo version: a range, and the exact version if it is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GinkgoVersion {
-    /// The version that the suite reports itself, unless the keys of its report contradict it. A fork can
-    /// have any number.
+    /// The version that the suite prints, if it is within the range below. The check is needed because a fork of Ginkgo
+    /// can claim any version.
     pub exact: Option<Version>,
-    /// The oldest release whose reports have all the keys that were found.
+    /// The lower bound: the oldest release that writes all the JSON keys found in the suite's report.
     pub at_least: Version,
-    /// The first release whose reports have a key that is missing.
+    /// The exclusive upper bound: the first later release that added a JSON key that the suite's report lacks.
     pub below: Option<Version>,
 }
 
@@ -108,7 +108,7 @@ impl GinkgoVersion {
         Self { exact: None, at_least, below }
     }
 
-    /// Adds the version that the suite reports itself, if it agrees with the keys.
+    /// Sets the exact version, unless it is outside the inferred range.
     pub fn with_exact(mut self, exact: Option<Version>) -> Self {
         self.exact = exact.filter(|exact| {
             *exact >= self.at_least && self.below.is_none_or(|below| *exact < below)
@@ -117,14 +117,15 @@ impl GinkgoVersion {
     }
 
     /// The exact version, or else the oldest possible one.
-    pub fn effective(&self) -> Version {
+    #[doc(hidden)]
+    pub fn exact_or_oldest(&self) -> Version {
         self.exact.unwrap_or(self.at_least)
     }
 
     /// Whether the processes of a suite can have different orders of specs, if it creates them while
     /// iterating over a Go map. Ginkgo sorts specs by their text only since 2.7.
     pub fn order_may_vary(&self) -> bool {
-        self.effective() < Version::new(2, 7, 0)
+        self.exact_or_oldest() < Version::new(2, 7, 0)
     }
 }
 
@@ -177,8 +178,14 @@ mod tests {
     #[test]
     fn a_version_that_the_keys_contradict_is_dropped() {
         let keys = GinkgoVersion::from_keys(|key| key != "SleepOnFailure");
-        assert_eq!(keys.with_exact(Version::parse("2.28.3")).effective(), Version::new(2, 28, 3));
-        assert_eq!(keys.with_exact(Version::parse("2.6.1")).effective(), Version::new(2, 28, 0));
+        assert_eq!(
+            keys.with_exact(Version::parse("2.28.3")).exact_or_oldest(),
+            Version::new(2, 28, 3)
+        );
+        assert_eq!(
+            keys.with_exact(Version::parse("2.6.1")).exact_or_oldest(),
+            Version::new(2, 28, 0)
+        );
         assert_eq!(keys.with_exact(Version::parse("2.40.0")).exact, None);
     }
 }

@@ -17,6 +17,8 @@ pub(crate) fn read_archived_runs(
     unpack_and_read(location, &mut Unpacker::default(), 1, now)
 }
 
+/// Unpacks an archive into a temporary directory, and reads all runs in it, including those in nested archives. Returns
+/// `None` if none of them is a Multibeam run ([`RunLocationKind::Own`]).
 fn unpack_and_read(
     archive: &RunLocation,
     unpacker: &mut Unpacker,
@@ -32,7 +34,8 @@ fn unpack_and_read(
         return Err(io_error(io::Error::other("it is nested too deeply in archives")));
     }
     let scratch = ScratchDir::new().map_err(io_error)?;
-    // The archive may have the files of one run without their directory.
+    // Unpack into a subdirectory named after the archive. If a run's files are at the top level of the archive, that
+    // subdirectory serves as the run's directory.
     let root = scratch.0.join(path.file_name().unwrap_or(Path::new("run").as_os_str()));
     fs::create_dir(&root).and_then(|()| unpacker.unpack(path, &root)).map_err(io_error)?;
     let mut discovered = match recorded::find(&root) {
@@ -45,7 +48,7 @@ fn unpack_and_read(
         has_multibeam_run |= nested_runs.is_some() || location.kind == RunLocationKind::Own;
         let read_single = || {
             recorded::read_with_metadata(location, now)
-                .unwrap_or_else(|cause| location.unreadable(cause, now))
+                .unwrap_or_else(|cause| location.placeholder_for_unreadable(cause, now))
         };
         runs.extend(nested_runs.unwrap_or_else(|| vec![read_single()]));
     }

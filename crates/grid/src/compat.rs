@@ -6,11 +6,11 @@ mod methods;
 use crate::digest::Digest;
 use crate::gate_report::GateReport;
 use crate::grid::Grid;
-use crate::show::html::Link;
+use crate::show::html::ReportUrlLookup;
 
 /// Renders the grid as a self-contained HTML page.
 #[must_use]
-pub fn page(grid: &Grid<'_>, digest: &Digest, link: Link<'_>) -> String {
+pub fn page(grid: &Grid<'_>, digest: &Digest, link: ReportUrlLookup<'_>) -> String {
     GateReport::from(digest).render_html(grid, link)
 }
 
@@ -36,13 +36,31 @@ pub fn junit(grid: &Grid<'_>, digest: &Digest) -> String {
 // Released names of renamed items, grouped by the module that exports them.
 
 pub(crate) mod root_names {
+    pub use crate::TrendThresholds as Rules;
+    pub use crate::digest::{NewFailureGroup as Cause, TestClassification as Kind};
     pub use crate::digest::{TargetDigest as TargetNews, TestDigest as TestNews};
     pub use crate::load::LoadedResults as Loaded;
+    pub use crate::notes::KnownFailureNotes as Notes;
     pub use crate::query::GridQuery as Wanted;
     pub use crate::results::CellOutcome as Sign;
+    pub use crate::results::{ColumnCopier as Import, ColumnStatus as End};
     pub use crate::series::header::ColumnHeader as Head;
 }
 
 pub(crate) mod stored_names {
+    pub use crate::stored::FileFingerprint as FileMark;
     pub use crate::stored::ResultsCache as Stored;
+}
+
+pub(crate) mod show_html_names {
+    pub use crate::show::html::{
+        ReportUrlLookup as Link, encode_url_component as encoded, relative_url as address,
+    };
+}
+
+pub(crate) mod show_words_names {
+    pub use crate::show::words::{
+        describe_change as change, describe_test as test, format_date_time as date,
+        format_times as times,
+    };
 }

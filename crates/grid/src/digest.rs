@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::compare;
 use multibeam_compare::input::{Outcome, Run, Target};
-use multibeam_compare::show::words::explanation;
+use multibeam_compare::show::words::describe_explanation;
 use multibeam_model::SpecState;
-use multibeam_reader::Reason;
+use multibeam_reader::IncompleteReason;
 use multibeam_reader::roster::CLUSTER_FACT_PREFIX;
 use serde::Serialize;
 
@@ -27,7 +27,7 @@ pub struct Digest {
     /// Whether there are new consistent failures.
     pub verdict: Verdict,
     /// Groups of tests that started failing together. Consistent failures come first.
-    pub causes: Vec<Cause>,
+    pub causes: Vec<NewFailureGroup>,
     /// The summary of each target.
     pub targets: Vec<TargetDigest>,
 }
@@ -47,7 +47,8 @@ pub enum Verdict {
 /// Tests that fail together in the newest runs, and have not failed before.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Cause {
+#[serde(rename = "Cause")]
+pub struct NewFailureGroup {
     /// What the failing targets have in common; `None` if there is only one target.
     pub explanation: Option<String>,
     /// The counts that support the explanation.
@@ -104,10 +105,11 @@ pub struct TestDigest {
     /// The test's name.
     pub test: String,
     /// The test's classification.
-    pub kind: Kind,
+    pub kind: TestClassification,
     /// The run in which the test started failing, or passing again; `None` for flaky tests.
     pub since: Option<String>,
-    /// The number of failures from the run in `since` onward. For a flaky test, among its `results`.
+    /// How often the test has failed since the run in `since`. For a flaky test, how many of its `results` were
+    /// failures or needed retries.
     pub failures: usize,
     /// How many results a flaky test has.
     pub results: usize,
@@ -120,7 +122,8 @@ pub struct TestDigest {
 /// The classification of a test in a digest, the most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Kind {
+#[serde(rename = "Kind")]
+pub enum TestClassification {
     /// A regression: newly and consistently failing.
     Failing,
     /// Newly failing, but possibly flaky.
@@ -138,12 +141,14 @@ pub enum Kind {
 impl Digest {
     /// Summarizes a grid.
     #[must_use]
-    pub fn of(grid: &Grid<'_>) -> Self {
+    #[doc(hidden)]
+    pub fn from_grid(grid: &Grid<'_>) -> Self {
         let targets: Vec<TargetDigest> = grid.series.iter().map(target_digest).collect();
         // A target that is no longer run never changes, and must not fail the gate forever.
         let fresh: Vec<&TargetDigest> = targets.iter().filter(|target| !target.stale).collect();
-        let has_regression =
-            |target: &&TargetDigest| target.tests.iter().any(|test| test.kind == Kind::Failing);
+        let has_regression = |target: &&TargetDigest| {
+            target.tests.iter().any(|test| test.kind == TestClassification::Failing)
+        };
         let verdict = if fresh.iter().any(has_regression) {
             Verdict::Failed
         } else if fresh.is_empty() || fresh.iter().any(|target| target.unclear.is_some()) {
@@ -155,13 +160,17 @@ impl Digest {
     }
 
     /// The targets that determine the verdict. Stale targets are included only if there are no others.
-    pub fn deciding(&self) -> impl Iterator<Item = &TargetDigest> {
+    #[doc(hidden)]
+    pub fn verdict_targets(&self) -> impl Iterator<Item = &TargetDigest> {
         let all_are_stale = self.targets.iter().all(|target| target.stale);
         self.targets.iter().filter(move |target| all_are_stale || !target.stale)
     }
 
     /// The tests of one kind, each with its target. Excludes stale targets.
-    pub fn tests(&self, kind: Kind) -> impl Iterator<Item = (&TargetDigest, &TestDigest)> {
+    pub fn tests(
+        &self,
+        kind: TestClassification,
+    ) -> impl Iterator<Item = (&TargetDigest, &TestDigest)> {
         let pair_with = move |target| move |test| (target, test);
         let pairs = self
             .targets
@@ -172,10 +181,11 @@ impl Digest {
     }
 }
 
-/// Summarizes a series: one target's table of tests × runs.
+/// Summarizes a series: one target's table of tests × runs. Its runs are indexed newest first, and `row.known` is a
+/// test's entry in the known-failures file.
 fn target_digest(series: &Series<'_>) -> TargetDigest {
     let run_id = |index: usize| series.runs[index].column.run.clone();
-    let newest = series.newest();
+    let newest = series.newest_finished_index();
     let mut tests: Vec<TestDigest> =
         series.tests.iter().filter_map(|row| test_digest(series, row)).collect();
     tests.sort_by(|a, b| (a.kind, &a.test).cmp(&(b.kind, &b.test)));
@@ -183,7 +193,7 @@ fn target_digest(series: &Series<'_>) -> TargetDigest {
         None => Some("no run has ended"),
         Some(reason) => reason.or(series.is_stale.then_some("there is no newer run")),
     };
-    let has_regression = tests.iter().any(|test| test.kind == Kind::Failing);
+    let has_regression = tests.iter().any(|test| test.kind == TestClassification::Failing);
     let inconclusive_reason = inconclusive_reason.map(str::to_owned).or_else(|| {
         let index = unreadable_among_failures(series).filter(|_| !has_regression)?;
         Some(format!("tests fail, and run {}, which may decide how, cannot be read", run_id(index)))
@@ -211,10 +221,10 @@ fn target_digest(series: &Series<'_>) -> TargetDigest {
     }
 }
 
-/// Finds a recent unreadable run after which some test has only failed. That run's results might have made the failure
-/// consistent.
+/// Finds a recent unreadable run that leaves a failure unclassified: some test has failed since that run, and not
+/// passed. If the test also failed in the unreadable run, it might have reached the threshold for a consistent failure.
 fn unreadable_among_failures(series: &Series<'_>) -> Option<usize> {
-    let unreadable = Reason::Unreadable.to_string();
+    let unreadable = IncompleteReason::Unreadable.to_string();
     let is_unreadable =
         |index: &usize| series.runs[*index].state.reason() == Some(unreadable.as_str());
     let first = (0..series.recent).find(is_unreadable)?;
@@ -226,10 +236,12 @@ fn unreadable_among_failures(series: &Series<'_>) -> Option<usize> {
     series.tests.iter().any(|row| row.known.is_none() && fails_since(row)).then_some(first)
 }
 
+/// Compares the recorded properties ("facts") of two runs, such as the suite version and cluster settings. `old` and
+/// `now` are run indices.
 pub(crate) fn changes_between_runs(series: &Series<'_>, old: usize, now: usize) -> Vec<Change> {
     let facts_of = |index: usize| &series.runs[index].column.facts;
     let (old, now) = (facts_of(old), facts_of(now));
-    // A run without results says nothing about its suite or its cluster.
+    // A run without results has no recorded properties. Do not report them all as removed.
     if now.is_empty() {
         return Vec::new();
     }
@@ -263,15 +275,17 @@ fn lines_only_in(
     (!unique.is_empty()).then(|| unique.join(separator))
 }
 
-fn classify(row: &Row<'_>) -> Option<Kind> {
+/// Classifies a test for the digest. `None` if there is nothing to report: the test passes, is no longer run (`Gone`),
+/// or has no result (`Untold`). `Steady` means consistently failing, and `Mended` means fixed.
+fn classify(row: &Row<'_>) -> Option<TestClassification> {
     Some(match row.state {
         State::Passing | State::Gone | State::Untold => return None,
-        State::Mended { .. } => Kind::Mended,
-        _ if row.known.is_some() => Kind::Known,
-        State::Steady { is_new: true, .. } => Kind::Failing,
-        State::Steady { is_new: false, .. } => Kind::Old,
-        State::New { .. } => Kind::New,
-        State::Flaky => Kind::Flaky,
+        State::Mended { .. } => TestClassification::Mended,
+        _ if row.known.is_some() => TestClassification::Known,
+        State::Steady { is_new: true, .. } => TestClassification::Failing,
+        State::Steady { is_new: false, .. } => TestClassification::Old,
+        State::New { .. } => TestClassification::New,
+        State::Flaky => TestClassification::Flaky,
     })
 }
 
@@ -300,13 +314,14 @@ fn test_digest(series: &Series<'_>, row: &Row<'_>) -> Option<TestDigest> {
     })
 }
 
-/// Groups the failures of the newest runs by their explanation. Only groups with new failures are returned.
-fn group_new_failures(grid: &Grid<'_>) -> Vec<Cause> {
+/// Groups the new failures in each target's newest run by failing targets and message, and finds the target labels that
+/// explain each group.
+fn group_new_failures(grid: &Grid<'_>) -> Vec<NewFailureGroup> {
     let newest = grid.series.iter().filter(|series| !series.is_stale);
-    let newest = newest.filter_map(|series| Some((series, series.newest()?)));
+    let newest = newest.filter_map(|series| Some((series, series.newest_finished_index()?)));
     let newest: Vec<(&Series<'_>, usize)> =
         newest.filter(|(series, index)| series.runs[*index].is_counted()).collect();
-    let mut kinds: BTreeMap<(&str, &str), Kind> = BTreeMap::new();
+    let mut kinds: BTreeMap<(&str, &str), TestClassification> = BTreeMap::new();
     for (series, index) in &newest {
         for row in series.tests.iter().filter(|row| row.outcome_at(*index) == CellOutcome::Failed) {
             if let Some(kind) = classify(row) {
@@ -314,7 +329,9 @@ fn group_new_failures(grid: &Grid<'_>) -> Vec<Cause> {
             }
         }
     }
-    let is_new = |kind: &Kind| matches!(kind, Kind::Failing | Kind::New);
+    let is_new = |kind: &TestClassification| {
+        matches!(kind, TestClassification::Failing | TestClassification::New)
+    };
     if !kinds.values().any(is_new) {
         return Vec::new();
     }
@@ -323,10 +340,13 @@ fn group_new_failures(grid: &Grid<'_>) -> Vec<Cause> {
         newest.iter().map(|(series, index)| comparison_target(series, *index, &failing)).collect();
     let run = Run { id: "newest".to_owned(), started: 0, targets };
     let Ok(comparison) = compare(&[run], &[], None) else { return Vec::new() };
-    // Tests with the same message may have been failing for very different lengths of time.
-    let groups =
-        comparison.groups.iter().flat_map(|group| [(group, Kind::Failing), (group, Kind::New)]);
-    let causes = groups.filter_map(|(group, group_kind)| {
+    // Split each group into consistent failures and possible flakes, because tests with the same message may have been
+    // failing for different numbers of runs.
+    let groups = comparison
+        .groups
+        .iter()
+        .flat_map(|group| [(group, TestClassification::Failing), (group, TestClassification::New)]);
+    let failure_groups = groups.filter_map(|(group, group_kind)| {
         let most_urgent_kind = |spec: &str| {
             let kind = |target: &String| kinds.get(&(spec, target.as_str())).copied();
             group.failing.iter().filter_map(kind).min()
@@ -335,21 +355,21 @@ fn group_new_failures(grid: &Grid<'_>) -> Vec<Cause> {
             group.specs.iter().filter(|test| most_urgent_kind(&test.spec) == Some(group_kind));
         let tests = Vec::from_iter(tests.map(|test| test.spec.clone()));
         (!tests.is_empty()).then(|| {
-            let sentences = explanation(group);
+            let sentences = describe_explanation(group);
             let has_several_targets = comparison.targets.len() > 1;
-            Cause {
+            NewFailureGroup {
                 explanation: has_several_targets.then_some(sentences.headline),
                 support: has_several_targets.then_some(sentences.support),
-                steady: group_kind == Kind::Failing,
+                steady: group_kind == TestClassification::Failing,
                 tests,
                 targets: group.failing.clone(),
                 message: group.message.clone(),
             }
         })
     });
-    let mut causes: Vec<Cause> = causes.collect();
-    causes.sort_by_key(|cause| !cause.steady);
-    causes
+    let mut failure_groups: Vec<NewFailureGroup> = failure_groups.collect();
+    failure_groups.sort_by_key(|failure_group| !failure_group.steady);
+    failure_groups
 }
 
 /// Converts the results of `tests` in one run into the input of a comparison.

@@ -1,4 +1,5 @@
-//! The reasons why `multibeam grid --gate` does not pass. Every output format shows them.
+//! The reasons why `multibeam grid --gate`, which passes or fails a CI job based on the test history, does not pass.
+//! Every output format shows them.
 
 use std::fmt;
 
@@ -8,7 +9,7 @@ use serde::Serialize;
 use crate::digest::Verdict;
 use crate::grid::Grid;
 use crate::history::{Histories, RunFileListing, TargetRunHistory};
-use crate::results::End;
+use crate::results::ColumnStatus;
 
 pub(crate) const FIX_JOB_HINT: &str =
     "fix the job and run it again, or remove the target from the run file";
@@ -32,7 +33,7 @@ pub struct GateBlocker {
 #[derive(Clone, Debug)]
 pub(crate) struct InconclusiveTarget {
     pub(crate) blocker: GateBlocker,
-    /// Whether this blocks only a strict gate.
+    /// Whether this blocks the gate only in strict mode, which also requires that all targets and specs have run.
     pub(crate) is_strict_only: bool,
 }
 
@@ -43,7 +44,7 @@ impl InconclusiveTarget {
         let records = histories
             .values()
             .flat_map(|target| &target.runs)
-            .filter_map(|run| run.recorded.as_ref());
+            .filter_map(|run| run.metadata.as_ref());
         let partial_run =
             records.max_by_key(|run| run.created).filter(|run| run.scope == MatrixScope::Target);
         let listed =
@@ -56,9 +57,11 @@ impl InconclusiveTarget {
         missing.collect()
     }
 
+    /// Checks whether a target's newest finished run is too old, incomplete, only one shard, or from a job that failed
+    /// outside its tests. Targets that were removed from the run file (`Retired`) are exempt.
     pub(crate) fn from_history(history: &TargetRunHistory<'_>, grid: &Grid<'_>) -> Option<Self> {
         let run = history.newest_finished_run()?;
-        let (column, recorded) = (&run.column, run.recorded.as_ref()?);
+        let (column, metadata) = (&run.column, run.metadata.as_ref()?);
         let (message, hint, is_strict_only) =
             match (history.run_file_listing, column.is_stale(&grid.rules, grid.now), &column.end) {
                 (RunFileListing::Retired, ..) | (RunFileListing::Unknown, true, _) => return None,
@@ -70,13 +73,13 @@ impl InconclusiveTarget {
                     FIX_JOB_HINT,
                     false,
                 ),
-                (.., End::Incomplete(reason)) => (reason.clone(), FIX_JOB_HINT, false),
-                _ if recorded.scope == MatrixScope::Shard => (
+                (.., ColumnStatus::Incomplete(reason)) => (reason.clone(), FIX_JOB_HINT, false),
+                _ if metadata.scope == MatrixScope::Shard => (
                     format!("run {} is only one shard", column.run),
                     "add the shards to the history with `multibeam merge`",
                     true,
                 ),
-                _ => (recorded.objection.clone()?, FIX_JOB_HINT, true),
+                _ => (metadata.job_failure_reason.clone()?, FIX_JOB_HINT, true),
             };
         Some(Self { blocker: GateBlocker::unknown(&column.target, message, hint), is_strict_only })
     }

@@ -11,14 +11,14 @@ use multibeam_compare::gaps::{
 use multibeam_model::spec_text::matches_query;
 use multibeam_reader::roster::NoResultCause;
 
-use crate::digest::{Digest, Kind, TargetDigest, TestDigest, changes_between_runs};
+use crate::digest::{Digest, TargetDigest, TestClassification, TestDigest, changes_between_runs};
 use crate::gate::{GateBlocker, InconclusiveTarget};
 use crate::grid::Grid;
 use crate::history::{Histories, RunFileListing, build_target_histories};
-use crate::notes::{Notes, TargetIdentity};
+use crate::notes::{KnownFailureNotes, TargetIdentity};
 use crate::query::GridQuery;
 use crate::renames::Renames;
-use crate::results::{ColumnResults, End, Outcome, Results};
+use crate::results::{ColumnResults, ColumnStatus, Outcome, Results};
 
 /// The findings of a grid, with a method for each output format.
 #[derive(Clone, Debug)]
@@ -40,14 +40,20 @@ impl GateReport {
     /// Builds the report for a grid. `results`, `query`, and `notes` (the known failures) must be the values that the
     /// grid was built from.
     #[must_use]
-    pub fn new(grid: &Grid<'_>, results: &Results, query: &GridQuery, notes: &Notes) -> Self {
+    pub fn new(
+        grid: &Grid<'_>,
+        results: &Results,
+        query: &GridQuery,
+        notes: &KnownFailureNotes,
+    ) -> Self {
         let mut histories = build_target_histories(results, query);
         let is_unfiltered = query.targets.is_empty() && query.labels.is_empty();
         let mut inconclusive =
             if is_unfiltered { InconclusiveTarget::find_never_run(&histories) } else { Vec::new() };
         histories.retain(|_, target| {
             target.runs.retain(|run| {
-                run.column.end != End::Running && query.series_of(&run.column).is_some()
+                run.column.end != ColumnStatus::Running
+                    && query.series_name_for(&run.column).is_some()
             });
             !target.runs.is_empty()
         });
@@ -59,12 +65,12 @@ impl GateReport {
             histories.values().filter_map(|target| InconclusiveTarget::from_history(target, grid)),
         );
         let gaps = find_coverage_gaps(grid, results, histories, query, notes);
-        let mut digest = Digest::of(grid);
+        let mut digest = Digest::from_grid(grid);
         for target in digest.targets.iter_mut().filter(|target| retired.contains(&target.name)) {
             target.unclear = Some("retired: the run file no longer has this target".to_owned());
         }
-        // If specs stopped running but nothing failed, the newest run counts as good, and so has no baseline. Compare
-        // it with the last run that had those specs.
+        // Changes are normally shown relative to the last run without failures. If specs stopped running but nothing
+        // failed, that is the newest run itself, so use the last run that still ran those specs.
         let without_baseline = grid
             .series
             .iter()
@@ -78,7 +84,7 @@ impl GateReport {
             let last_runs = BTreeSet::from_iter(lost.map(|(group, _)| &group.last_run));
             let baseline =
                 series.runs.iter().position(|header| last_runs.contains(&header.column.run));
-            if let Some((baseline, newest)) = baseline.zip(series.newest()) {
+            if let Some((baseline, newest)) = baseline.zip(series.newest_finished_index()) {
                 target_digest.compared_with = Some(series.runs[baseline].column.run.clone());
                 target_digest.changes = changes_between_runs(series, baseline, newest);
             }
@@ -121,7 +127,7 @@ impl GateReport {
     /// longer runs counts as stopped instead.
     pub(crate) fn old_failures(&self) -> Vec<(&TargetDigest, &TestDigest)> {
         let mut stopped = BTreeMap::new();
-        let old = self.digest.tests(Kind::Old).filter(|(target, test)| {
+        let old = self.digest.tests(TestClassification::Old).filter(|(target, test)| {
             let names = || {
                 BTreeSet::from_iter(
                     self.gaps.stopped_specs_in(&target.name).into_iter().map(|(_, name)| name),
@@ -162,13 +168,14 @@ impl From<&Digest> for GateReport {
     }
 }
 
-/// Gaps are per target, even in a grid grouped by label: a spec is lost even if another target still runs it.
+/// Finds the specs that stopped running or never run. Each target is checked separately, even if the grid merges
+/// targets by label, so a spec is reported even if another target still runs it.
 fn find_coverage_gaps(
     grid: &Grid<'_>,
     results: &Results,
     mut targets: Histories<'_>,
     query: &GridQuery,
-    notes: &Notes,
+    notes: &KnownFailureNotes,
 ) -> CoverageGaps {
     targets.retain(|_, target| {
         target.run_file_listing != RunFileListing::Retired
@@ -200,17 +207,18 @@ fn find_coverage_gaps(
     gaps
 }
 
+/// Converts a stored run into the input for gap detection: which specs ran, and why the others did not.
 fn run_coverage<'a>(
     run: &'a ColumnResults,
     renames: &Renames,
     results: &'a Results,
 ) -> RunCoverage<'a> {
     let name = |text| results.text(renames.newest_name(text));
-    let selected = run.cells.iter().filter(|cell| !cell.is_node).map(|cell| {
+    let selected = run.cells.iter().filter(|cell| !cell.is_suite_node).map(|cell| {
         let outcome = match &cell.outcome {
             Outcome::Passed | Outcome::Retried => SelectedOutcome::Passed,
-            Outcome::Failed(..) if cell.is_listed => SelectedOutcome::Failed,
-            Outcome::Failed(..) => SelectedOutcome::FailedUnlisted,
+            Outcome::Failed(..) if cell.is_in_full_listing => SelectedOutcome::Failed,
+            Outcome::Failed(..) => SelectedOutcome::FailedOutsideRoster,
             Outcome::Skipped(cause) => {
                 SelectedOutcome::NoResult(cause.map(|text| results.text(*text)))
             }
@@ -221,7 +229,7 @@ fn run_coverage<'a>(
     RunCoverage {
         run: &run.column.run,
         selected: BTreeMap::from_iter(selected).into_iter().collect(),
-        recorded: run.recorded.as_ref(),
+        metadata: run.metadata.as_ref(),
         blockers: run
             .cells
             .iter()
@@ -230,6 +238,6 @@ fn run_coverage<'a>(
         filtered: results.text(run.filtered).into(),
         pending: results.text(run.pending).into(),
         filters: &run.filters,
-        is_complete: run.is_whole && !matches!(run.column.end, End::Incomplete(_)),
+        is_complete: run.is_complete && !matches!(run.column.end, ColumnStatus::Incomplete(_)),
     }
 }

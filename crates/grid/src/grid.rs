@@ -4,11 +4,11 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_model::same_tests::same_tests;
-use multibeam_reader::trend::Rules;
+use multibeam_model::same_tests::newest_test_names;
+use multibeam_reader::trend::TrendThresholds;
 
 use crate::history::{RunFileListing, build_target_histories};
-use crate::notes::Notes;
+use crate::notes::KnownFailureNotes;
 use crate::query::GridQuery;
 use crate::results::{ColumnResults, Results, TextId};
 use crate::series::{GridContext, Series};
@@ -19,10 +19,10 @@ pub struct Grid<'a> {
     /// One table per target or label value, sorted by name.
     pub series: Vec<Series<'a>>,
     /// The rules by which the tests were classified.
-    pub rules: Rules,
+    pub rules: TrendThresholds,
     /// When the grid was computed, in nanoseconds since 1970.
     pub now: i64,
-    /// Whether each series is a target, and not a label.
+    /// True if there is one series per target; false if targets are merged by the value of a label.
     pub is_by_target: bool,
 }
 
@@ -34,8 +34,8 @@ impl<'a> Grid<'a> {
     pub fn new(
         results: &'a Results,
         query: &'a GridQuery,
-        notes: &'a Notes,
-        rules: Rules,
+        notes: &'a KnownFailureNotes,
+        thresholds: TrendThresholds,
         now: i64,
     ) -> Self {
         let histories = build_target_histories(results, query);
@@ -47,29 +47,30 @@ impl<'a> Grid<'a> {
         let names = newest_names(results, &columns);
         let mut series: BTreeMap<String, Vec<&'a ColumnResults>> = BTreeMap::new();
         for entry in columns {
-            if let Some(name) = query.series_of(&entry.column) {
+            if let Some(name) = query.series_name_for(&entry.column) {
                 series.entry(name).or_default().push(entry);
             }
         }
-        let text = query.text.as_deref();
+        let name_filter = query.text.as_deref();
         let context = GridContext {
             results,
             histories,
             newest_names: names,
             notes,
-            rules,
-            name_filter: text,
+            thresholds,
+            name_filter,
             now,
         };
         let build_series = |(name, columns): (String, Vec<&'a ColumnResults>)| {
             Series::new(name, &group_by_run(&columns, query.by.is_some()), &context)
         };
         let series = series.into_iter().filter_map(build_series).collect();
-        Self { series, rules, now, is_by_target: query.by.is_none() }
+        Self { series, rules: thresholds, now, is_by_target: query.by.is_none() }
     }
 }
 
-/// Groups the columns of a series by run. A target has one column for each run anyway.
+/// Groups the columns of a series by run. Only a series that merges targets by label can have several columns in one
+/// run.
 fn group_by_run<'a>(
     columns: &[&'a ColumnResults],
     is_by_label: bool,
@@ -92,7 +93,7 @@ fn group_by_run<'a>(
 /// Maps each interned string that names a test to the test's newest name. Other strings map to themselves.
 fn newest_names(results: &Results, columns: &[&ColumnResults]) -> Vec<TextId> {
     let mut names: Vec<TextId> = (0..results.text_count()).map(TextId::from_index).collect();
-    // Most runs have the same tests as the one before, and need no comparison.
+    // Most runs have the same tests, so collect only the distinct lists of names for rename detection.
     let mut lists: Vec<Vec<TextId>> = Vec::new();
     let mut seen: BTreeSet<Vec<TextId>> = BTreeSet::new();
     for entry in columns {
@@ -106,9 +107,9 @@ fn newest_names(results: &Results, columns: &[&ColumnResults]) -> Vec<TextId> {
     let tests: BTreeSet<TextId> = lists.iter().flatten().copied().collect();
     let ids: BTreeMap<&str, TextId> =
         tests.iter().map(|test| (results.text(*test), *test)).collect();
-    // The newest list has to be the last one.
+    // `columns` is sorted newest first, but `newest_test_names` expects the newest list last.
     let texts = lists.iter().rev().map(|list| list.iter().map(|text| results.text(*text)));
-    for (text, newest) in same_tests(texts) {
+    for (text, newest) in newest_test_names(texts) {
         if let (Some(text), Some(newest)) = (ids.get(text), ids.get(newest)) {
             names[text.index()] = *newest;
         }

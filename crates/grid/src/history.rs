@@ -1,5 +1,5 @@
-//! Builds each target's run history from recorded metadata: drops duplicate and superseded results, and detects retired
-//! targets.
+//! Builds each target's run history from recorded metadata. Drops duplicate and superseded results, and detects
+//! *retired* targets: those that were removed from the run file, the YAML that configures a run.
 //!
 //! A *column* holds the results of one target in one run. A *job* is one invocation of Multibeam, and `multibeam merge`
 //! combines the results of several jobs into one run.
@@ -10,10 +10,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_model::Timestamp;
 use multibeam_reader::recorded::{MatrixScope, TargetRunMetadata};
 
-use crate::notes::Notes;
+use crate::notes::KnownFailureNotes;
 use crate::query::GridQuery;
 use crate::renames::{self, Renames};
-use crate::results::{ColumnResults, End, Results};
+use crate::results::{ColumnResults, ColumnStatus, Results};
 
 /// The histories of the selected targets, by target name.
 pub(crate) type Histories<'a> = BTreeMap<&'a str, TargetRunHistory<'a>>;
@@ -29,7 +29,7 @@ pub(crate) struct TargetRunHistory<'a> {
 /// Whether the newest version of a target's run file still lists the target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RunFileListing {
-    /// No run is newer than the target's own last run.
+    /// No later run used the same run file, so there is no newer version to check.
     Unknown,
     /// A later run of other targets still lists the target.
     Listed,
@@ -40,7 +40,7 @@ pub(crate) enum RunFileListing {
 impl<'a> TargetRunHistory<'a> {
     /// The newest run that has ended.
     pub(crate) fn newest_finished_run(&self) -> Option<&'a ColumnResults> {
-        self.runs.iter().copied().find(|run| run.column.end != End::Running)
+        self.runs.iter().copied().find(|run| run.column.end != ColumnStatus::Running)
     }
 }
 
@@ -66,13 +66,14 @@ pub(crate) fn build_target_histories<'a>(results: &'a Results, query: &GridQuery
     histories.collect()
 }
 
-/// When each job was first recorded, so that merging an old run again does not make it newer.
+/// The earliest recorded time of each job. Runs are ordered by these times, so that merging old jobs again does not
+/// make their results look new.
 struct JobTimes<'a>(BTreeMap<&'a String, Timestamp>);
 
 impl<'a> JobTimes<'a> {
     fn new(results: &'a Results) -> Self {
         let mut all_runs =
-            Vec::from_iter(results.columns.iter().filter_map(|run| run.recorded.as_ref()));
+            Vec::from_iter(results.columns.iter().filter_map(|run| run.metadata.as_ref()));
         all_runs.sort_by_key(|run| Reverse(run.created));
         Self(
             all_runs
@@ -82,7 +83,7 @@ impl<'a> JobTimes<'a> {
         )
     }
 
-    /// The key that sorts runs oldest first.
+    /// The key that sorts runs oldest first: the time of the run's newest job, and then the time of the run itself.
     fn sort_key(&self, run: &TargetRunMetadata) -> (Timestamp, Timestamp) {
         (
             run.all_jobs
@@ -95,23 +96,26 @@ impl<'a> JobTimes<'a> {
     }
 }
 
-/// All columns, newest first. Copies are dropped, and a merge replaces every column that shares a job with it.
+/// All columns, newest first, without duplicates. A run that was found in several places is kept once. If a job appears
+/// both by itself and in a later merge, only the merged column is kept.
 fn deduplicated_columns<'a>(
     results: &'a Results,
     job_times: &JobTimes<'_>,
 ) -> Vec<&'a ColumnResults> {
     let mut all_runs = Vec::from_iter(&results.columns);
-    // Among copies of a run, prefer the complete one: another copy may predate a resume.
+    // Among copies of a run, prefer the complete one. Another copy may have been made before the run was resumed.
     all_runs.sort_by_key(|run| {
-        Reverse(run.recorded.as_ref().map(|recorded| (job_times.sort_key(recorded), run.is_whole)))
+        Reverse(
+            run.metadata.as_ref().map(|metadata| (job_times.sort_key(metadata), run.is_complete)),
+        )
     });
     let (mut seen_runs, mut counted_jobs) = (BTreeSet::new(), BTreeSet::new());
     let mut merged_jobs: BTreeMap<&str, BTreeSet<&String>> = BTreeMap::new();
-    all_runs.retain(|&ColumnResults { column, recorded, .. }| {
+    all_runs.retain(|&ColumnResults { column, metadata, .. }| {
         let target = column.target.as_str();
         let is_first =
             seen_runs.insert((&column.run, target, column.started.div_euclid(1_000_000_000)));
-        let Some(TargetRunMetadata { jobs, all_jobs, scope, .. }) = recorded else {
+        let Some(TargetRunMetadata { jobs, all_jobs, scope, .. }) = metadata else {
             return is_first && !counted_jobs.contains(&(target, &column.run));
         };
         let is_replaced = if jobs.is_empty() {
@@ -131,19 +135,22 @@ fn deduplicated_columns<'a>(
     all_runs
 }
 
+/// Checks whether the latest use of a target's run file, after the target's `newest` run, still lists the target.
+/// `None` if there is no such later use.
 fn run_file_listing(
     newest: &ColumnResults,
     all_runs: &[&ColumnResults],
     job_times: &JobTimes<'_>,
 ) -> Option<RunFileListing> {
-    let recorded = newest.recorded.as_ref()?;
-    let (old_file, newest_key) = (recorded.run_file.as_ref()?, job_times.sort_key(recorded));
+    let metadata = newest.metadata.as_ref()?;
+    let (old_file, newest_key) = (metadata.run_file.as_ref()?, job_times.sort_key(metadata));
     let later = all_runs.iter().filter_map(|run| {
-        let other = run.recorded.as_ref().filter(|other| job_times.sort_key(other) > newest_key)?;
+        let other = run.metadata.as_ref().filter(|other| job_times.sort_key(other) > newest_key)?;
         let new_file = other.run_file.as_ref().filter(|new_file| {
             (&new_file.name, &new_file.file) == (&old_file.name, &old_file.file)
         })?;
-        // Each job may generate a file of the same name, with only its own target.
+        // The same file name is not enough: CI jobs may each generate a run file of that name, with different targets.
+        // Require a target in common.
         (!new_file.targets.is_disjoint(&old_file.targets))
             .then_some((job_times.sort_key(other), new_file))
     });
@@ -159,19 +166,19 @@ impl Results {
     /// For each target, the known failures of its newest run or merge.
     #[doc(hidden)]
     #[must_use]
-    pub fn recorded_notes(&self) -> Notes {
+    pub fn recorded_known_failures(&self) -> KnownFailureNotes {
         let newest = deduplicated_columns(self, &JobTimes::new(self))
             .into_iter()
             .rev()
-            .map(|run| (&run.column.target, run.recorded.as_ref()));
-        let mut notes = Notes::default();
-        for (target, recorded) in BTreeMap::from_iter(newest) {
-            let text = recorded.and_then(|recorded| recorded.notes.as_deref());
+            .map(|run| (&run.column.target, run.metadata.as_ref()));
+        let mut notes = KnownFailureNotes::default();
+        for (target, metadata) in BTreeMap::from_iter(newest) {
+            let text = metadata.and_then(|metadata| metadata.known_failures_text.as_deref());
             // The run already validated its known-failures file. If the recorded copy is corrupt, no failure counts as
             // known.
             notes.add_for_target(
                 target,
-                Notes::read(text.unwrap_or_default(), i64::MAX).unwrap_or_default(),
+                KnownFailureNotes::read(text.unwrap_or_default(), i64::MAX).unwrap_or_default(),
             );
         }
         notes

@@ -1,8 +1,8 @@
 //! Test history across runs: which tests fail consistently, which are flaky, and what changed in the latest runs.
 //!
 //! [`load`] collects the runs that the reader crate finds into [`Results`]. [`Grid::new`] builds a table of tests ×
-//! runs for each target, and classifies every test by the [`Rules`]. [`Digest::of`] summarizes what has changed.
-//! [`show`] renders grids and digests. [`stored`] saves parsed results for reuse.
+//! runs for each target, and classifies every test by the [`TrendThresholds`]. [`Digest::from_grid`] summarizes what
+//! has changed. [`show`] renders grids and digests. [`stored`] saves parsed results for reuse.
 //!
 //! Only [`load`] accesses files, and nothing reads a clock: the current time is an argument. The same results give the
 //! same grid, in whatever order they come.
@@ -25,13 +25,15 @@ pub mod stored;
 #[cfg(test)]
 mod tests;
 
-pub use digest::{Cause, Change, Digest, Kind, TargetDigest, TestDigest, Verdict};
+pub use digest::{
+    Change, Digest, NewFailureGroup, TargetDigest, TestClassification, TestDigest, Verdict,
+};
 pub use grid::Grid;
 pub use load::{LoadedResults, load};
-pub use multibeam_reader::trend::Rules;
-pub use notes::{Note, Notes, NotesError};
+pub use multibeam_reader::trend::TrendThresholds;
+pub use notes::{KnownFailureNotes, Note, NotesError};
 pub use query::GridQuery;
-pub use results::{CellOutcome, Column, End, Import, Results};
+pub use results::{CellOutcome, Column, ColumnCopier, ColumnStatus, Results};
 pub use series::{ColumnHeader, Row, RunState, Series, State, Status};
 #[doc(hidden)]
 pub use {gate::GateBlocker, gate_report::GateReport};

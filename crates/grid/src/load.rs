@@ -7,12 +7,14 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use multibeam_model::Timestamp;
-use multibeam_reader::order::{self, Slot};
-use multibeam_reader::{ReadError, Reason, Run, RunLocation, RunLocationKind, Warning, recorded};
+use multibeam_reader::order::{self, RunSortInput};
+use multibeam_reader::{
+    IncompleteReason, ReadError, Run, RunLocation, RunLocationKind, Warning, recorded,
+};
 
 use crate::archived;
-use crate::results::{CellOutcome, Column, ColumnResults, End, Import, Results};
-use crate::stored::{FileMark, ResultsCache};
+use crate::results::{CellOutcome, Column, ColumnCopier, ColumnResults, ColumnStatus, Results};
+use crate::stored::{FileFingerprint, ResultsCache};
 
 /// Directories whose timestamps are closer than this were copied together, so their order is meaningless.
 const COPY_WINDOW_NANOS: u64 = 60_000_000_000;
@@ -27,11 +29,12 @@ pub struct LoadedResults {
     pub warnings: Vec<Warning>,
 }
 
-/// Reads all runs in these directories or files at the time `now`. Runs whose files are unchanged come from `cache`. If
-/// other cacheable runs were read, `save_cache` receives the updated cache.
+/// Reads all runs in these directories or files. Runs whose files are unchanged come from `cache`. `save_cache` is
+/// called with the updated cache only if there is something new to store.
 ///
 /// # Errors
-/// When a path has no results, or the only run cannot be read. An unreadable run among several becomes a broken run.
+/// If a path has no results, or the only run cannot be read. If there are several runs, an unreadable one is kept, and
+/// marked as incomplete.
 pub fn load(
     paths: &[PathBuf],
     cache: &ResultsCache,
@@ -46,31 +49,35 @@ pub fn load(
     }
     locations.sort();
     locations.dedup_by(|a, b| a.files == b.files && a.path == b.path);
-    let (mut import, mut updated, mut is_cache_current) =
-        (Import::new(&cache.results), ResultsCache::default(), true);
+    let (mut copier, mut updated, mut is_cache_current) =
+        (ColumnCopier::new(&cache.results), ResultsCache::default(), true);
     // For each column without a start time, the timestamp of its directory.
     let mut undated = BTreeMap::new();
     for location in &locations {
         let key = format!("{}\0{}\0{}", location.path.display(), location.run, location.target);
         let first_column = updated.results.len();
         // Changes can be detected only if every file has a fingerprint.
-        let mut fingerprints: Option<Vec<FileMark>> =
+        let mut fingerprints: Option<Vec<FileFingerprint>> =
             location.files.iter().map(|file| fingerprint(file)).collect();
         let has_time =
             match fingerprints.as_ref().and_then(|fingerprints| cache.find(&key, fingerprints)) {
                 Some(columns) => {
-                    import.copy(columns, &mut updated.results);
+                    copier.copy(columns, &mut updated.results);
                     !cache.undated.contains(&key)
                 }
                 None => {
                     let runs = read_runs(location, locations.len() == 1, now)?;
                     let (has_time, warning_count) =
                         (runs.iter().all(|run| run.started.is_some()), warnings.len());
-                    // An unfinished run may die or be resumed without these files changing.
+                    // Do not cache an unfinished Multibeam run: it may die or be resumed without its result files
+                    // changing.
                     let targets = || runs.iter().flat_map(|run| &run.targets);
                     let may_change = targets().any(|target| target.recorded.is_some())
                         && targets().all(|target| {
-                            matches!(End::from(&target.end), End::Running | End::Incomplete(_))
+                            matches!(
+                                ColumnStatus::from(&target.end),
+                                ColumnStatus::Running | ColumnStatus::Incomplete(_)
+                            )
                         });
                     for run in runs {
                         warnings
@@ -87,7 +94,7 @@ pub fn load(
             updated.add(&key, fingerprints, first_column, now.0);
         }
         if !has_time {
-            let modified = location.written(now);
+            let modified = location.modified_at(now);
             undated.extend((first_column..updated.results.len()).map(|column| (column, modified)));
             updated.undated.insert(key);
         }
@@ -118,17 +125,17 @@ fn read_runs(
         {
             run.require_readable()?
         }
-        Err(error) if !is_only_run => location.unreadable(error, now),
+        Err(error) if !is_only_run => location.placeholder_for_unreadable(error, now),
         read => read?,
     }])
 }
 
-fn fingerprint(file: &Path) -> Option<FileMark> {
+fn fingerprint(file: &Path) -> Option<FileFingerprint> {
     let metadata = fs::symlink_metadata(file).ok()?;
     let nanos = |seconds: i64, subsec_nanos: i64| {
         seconds.saturating_mul(1_000_000_000).saturating_add(subsec_nanos)
     };
-    Some(FileMark {
+    Some(FileFingerprint {
         path: file.to_string_lossy().into_owned(),
         identity: (metadata.dev(), metadata.ino()),
         bytes: metadata.len(),
@@ -137,18 +144,20 @@ fn fingerprint(file: &Path) -> Option<FileMark> {
     })
 }
 
-/// Assigns start times to undated columns, and warns about targets whose run order is a guess.
+/// Assigns start times to undated columns, and warns about targets whose run order is a guess. If the two newest runs
+/// of such a target cannot be told apart, and any run has a problem, the newest is marked as incomplete.
 fn assign_start_times(
     columns: &mut [ColumnResults],
     undated: &BTreeMap<usize, Option<Timestamp>>,
 ) -> Vec<Warning> {
-    let slots = columns.iter().enumerate().map(|(index, ColumnResults { column, .. })| Slot {
-        target: &column.target,
-        run: &column.run,
-        started: (!undated.contains_key(&index)).then_some(Timestamp(column.started)),
-        written: undated.get(&index).copied().flatten(),
-    });
-    let times = order::times(&Vec::from_iter(slots));
+    let sort_inputs =
+        columns.iter().enumerate().map(|(index, ColumnResults { column, .. })| RunSortInput {
+            target: &column.target,
+            run: &column.run,
+            started: (!undated.contains_key(&index)).then_some(Timestamp(column.started)),
+            written: undated.get(&index).copied().flatten(),
+        });
+    let times = order::assign_sort_times(&Vec::from_iter(sort_inputs));
     let mut targets: BTreeMap<String, Vec<(bool, &mut ColumnResults)>> = BTreeMap::new();
     for (entry, assigned) in columns.iter_mut().zip(times) {
         entry.column.started = assigned.time.0;
@@ -158,7 +167,7 @@ fn assign_start_times(
     for runs in targets.values_mut() {
         runs.sort_by(|a, b| a.1.column.sort_key().cmp(&b.1.column.sort_key()));
         let has_problem = |entry: &ColumnResults| {
-            matches!(entry.column.end, End::Incomplete(_))
+            matches!(entry.column.end, ColumnStatus::Incomplete(_))
                 || entry.cells.iter().any(|cell| cell.result() == CellOutcome::Failed)
         };
         let order_matters = runs.iter().any(|(_, run)| has_problem(run));
@@ -166,9 +175,10 @@ fn assign_start_times(
             && (*a || *b)
             && order_matters
             && newest.column.started.abs_diff(previous.column.started) < COPY_WINDOW_NANOS
-            && !matches!(newest.column.end, End::Incomplete(_))
+            && !matches!(newest.column.end, ColumnStatus::Incomplete(_))
         {
-            newest.column.end = End::Incomplete(Reason::UnknownOrder.to_string());
+            newest.column.end =
+                ColumnStatus::Incomplete(IncompleteReason::UnknownOrder.to_string());
         }
     }
     targets.into_keys().map(|target| Warning::Order { target }).collect()
@@ -176,7 +186,7 @@ fn assign_start_times(
 
 impl Results {
     /// Adds a column for each target of the run at `location`, and returns the run's errors and warnings. A rerun of
-    /// failures adds none: it has only some of the tests, and would count their failures twice.
+    /// failed tests is skipped: it has only some of the tests, and their failures would be counted twice.
     pub fn add_run(&mut self, run: Run, location: &str) -> Vec<Warning> {
         if run.is_rerun {
             return Vec::new();
@@ -189,22 +199,23 @@ impl Results {
                 target: target.name.clone(),
                 labels: target.labels.clone(),
                 started: target.started.or(run.started).unwrap_or_default().0,
-                seconds: target.took.map(|took| took.as_secs_f64()),
-                end: End::from(&target.end),
+                seconds: target.took.map(|duration| duration.as_secs_f64()),
+                end: ColumnStatus::from(&target.end),
                 facts,
                 place: location.to_owned(),
             };
             let (is_complete, roster) = (target.is_complete(), std::mem::take(&mut target.roster));
-            let recorded = target.recorded.take();
-            self.add_with_roster(column, &target.into_outcomes(), roster, is_complete, recorded);
+            let metadata = target.recorded.take();
+            self.add_with_roster(column, &target.into_outcomes(), roster, is_complete, metadata);
         }
         run.errors.into_iter().map(Warning::Unreadable).chain(run.warnings).collect()
     }
 }
 
-impl From<&multibeam_reader::End> for End {
-    fn from(end: &multibeam_reader::End) -> Self {
-        use multibeam_reader::End as ReaderEnd;
+impl From<&multibeam_reader::TargetRunStatus> for ColumnStatus {
+    /// `Untold` means that nothing failed, but the result files report no overall status.
+    fn from(end: &multibeam_reader::TargetRunStatus) -> Self {
+        use multibeam_reader::TargetRunStatus as ReaderEnd;
         match end {
             ReaderEnd::Running => Self::Running,
             ReaderEnd::Passed => Self::Passed,

@@ -40,7 +40,8 @@ pub enum NotesError {
         /// The text where a date was expected.
         found: String,
     },
-    /// A date is after tomorrow. It would hide all failures until then.
+    /// The date of a `fixed` entry is after tomorrow. Results before that date are ignored, so it would hide all
+    /// failures until then.
     #[error(
         "line {line}: expected a date that is not after tomorrow, got {found} (hint: until a test is fixed, list it as `known`)"
     )]
@@ -60,9 +61,10 @@ pub enum NotesError {
 
 /// The known failures and fixed tests in a notes file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Notes {
-    known: Vec<Note>,
-    /// The `fixed` notes, each with the time from which results count, in nanoseconds since 1970.
+pub struct KnownFailureNotes {
+    known_failures: Vec<Note>,
+    /// The `fixed` notes, each with the time of the fix in nanoseconds since 1970. Earlier results of the test are
+    /// ignored.
     fixed: Vec<(i64, Note)>,
 }
 
@@ -73,17 +75,18 @@ pub struct Note {
     pub reason: String,
     /// Labels that a target must have. The key `target` matches the target's name.
     labels: Vec<(String, String)>,
-    /// If the note was recorded by a target's run, it applies only to that target.
-    recorded_by: Option<String>,
+    /// Set if the note comes from the copy of the notes file that a run stored with a target's results. It then applies
+    /// only to that target.
+    only_for_target: Option<String>,
     /// A part of the tests' names.
     text: String,
     /// The 1-based line number.
     line: usize,
 }
 
-// === impl Notes ===
+// === impl KnownFailureNotes ===
 
-impl Notes {
+impl KnownFailureNotes {
     /// Reads notes, one in each line. The comment right above a note is its reason. `now` is in nanoseconds
     /// since 1970.
     ///
@@ -103,7 +106,7 @@ impl Notes {
             let (word, rest) = split_first_word(content);
             match word.to_ascii_lowercase().as_str() {
                 "" => {}
-                "known" => notes.known.push(Note::read(rest, reason, line)?),
+                "known" => notes.known_failures.push(Note::read(rest, reason, line)?),
                 "fixed" | "mended" => {
                     let (date, rest) = split_first_word(rest);
                     let since = midnight(date)
@@ -122,16 +125,18 @@ impl Notes {
 
     /// Adds notes that apply to only one target.
     pub(crate) fn add_for_target(&mut self, target: &str, other: Self) {
-        let restrict = |note| Note { recorded_by: Some(target.to_owned()), ..note };
-        self.known.extend(other.known.into_iter().map(restrict));
+        let restrict = |note| Note { only_for_target: Some(target.to_owned()), ..note };
+        self.known_failures.extend(other.known_failures.into_iter().map(restrict));
         self.fixed.extend(other.fixed.into_iter().map(|(since, note)| (since, restrict(note))));
     }
 
     /// The line numbers of the notes that match no test in these results.
     #[must_use]
-    pub fn unused(&self, results: &Results) -> Vec<usize> {
-        let mut unused =
-            Vec::from_iter(self.known.iter().chain(self.fixed.iter().map(|(_, note)| note)));
+    #[doc(hidden)]
+    pub fn unmatched_lines(&self, results: &Results) -> Vec<usize> {
+        let mut unused = Vec::from_iter(
+            self.known_failures.iter().chain(self.fixed.iter().map(|(_, note)| note)),
+        );
         let mut seen: BTreeMap<_, BTreeSet<TextId>> = BTreeMap::new();
         for run in &results.columns {
             let identity =
@@ -155,19 +160,19 @@ impl Notes {
         labels: &BTreeMap<String, String>,
     ) -> Vec<(&Note, Vec<usize>)> {
         let identity = TargetIdentity { target, labels };
-        let applicable = self.known.iter().filter(|note| note.applies_to(&identity));
+        let applicable = self.known_failures.iter().filter(|note| note.applies_to(&identity));
         applicable.map(|note| (note, note.matching_tests(tests, &identity))).collect()
     }
 
-    /// For each test: the first known-failure note that matches it, and the time from which its results count, in
-    /// nanoseconds since 1970.
+    /// For each test: the first `known` note that matches it, and the time of its latest `fixed` note in nanoseconds
+    /// since 1970, or `i64::MIN` without one.
     pub(crate) fn notes_per_test(
         &self,
         tests: &SpecList,
         identity: &TargetIdentity<'_>,
     ) -> Vec<(Option<&Note>, i64)> {
         let mut entries = vec![(None, i64::MIN); tests.specs().len()];
-        for note in self.known.iter().rev() {
+        for note in self.known_failures.iter().rev() {
             note.matching_tests(tests, identity)
                 .into_iter()
                 .for_each(|index| entries[index].0 = Some(note));
@@ -205,7 +210,7 @@ impl Note {
         if rest.is_empty() {
             return Err(NotesError::Test { line });
         }
-        Ok(Self { reason, labels, recorded_by: None, text: rest.to_owned(), line })
+        Ok(Self { reason, labels, only_for_target: None, text: rest.to_owned(), line })
     }
 
     /// The note's 1-based line number, and the test name in it.
@@ -217,7 +222,7 @@ impl Note {
 
     fn matching_tests(&self, tests: &SpecList, identity: &TargetIdentity<'_>) -> Vec<usize> {
         if self.applies_to(identity) {
-            tests.resolve(&self.text, NameSource::Person)
+            tests.resolve(&self.text, NameSource::User)
         } else {
             Vec::new()
         }
@@ -229,7 +234,7 @@ impl Note {
             None => key == "target" && identity.target == value,
         };
         self.labels.iter().all(has_label)
-            && self.recorded_by.as_ref().is_none_or(|target| target == identity.target)
+            && self.only_for_target.as_ref().is_none_or(|target| target == identity.target)
     }
 }
 
@@ -239,7 +244,8 @@ fn split_first_word(text: &str) -> (&str, &str) {
     (word, rest.trim_start())
 }
 
-/// Tells a label key from the start of a test name. A name's first word contains `=` only in a tag or a flag.
+/// Whether the text before an `=` is a label key, and not the start of a test name. If a test name has `=` in its first
+/// word, that word is a `[tag]` or a `--flag`, and neither starts with a letter or digit.
 fn is_label_key(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphanumeric())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_./".contains(c))
@@ -261,12 +267,12 @@ mod tests {
 
     #[test]
     fn line_ends_and_capitals_make_no_difference() {
-        let usual = Notes::read("# why\nknown a\nfixed 2026-12-21 b", NOW).unwrap();
-        assert_eq!((usual.known.len(), usual.fixed.len()), (1, 1));
+        let usual = KnownFailureNotes::read("# why\nknown a\nfixed 2026-12-21 b", NOW).unwrap();
+        assert_eq!((usual.known_failures.len(), usual.fixed.len()), (1, 1));
         for text in
             ["# why\rKnown a\rFIXED 2026-12-21 b", "# why\r\nknown a\r\nmended 2026-12-21 b"]
         {
-            assert_eq!(Notes::read(text, NOW).unwrap(), usual, "{text:?}");
+            assert_eq!(KnownFailureNotes::read(text, NOW).unwrap(), usual, "{text:?}");
         }
     }
 
@@ -280,7 +286,7 @@ mod tests {
             known kube-proxy=ipvs target=b [sig-network] Services should serve
             known --port=0
             mended 2026-12-20 [sig-apps] Job [Slow] should";
-        let notes = Notes::read(text, NOW).unwrap();
+        let notes = KnownFailureNotes::read(text, NOW).unwrap();
         let ipvs = BTreeMap::from([("kube-proxy".to_owned(), "ipvs".to_owned())]);
         let of = |target| TargetIdentity { target, labels: &ipvs };
         let test = "[sig-network] Services should serve [Conformance]";
@@ -315,7 +321,7 @@ mod tests {
             1_797_724_800_000_000_000
         );
         assert_eq!(notes.notes_per_test(&[test].into_iter().collect(), &of("a"))[0].1, i64::MIN);
-        assert_eq!(Notes::read("", NOW), Ok(Notes::default()));
+        assert_eq!(KnownFailureNotes::read("", NOW), Ok(KnownFailureNotes::default()));
     }
 
     #[test]
@@ -329,7 +335,7 @@ mod tests {
             ("mended 2026-02-30 x", "line 1: expected a date"),
             ("mended 2026-02-28", "line 1: expected the name of a test"),
         ] {
-            let error = Notes::read(text, NOW).unwrap_err().to_string();
+            let error = KnownFailureNotes::read(text, NOW).unwrap_err().to_string();
             assert!(error.starts_with(expected), "{error}");
         }
     }

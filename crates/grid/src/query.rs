@@ -13,7 +13,8 @@ pub struct GridQuery {
     pub labels: BTreeMap<String, String>,
     /// Only tests with this in their name. The order of tags does not matter.
     pub text: Option<String>,
-    /// A series for each value of this label, instead of one for each target.
+    /// Groups by this label: the grid then has one table (series) for each value of the label, instead of one for each
+    /// target.
     pub by: Option<String>,
 }
 
@@ -24,8 +25,9 @@ impl GridQuery {
             && self.labels.iter().all(has_label)
     }
 
-    /// The name of the series that a column belongs to; `None` if it lacks the label to group by.
-    pub(crate) fn series_of(&self, column: &Column) -> Option<String> {
+    /// The name of the table that a column (one run of a target) belongs to; `None` if the target lacks the label to
+    /// group by.
+    pub(crate) fn series_name_for(&self, column: &Column) -> Option<String> {
         match &self.by {
             Some(key) => Some(format!("{key}={}", column.labels.get(key)?)),
             None => Some(column.target.clone()),

@@ -21,7 +21,7 @@ impl Renames {
 /// failed with different messages. `runs` is sorted newest first.
 pub(crate) fn detect_renames(runs: &[&ColumnResults], results: &Results) -> Renames {
     let runs = Vec::from_iter(
-        runs.iter().filter(|run| run.recorded.is_some() && specs(run).next().is_some()),
+        runs.iter().filter(|run| run.metadata.is_some() && specs(run).next().is_some()),
     );
     let (mut renames, mut later_names) = (Renames::default(), BTreeSet::new());
     for (new, old) in runs.iter().zip(runs.iter().skip(1)) {
@@ -37,8 +37,9 @@ pub(crate) fn detect_renames(runs: &[&ColumnResults], results: &Results) -> Rena
         let by_line = take_pairs(&mut removed_and_added, |cell| cell.location).into_iter().filter(|(old, new)| {
             !matches!((old.outcome, new.outcome), (Outcome::Failed(_, a), Outcome::Failed(_, b)) if a != b)
         });
-        // An IPv6 spec may have replaced an IPv4 one. If the new spec skips itself, it must not count as having stopped
-        // running.
+        // Names that differ only in digits can be different specs, such as IPv4 and IPv6 variants. If the new spec has
+        // another source line and is skipped, do not pair them, or the old spec would be reported as having started to
+        // skip.
         let by_name = by_name.into_iter().filter(|(old, new)| {
             old.location == new.location || !matches!(new.outcome, Outcome::Skipped(_))
         });
@@ -53,7 +54,7 @@ fn specs(run: &ColumnResults) -> impl Iterator<Item = &Cell> {
     run.cells.iter().filter(|cell| cell.location.is_some())
 }
 
-/// The specs of `run` that are not in the suite of `other`.
+/// The specs of `run` that `other` does not list at all: not as selected, filtered, or pending.
 fn only_in<'a>(run: &'a ColumnResults, other: &ColumnResults, results: &Results) -> Vec<&'a Cell> {
     let selected = BTreeSet::from_iter(specs(other).map(|cell| cell.test));
     let mut unique = Vec::from_iter(specs(run).filter(|cell| !selected.contains(&cell.test)));
@@ -68,7 +69,8 @@ fn only_in<'a>(run: &'a ColumnResults, other: &ColumnResults, results: &Results)
     unique
 }
 
-/// Removes the specs whose key occurs equally often on both sides, and pairs them in name order.
+/// Pairs removed specs (`sides[0]`) with added specs (`sides[1]`) that have the same key, in name order, and takes them
+/// out of `sides`. A key is used only if it occurs equally often on both sides.
 fn take_pairs<'a, K: Ord>(
     sides: &mut [Vec<&'a Cell>; 2],
     key: impl Fn(&Cell) -> K,

@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use multibeam_compare::gaps::pack_names;
 use multibeam_compare::input::{Outcome as ReaderOutcome, Target};
-use multibeam_compare::message::{cut, normalise, without_colours};
+use multibeam_compare::message::{mask_variable_parts, truncate_to_bytes, without_colours};
 use multibeam_reader::recorded::TargetRunMetadata;
-use multibeam_reader::roster::{Filters, NoResultCause, Roster};
-use multibeam_reader::trend::Rules;
+use multibeam_reader::roster::{Filters, NoResultCause, SpecRoster};
+use multibeam_reader::trend::TrendThresholds;
 use serde::{Deserialize, Serialize};
 
 /// Longer failure messages are truncated. The result files have the full text.
 const MAX_MESSAGE_BYTES: usize = 400;
 
-/// A column of the grid: the metadata of one run of a target, without its test results.
+/// The metadata of one run of a target, without its test results. It heads one column in the grid of tests × runs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Column {
     /// The id of the run, or the number of the build.
@@ -29,7 +29,7 @@ pub struct Column {
     /// How long it took, in seconds.
     pub seconds: Option<f64>,
     /// How it ended.
-    pub end: End,
+    pub end: ColumnStatus,
     /// Properties that can differ between runs and break tests, such as the suite's version. List values have one item
     /// per line.
     pub facts: BTreeMap<String, String>,
@@ -37,9 +37,10 @@ pub struct Column {
     pub place: String,
 }
 
-/// How a run ended, apart from its tests.
+/// The overall status of a column's run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub enum End {
+#[serde(rename = "End")]
+pub enum ColumnStatus {
     /// The results do not state how the run ended.
     #[default]
     Untold,
@@ -89,9 +90,11 @@ pub(crate) enum Outcome {
 pub(crate) struct Cell {
     pub(crate) test: TextId,
     /// Whether it is a suite node, such as BeforeSuite, and not a test.
-    pub(crate) is_node: bool,
+    #[serde(rename = "is_node")]
+    pub(crate) is_suite_node: bool,
     /// Whether the result is from a report that lists all tests, whatever their outcome.
-    pub(crate) is_listed: bool,
+    #[serde(rename = "is_listed")]
+    pub(crate) is_in_full_listing: bool,
     /// How long it ran; 0 if that is not known.
     pub(crate) seconds: f32,
     pub(crate) outcome: Outcome,
@@ -113,8 +116,10 @@ pub(crate) struct ColumnResults {
     pub(crate) pending: TextId,
     pub(crate) filters: Filters,
     /// Whether the run is complete enough to show which tests were filtered out or removed.
-    pub(crate) is_whole: bool,
-    pub(crate) recorded: Option<TargetRunMetadata>,
+    #[serde(rename = "is_whole")]
+    pub(crate) is_complete: bool,
+    #[serde(rename = "recorded")]
+    pub(crate) metadata: Option<TargetRunMetadata>,
 }
 
 /// The results of many runs. Strings are interned.
@@ -123,13 +128,13 @@ pub struct Results {
     texts: Vec<String>,
     /// The reverse index of `texts`.
     #[serde(skip)]
-    known: BTreeMap<String, TextId>,
+    id_by_text: BTreeMap<String, TextId>,
     pub(crate) columns: Vec<ColumnResults>,
 }
 
-/// Copies columns from other results.
+/// Copies columns from one [`Results`] into another, and interns their strings again.
 #[derive(Debug)]
-pub struct Import<'a> {
+pub struct ColumnCopier<'a> {
     source: &'a Results,
     /// For each string in `source`, its id in the destination once it has been copied.
     new_ids: Vec<Option<TextId>>,
@@ -138,15 +143,15 @@ pub struct Import<'a> {
 // === impl Column ===
 
 impl Column {
-    /// Whether a target is stale if this is its newest run.
-    pub(crate) fn is_stale(&self, rules: &Rules, now: i64) -> bool {
+    /// Whether this run is older than the staleness threshold. A target is stale if its newest run is.
+    pub(crate) fn is_stale(&self, thresholds: &TrendThresholds, now: i64) -> bool {
         now.saturating_sub(self.started)
-            > i64::from(rules.stale_hours).saturating_mul(3_600_000_000_000)
+            > i64::from(thresholds.stale_hours).saturating_mul(3_600_000_000_000)
     }
 
     /// The key that sorts columns oldest first.
     pub(crate) fn sort_key(&self) -> impl Ord + '_ {
-        (multibeam_reader::order::key(self.started, &self.run), &self.target)
+        (multibeam_reader::order::sort_key(self.started, &self.run), &self.target)
     }
 }
 
@@ -156,25 +161,27 @@ impl Results {
     /// Adds a run of a target with the outcomes of its tests.
     pub fn add(&mut self, column: Column, outcomes: &Target) {
         let is_complete = outcomes.counted().any(|outcome| outcome.failed().is_some());
-        self.add_with_roster(column, outcomes, Roster::default(), is_complete, None);
+        self.add_with_roster(column, outcomes, SpecRoster::default(), is_complete, None);
     }
 
+    /// Like [`Self::add`], but also stores the `roster`: the list of all specs in the suite, with their source
+    /// locations and the reasons why some did not run.
     pub(crate) fn add_with_roster(
         &mut self,
         column: Column,
         outcomes: &Target,
-        roster: Roster,
+        roster: SpecRoster,
         is_complete: bool,
-        recorded: Option<TargetRunMetadata>,
+        metadata: Option<TargetRunMetadata>,
     ) {
         let mut cells = Vec::with_capacity(outcomes.specs.len());
         for (name, outcome) in &outcomes.specs {
             cells.push(Cell {
                 test: self.intern(name),
-                is_node: outcomes.suite_nodes.contains(name),
+                is_suite_node: outcomes.suite_nodes.contains(name),
                 location: roster.locations.get(name).map(|text| self.intern(text)),
                 blocker: roster.blockers.get(name).map(|text| self.intern(text)),
-                is_listed: roster.selected.contains(name),
+                is_in_full_listing: roster.selected.contains(name),
                 seconds: outcomes.took.get(name).map_or(0.0, Duration::as_secs_f32),
                 outcome: match outcome {
                     ReaderOutcome::Passed => Outcome::Passed,
@@ -195,8 +202,8 @@ impl Results {
             filtered,
             pending,
             filters: roster.filters,
-            is_whole: is_complete,
-            recorded,
+            is_complete,
+            metadata,
         });
     }
 
@@ -227,19 +234,22 @@ impl Results {
     }
 
     fn intern_failure(&mut self, message: &str) -> Outcome {
-        let normalized = normalise(message);
-        let normalized = self.intern(cut(&normalized, MAX_MESSAGE_BYTES));
-        let original = without_colours(cut(message, 4 * MAX_MESSAGE_BYTES));
-        Outcome::Failed(self.intern(cut(original.trim(), MAX_MESSAGE_BYTES)), normalized)
+        let normalized = mask_variable_parts(message);
+        let normalized = self.intern(truncate_to_bytes(&normalized, MAX_MESSAGE_BYTES));
+        let original = without_colours(truncate_to_bytes(message, 4 * MAX_MESSAGE_BYTES));
+        Outcome::Failed(
+            self.intern(truncate_to_bytes(original.trim(), MAX_MESSAGE_BYTES)),
+            normalized,
+        )
     }
 
     fn intern(&mut self, text: &str) -> TextId {
-        if let Some(existing) = self.known.get(text) {
+        if let Some(existing) = self.id_by_text.get(text) {
             return *existing;
         }
         let id = TextId::from_index(self.texts.len());
         self.texts.push(text.to_owned());
-        self.known.insert(text.to_owned(), id);
+        self.id_by_text.insert(text.to_owned(), id);
         id
     }
 }
@@ -287,10 +297,10 @@ impl CellOutcome {
     }
 }
 
-// === impl Import ===
+// === impl ColumnCopier ===
 
-impl<'a> Import<'a> {
-    /// Copies from these results.
+impl<'a> ColumnCopier<'a> {
+    /// Creates a copier that reads from `source`.
     #[must_use]
     pub fn new(source: &'a Results) -> Self {
         Self { source, new_ids: vec![None; source.texts.len()] }
@@ -325,8 +335,8 @@ impl<'a> Import<'a> {
                 filtered,
                 pending,
                 filters,
-                is_whole: run.is_whole,
-                recorded: run.recorded.clone(),
+                is_complete: run.is_complete,
+                metadata: run.metadata.clone(),
             });
         }
     }

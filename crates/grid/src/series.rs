@@ -7,11 +7,11 @@ pub(crate) mod header;
 use std::collections::BTreeMap;
 
 use multibeam_model::spec_text::matches_query;
-use multibeam_reader::trend::Rules;
+use multibeam_reader::trend::TrendThresholds;
 use serde::Serialize;
 
 use crate::history::{Histories, RunFileListing};
-use crate::notes::{Note, Notes, TargetIdentity};
+use crate::notes::{KnownFailureNotes, Note, TargetIdentity};
 use crate::results::{Cell, CellOutcome, ColumnResults, Outcome, Results, TextId};
 pub use classify::State;
 use classify::TestClassifier;
@@ -43,7 +43,7 @@ pub struct Series<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Status {
-    /// The newest run is broken, or it is incomplete and no test fails consistently.
+    /// The newest run has no usable results. Also used if that run is incomplete and no test fails consistently.
     Broken,
     /// There was no run for a long time.
     Stale,
@@ -72,8 +72,7 @@ pub struct Row<'a> {
     pub known: Option<&'a Note>,
     /// The time at which the test was fixed, according to the notes file. Earlier results are ignored.
     fixed_at: i64,
-    /// Whether it is a suite node, and not a test.
-    is_node: bool,
+    is_suite_node: bool,
     texts: &'a Results,
     cells: Vec<Option<&'a Cell>>,
 }
@@ -84,8 +83,8 @@ pub(crate) struct GridContext<'a> {
     pub(crate) histories: Histories<'a>,
     /// For each interned test name, the newest name of the same test.
     pub(crate) newest_names: Vec<TextId>,
-    pub(crate) notes: &'a Notes,
-    pub(crate) rules: Rules,
+    pub(crate) notes: &'a KnownFailureNotes,
+    pub(crate) thresholds: TrendThresholds,
     /// Only tests with this in their name.
     pub(crate) name_filter: Option<&'a str>,
     pub(crate) now: i64,
@@ -111,7 +110,7 @@ impl<'a> Series<'a> {
         }
         rows.retain(|row| row.is_counted());
         let headers = column_headers(runs, &rows, context);
-        let recent = recent_run_count(&headers, context.rules.recent);
+        let recent = recent_run_count(&headers, context.thresholds.recent);
         if let Some(text) = context.name_filter {
             rows.retain(|row| matches_query(text, row.name));
         }
@@ -120,7 +119,7 @@ impl<'a> Series<'a> {
                 runs: &headers,
                 recent_run_count: recent,
                 fixed_at: row.fixed_at,
-                rules: &context.rules,
+                thresholds: &context.thresholds,
             };
             (row.state, row.flakes, row.results) = classifier.classify(row);
         }
@@ -135,11 +134,11 @@ impl<'a> Series<'a> {
             is_stale: false,
             recent,
         };
-        if let Some(newest) = series.newest() {
+        if let Some(newest) = series.newest_finished_index() {
             let column = series.runs[newest].column;
             let is_retired = context.histories[column.target.as_str()].run_file_listing
                 == RunFileListing::Retired;
-            series.is_stale = is_retired || column.is_stale(&context.rules, context.now);
+            series.is_stale = is_retired || column.is_stale(&context.thresholds, context.now);
             series.status = if is_retired { Status::Stale } else { series.status_of(newest) };
         }
         Some(series)
@@ -147,11 +146,12 @@ impl<'a> Series<'a> {
 
     /// The index of the newest finished run.
     #[must_use]
-    pub fn newest(&self) -> Option<usize> {
+    #[doc(hidden)]
+    pub fn newest_finished_index(&self) -> Option<usize> {
         self.runs.iter().position(|run| run.state != RunState::Running)
     }
 
-    /// How many of the recent runs are [good](RunState::Good).
+    /// How many of the recent runs had no failures other than known ones.
     #[must_use]
     #[doc(hidden)]
     pub fn good_run_count(&self) -> usize {
@@ -165,27 +165,30 @@ impl<'a> Series<'a> {
         self.runs[..self.recent].iter().filter(|run| run.state != RunState::Running).count()
     }
 
+    /// Computes the series' status. `newest` is the index of the newest finished run. Outcomes greater than `Passed`
+    /// are failures and retries.
     fn status_of(&self, newest: usize) -> Status {
         let counted = (0..self.recent).filter(|index| self.runs[*index].is_counted());
-        let fails = |index: usize| {
+        let has_failure_or_retry = |index: usize| {
             let started = self.runs[index].column.started;
             let mut tests =
                 self.tests.iter().filter(|row| row.known.is_none() && started >= row.fixed_at);
             tests.any(|row| row.outcome_at(index) > CellOutcome::Passed)
         };
-        let passes =
+        let has_pass =
             |index| self.tests.iter().any(|row| row.outcome_at(index) == CellOutcome::Passed);
         if !self.runs[newest].is_counted() {
             Status::Broken
         } else if self.is_stale {
             Status::Stale
-        } else if self.tests.iter().any(|row| row.known.is_none() && row.state.is_steady()) {
+        } else if self.tests.iter().any(|row| row.known.is_none() && row.state.fails_consistently())
+        {
             Status::Failing
         } else if self.runs[newest].state.reason().is_some() {
             Status::Broken
-        } else if counted.clone().any(fails) {
+        } else if counted.clone().any(has_failure_or_retry) {
             Status::Flaky
-        } else if counted.clone().any(passes) {
+        } else if counted.clone().any(has_pass) {
             Status::Passing
         } else {
             Status::Unknown
@@ -214,7 +217,7 @@ fn build_rows<'a>(runs: &[Vec<&'a ColumnResults>], context: &GridContext<'a>) ->
                 rows.push(Row::new(context.results, *name, runs.len()));
                 rows.len() - 1
             });
-            rows[row].is_node &= cell.is_node;
+            rows[row].is_suite_node &= cell.is_suite_node;
             let slot = &mut rows[row].cells[index];
             if slot.is_none_or(|existing| existing.result() < cell.result()) {
                 *slot = Some(cell);
@@ -227,6 +230,7 @@ fn build_rows<'a>(runs: &[Vec<&'a ColumnResults>], context: &GridContext<'a>) ->
 // === impl Row ===
 
 impl<'a> Row<'a> {
+    /// A row without results, which is what [`State::Untold`] means.
     fn new(texts: &'a Results, name: TextId, runs: usize) -> Self {
         let (name, cells) = (texts.text(name), vec![None; runs]);
         Self {
@@ -236,7 +240,7 @@ impl<'a> Row<'a> {
             results: 0,
             known: None,
             fixed_at: i64::MIN,
-            is_node: true,
+            is_suite_node: true,
             texts,
             cells,
         }
@@ -290,6 +294,6 @@ impl<'a> Row<'a> {
 
     /// Whether the row is a test, or a suite node that has failed.
     fn is_counted(&self) -> bool {
-        !self.is_node || self.outcomes().any(|outcome| outcome == CellOutcome::Failed)
+        !self.is_suite_node || self.outcomes().any(|outcome| outcome == CellOutcome::Failed)
     }
 }

@@ -22,7 +22,8 @@ const DIGEST_BYTES: usize = 32;
 
 /// A fingerprint of a file: the metadata by which changes are detected.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct FileMark {
+#[serde(rename = "FileMark")]
+pub struct FileFingerprint {
     /// The file's path.
     pub path: String,
     /// The device and inode numbers.
@@ -38,7 +39,7 @@ pub struct FileMark {
 /// The files at one location, and the columns that were read from them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct CacheEntry {
-    files: Vec<FileMark>,
+    files: Vec<FileFingerprint>,
     columns: Range<usize>,
 }
 
@@ -49,10 +50,13 @@ pub struct ResultsCache {
     /// The results.
     pub results: Results,
     /// The entries for runs on disk, by path.
-    places: BTreeMap<String, CacheEntry>,
-    /// The columns of runs in a ledger, by a key that changes with their results.
-    runs: BTreeMap<String, Range<usize>>,
-    /// The keys of runs whose files record no start time. That time is inferred from the other runs.
+    #[serde(rename = "places")]
+    entries_by_path: BTreeMap<String, CacheEntry>,
+    /// The columns of each run from a ledger. The caller chooses a key that changes whenever the run's results do.
+    #[serde(rename = "runs")]
+    ledger_runs: BTreeMap<String, Range<usize>>,
+    /// The paths of runs whose files record no start time. Their start times are estimated on each load, from their
+    /// order among the other runs.
     pub(crate) undated: BTreeSet<String>,
 }
 
@@ -74,29 +78,31 @@ impl ResultsCache {
 
     /// The columns that were read from these files; `None` if any file has changed.
     #[must_use]
-    pub fn find(&self, path: &str, files: &[FileMark]) -> Option<Range<usize>> {
-        let entry = self.places.get(path)?;
+    pub fn find(&self, path: &str, files: &[FileFingerprint]) -> Option<Range<usize>> {
+        let entry = self.entries_by_path.get(path)?;
         (entry.files == files).then(|| entry.columns.clone())
     }
 
     /// The columns of a run in a ledger.
     #[must_use]
     pub fn find_run(&self, key: &str) -> Option<Range<usize>> {
-        self.runs.get(key).cloned()
+        self.ledger_runs.get(key).cloned()
     }
 
     /// Records that the columns from `first_column` onward belong to a run in a ledger. `key` must change whenever the
     /// run's results do.
     pub fn add_run(&mut self, key: String, first_column: usize) {
-        self.runs.insert(key, first_column..self.results.len());
+        self.ledger_runs.insert(key, first_column..self.results.len());
     }
 
-    /// Records that the columns from `first_column` onward were read from these files, no earlier than `now`.
-    pub fn add(&mut self, path: &str, files: Vec<FileMark>, first_column: usize, now: i64) {
-        let is_settled = |file: &FileMark| file.changed.saturating_add(MIN_FILE_AGE_NANOS) < now;
+    /// Records that the columns from `first_column` onward were read from these files. `now` must be a time from before
+    /// the files were read. Nothing is recorded if a file changed shortly before that.
+    pub fn add(&mut self, path: &str, files: Vec<FileFingerprint>, first_column: usize, now: i64) {
+        let is_settled =
+            |file: &FileFingerprint| file.changed.saturating_add(MIN_FILE_AGE_NANOS) < now;
         if files.iter().all(is_settled) {
             let columns = first_column..self.results.len();
-            self.places.insert(path.to_owned(), CacheEntry { files, columns });
+            self.entries_by_path.insert(path.to_owned(), CacheEntry { files, columns });
         }
     }
 }
@@ -114,13 +120,13 @@ mod tests {
     use multibeam_compare::input::{Outcome, Target};
 
     use super::*;
-    use crate::results::{Column, Import};
+    use crate::results::{Column, ColumnCopier};
 
     const NOW: i64 = 1_000 * MIN_FILE_AGE_NANOS;
 
-    fn file(path: &str) -> FileMark {
+    fn file(path: &str) -> FileFingerprint {
         let (modified, changed) = (3, NOW - 2 * MIN_FILE_AGE_NANOS);
-        FileMark { path: path.to_owned(), identity: (1, 2), bytes: 3, modified, changed }
+        FileFingerprint { path: path.to_owned(), identity: (1, 2), bytes: 3, modified, changed }
     }
 
     fn sample_cache() -> ResultsCache {
@@ -143,7 +149,7 @@ mod tests {
         assert_eq!(stored.find("b", &files()), Some(1..2));
         assert_eq!(stored.find("c", &files()), None);
         assert_eq!(stored.find("b", &files()[..1]), None);
-        let changes: [fn(&mut FileMark); 5] = [
+        let changes: [fn(&mut FileFingerprint); 5] = [
             |mark| mark.path.push('x'),
             |mark| mark.identity.1 += 1,
             |mark| mark.bytes += 1,
@@ -188,7 +194,7 @@ mod tests {
     fn copied_results_have_only_the_texts_that_they_need() {
         let stored = sample_cache();
         let mut copy = Results::default();
-        Import::new(&stored.results).copy(1..2, &mut copy);
+        ColumnCopier::new(&stored.results).copy(1..2, &mut copy);
         let mut expected = Results::default();
         let mut target = Target::default();
         target.add("in both".to_owned(), Outcome::Passed);

@@ -9,20 +9,20 @@ use std::collections::BTreeMap;
 use multibeam_compare::input::{Outcome, Target};
 use multibeam_model::SpecState;
 
-use crate::Rules;
-use crate::digest::{Digest, Kind, Verdict};
+use crate::TrendThresholds;
+use crate::digest::{Digest, TestClassification, Verdict};
 use crate::grid::Grid;
-use crate::notes::Notes;
+use crate::notes::KnownFailureNotes;
 use crate::query::GridQuery;
-use crate::results::{Column, End, Results};
+use crate::results::{Column, ColumnStatus, Results};
 use crate::series::{RunState, Series, State, Status};
 use crate::show::{badge, github, json, junit, markdown, words};
 
 const DAY: i64 = 86_400_000_000_000;
 
-/// Results of a target, with a letter for each run of a test; the oldest comes first. `P` passed, `R` passed
-/// after failed attempts, `F` failed, `S` skipped, `-` not there.
-fn add(results: &mut Results, target: &str, tests: &[(&str, &str)]) {
+/// Adds the results of a target. Each test has one letter per run, oldest first: `P` passed, `R` passed after failed
+/// attempts, `F` failed, `S` skipped, `-` absent.
+fn add_target(results: &mut Results, target: &str, tests: &[(&str, &str)]) {
     let runs = tests.iter().map(|(_, letters)| letters.len()).max().unwrap();
     for run in 0..runs {
         let mut outcomes = Target::default();
@@ -56,27 +56,27 @@ fn add(results: &mut Results, target: &str, tests: &[(&str, &str)]) {
     }
 }
 
-fn of(tests: &[(&str, &str)]) -> Results {
+fn results_of(tests: &[(&str, &str)]) -> Results {
     let mut results = Results::default();
-    add(&mut results, "t", tests);
+    add_target(&mut results, "t", tests);
     results
 }
 
-/// Calls `check` with the grid and its news, on the day of the last run.
-fn with(
+/// Calls `check` with the grid and its digest, as of the day of the last run.
+fn with_queried_grid(
     results: &Results,
-    wanted: &GridQuery,
+    query: &GridQuery,
     notes: &str,
     check: impl FnOnce(&Grid<'_>, &Digest),
 ) {
     let now = results.columns().map(|column| column.started).max().unwrap_or_default();
-    let notes = Notes::read(notes, now).unwrap();
-    let grid = Grid::new(results, wanted, &notes, Rules::default(), now);
-    check(&grid, &Digest::of(&grid));
+    let notes = KnownFailureNotes::read(notes, now).unwrap();
+    let grid = Grid::new(results, query, &notes, TrendThresholds::default(), now);
+    check(&grid, &Digest::from_grid(&grid));
 }
 
-fn look(results: &Results, check: impl FnOnce(&Grid<'_>, &Digest)) {
-    with(results, &GridQuery::default(), "", check);
+fn with_grid(results: &Results, check: impl FnOnce(&Grid<'_>, &Digest)) {
+    with_queried_grid(results, &GridQuery::default(), "", check);
 }
 
 fn states<'a>(series: &'a Series<'a>) -> Vec<(&'a str, State, usize, usize)> {
@@ -85,7 +85,7 @@ fn states<'a>(series: &'a Series<'a>) -> Vec<(&'a str, State, usize, usize)> {
 
 #[test]
 fn every_test_has_a_state() {
-    let results = of(&[
+    let results = results_of(&[
         ("a passes", "PPPPPPPPPPPP"),
         ("b failed long ago", "FPPPPPPPPPPP"),
         ("c flaky", "PPPPPPFPPPPP"),
@@ -100,7 +100,7 @@ fn every_test_has_a_state() {
         ("l skipped", "SSSSSSSSSSSS"),
         ("m new test", "-------SPFFF"),
     ]);
-    look(&results, |grid, digest| {
+    with_grid(&results, |grid, digest| {
         let steady =
             |failures, since, before, is_new| State::Steady { failures, since, before, is_new };
         let expected = [
@@ -120,20 +120,20 @@ fn every_test_has_a_state() {
         ];
         assert_eq!(states(&grid.series[0]), expected);
         assert_eq!(grid.series[0].status, Status::Failing);
-        let kinds: Vec<(Kind, &str)> =
+        let kinds: Vec<(TestClassification, &str)> =
             digest.targets[0].tests.iter().map(|entry| (entry.kind, entry.test.as_str())).collect();
         assert_eq!(
             kinds,
             [
-                (Kind::Failing, "e steady"),
-                (Kind::Failing, "m new test"),
-                (Kind::New, "g new"),
-                (Kind::Flaky, "c flaky"),
-                (Kind::Flaky, "d needs attempts"),
-                (Kind::Flaky, "h fails again"),
-                (Kind::Old, "f always"),
-                (Kind::Mended, "i mended"),
-                (Kind::Mended, "j mended long ago"),
+                (TestClassification::Failing, "e steady"),
+                (TestClassification::Failing, "m new test"),
+                (TestClassification::New, "g new"),
+                (TestClassification::Flaky, "c flaky"),
+                (TestClassification::Flaky, "d needs attempts"),
+                (TestClassification::Flaky, "h fails again"),
+                (TestClassification::Old, "f always"),
+                (TestClassification::Mended, "i mended"),
+                (TestClassification::Mended, "j mended long ago"),
             ]
         );
     });
@@ -141,30 +141,30 @@ fn every_test_has_a_state() {
 
 #[test]
 fn a_new_test_that_always_failed_is_new() {
-    let results = of(&[("old", "PPPP"), ("new", "-FFF")]);
-    look(&results, |_, digest| assert_eq!(digest.verdict, Verdict::Failed));
-    let results = of(&[("old", "PPPP"), ("always", "FFFF")]);
-    look(&results, |_, digest| assert_eq!(digest.verdict, Verdict::Passed));
+    let results = results_of(&[("old", "PPPP"), ("new", "-FFF")]);
+    with_grid(&results, |_, digest| assert_eq!(digest.verdict, Verdict::Failed));
+    let results = results_of(&[("old", "PPPP"), ("always", "FFFF")]);
+    with_grid(&results, |_, digest| assert_eq!(digest.verdict, Verdict::Passed));
 }
 
 #[test]
 fn a_test_is_one_row_over_releases() {
     let old = "[sig-a] Namespaces [Serial] should work [Conformance]";
     let new = "[sig-a] Namespaces should work [Conformance] [Serial]";
-    let results = of(&[(old, "PF--"), (new, "--FF"), ("[sig-a] other", "PPPP")]);
-    look(&results, |grid, _| {
+    let results = results_of(&[(old, "PF--"), (new, "--FF"), ("[sig-a] other", "PPPP")]);
+    with_grid(&results, |grid, _| {
         let rows = &grid.series[0].tests;
         let [row, _] = rows.as_slice() else { panic!("{rows:?}") };
         assert_eq!(
             (row.name, row.outcomes().map(|sign| sign.letter()).collect()),
             (new, "FFFP".to_owned())
         );
-        assert!(row.state.is_steady());
+        assert!(row.state.fails_consistently());
     });
 }
 
 /// Ten tests that all have these results.
-fn ten(letters: &str) -> Vec<(String, String)> {
+fn ten_tests(letters: &str) -> Vec<(String, String)> {
     (0..10).map(|test| (format!("test {test}"), letters.to_owned())).collect()
 }
 
@@ -174,9 +174,9 @@ fn borrowed(tests: &[(String, String)]) -> Vec<(&str, &str)> {
 
 #[test]
 fn a_broken_run_says_nothing_about_its_tests() {
-    let mut tests = ten("PPFFFP");
+    let mut tests = ten_tests("PPFFFP");
     tests[9].1 = "PPPPPP".to_owned();
-    look(&of(&borrowed(&tests)), |grid, digest| {
+    with_grid(&results_of(&borrowed(&tests)), |grid, digest| {
         let series = &grid.series[0];
         assert_eq!(series.runs[1].state, RunState::Broken("9 of 10 tests failed".to_owned()));
         assert_eq!((series.status, digest.verdict), (Status::Passing, Verdict::Passed));
@@ -186,10 +186,12 @@ fn a_broken_run_says_nothing_about_its_tests() {
                 .all(|(_, state, flakes, _)| (*state, *flakes) == (State::Passing, 0))
         );
     });
-    // With fewer tests, nobody can tell.
-    look(&of(&borrowed(&tests)[..9]), |grid, _| assert_eq!(grid.series[0].runs[1].failed, 9));
+    // With fewer tests, a broken run cannot be detected.
+    with_grid(&results_of(&borrowed(&tests)[..9]), |grid, _| {
+        assert_eq!(grid.series[0].runs[1].failed, 9)
+    });
     tests.iter_mut().for_each(|(_, letters)| letters.truncate(5));
-    look(&of(&borrowed(&tests)), |grid, digest| {
+    with_grid(&results_of(&borrowed(&tests)), |grid, digest| {
         assert_eq!((grid.series[0].status, digest.verdict), (Status::Broken, Verdict::Unknown));
         let expected = "(t: 9 of 10 tests failed)";
         assert!(words::verdict(digest).contains(expected), "{}", words::verdict(digest));
@@ -198,33 +200,33 @@ fn a_broken_run_says_nothing_about_its_tests() {
 
 #[test]
 fn a_stale_target_does_not_affect_the_verdict() {
-    let mut results = of(&[("x", "PPPPPPPPPPPP")]);
-    add(&mut results, "old", &[("x", "PFFF")]);
-    let notes = Notes::default();
-    let wanted = GridQuery::default();
-    let at = |days| {
-        let grid = Grid::new(&results, &wanted, &notes, Rules::default(), days * DAY);
+    let mut results = results_of(&[("x", "PPPPPPPPPPPP")]);
+    add_target(&mut results, "old", &[("x", "PFFF")]);
+    let notes = KnownFailureNotes::default();
+    let query = GridQuery::default();
+    let on_day = |days| {
+        let grid = Grid::new(&results, &query, &notes, TrendThresholds::default(), days * DAY);
         (
             grid.series.iter().map(|series| series.status).collect::<Vec<_>>(),
-            Digest::of(&grid).verdict,
+            Digest::from_grid(&grid).verdict,
         )
     };
-    assert_eq!(at(12), (vec![Status::Failing, Status::Passing], Verdict::Failed));
-    assert_eq!(at(13), (vec![Status::Stale, Status::Passing], Verdict::Passed));
-    assert_eq!(at(21), (vec![Status::Stale, Status::Stale], Verdict::Unknown));
+    assert_eq!(on_day(12), (vec![Status::Failing, Status::Passing], Verdict::Failed));
+    assert_eq!(on_day(13), (vec![Status::Stale, Status::Passing], Verdict::Passed));
+    assert_eq!(on_day(21), (vec![Status::Stale, Status::Stale], Verdict::Unknown));
 }
 
 #[test]
 fn notes_decide_what_is_known_and_what_counts() {
-    let results = of(&[("x", "PPFFF"), ("y", "FPFPP")]);
-    let known = "# it is slow\nknown target=t x";
-    with(&results, &GridQuery::default(), known, |grid, digest| {
+    let results = results_of(&[("x", "PPFFF"), ("y", "FPFPP")]);
+    let notes = "# it is slow\nknown target=t x";
+    with_queried_grid(&results, &GridQuery::default(), notes, |grid, digest| {
         assert_eq!((grid.series[0].status, digest.verdict), (Status::Flaky, Verdict::Passed));
-        let test = digest.tests(Kind::Known).next().unwrap().1;
-        assert_eq!(words::test(test), "known: it is slow");
+        let test = digest.tests(TestClassification::Known).next().unwrap().1;
+        assert_eq!(words::describe_test(test), "known: it is slow");
         assert_eq!(grid.series[0].last_good, Some(0), "known failures do not spoil a run");
     });
-    with(
+    with_queried_grid(
         &results,
         &GridQuery::default(),
         "mended 1970-01-05 y\nmended 1970-01-06 x",
@@ -238,14 +240,14 @@ fn notes_decide_what_is_known_and_what_counts() {
 
 #[test]
 fn runs_are_compared_with_the_last_good_one() {
-    look(&of(&[("x", "PPFFF"), ("y", "PPPPP")]), |_, digest| {
+    with_grid(&results_of(&[("x", "PPFFF"), ("y", "PPPPP")]), |_, digest| {
         let target = &digest.targets[0];
         assert_eq!(target.last_good.as_deref(), Some("r2"));
-        let changes: Vec<String> = target.changes.iter().map(words::change).collect();
+        let changes: Vec<String> = target.changes.iter().map(words::describe_change).collect();
         assert_eq!(changes, ["suite: v1.36.0 → v1.36.2"]);
     });
-    // Without a good run, with the last one before the new failures.
-    look(&of(&[("x", "PPFFF"), ("y", "FFFFF")]), |_, digest| {
+    // Without a good run, the baseline is the last run before the new failures.
+    with_grid(&results_of(&[("x", "PPFFF"), ("y", "FFFFF")]), |_, digest| {
         let target = &digest.targets[0];
         assert_eq!(
             (target.last_good.as_deref(), target.compared_with.as_deref()),
@@ -256,8 +258,8 @@ fn runs_are_compared_with_the_last_good_one() {
 
 #[test]
 fn a_run_with_few_tests_or_problems_of_its_own_is_not_good() {
-    let mut results = of(&[("x", "PP"), ("y", "P-"), ("z", "P-")]);
-    look(&results, |grid, _| {
+    let mut results = results_of(&[("x", "PP"), ("y", "P-"), ("z", "P-")]);
+    with_grid(&results, |grid, _| {
         let expected = RunState::Incomplete("it has only 1 of 3 tests".to_owned());
         assert_eq!((&grid.series[0].runs[0].state, grid.series[0].last_good), (&expected, Some(1)));
     });
@@ -266,26 +268,29 @@ fn a_run_with_few_tests_or_problems_of_its_own_is_not_good() {
         passed.add(test.to_owned(), Outcome::Passed);
     }
     let ends = [
-        (End::Running, RunState::Running),
-        (End::Failed, RunState::Incomplete("it failed outside of its tests".to_owned())),
-        (End::Incomplete("cancelled".to_owned()), RunState::Incomplete("cancelled".to_owned())),
-        (End::Passed, RunState::Good),
+        (ColumnStatus::Running, RunState::Running),
+        (ColumnStatus::Failed, RunState::Incomplete("it failed outside of its tests".to_owned())),
+        (
+            ColumnStatus::Incomplete("cancelled".to_owned()),
+            RunState::Incomplete("cancelled".to_owned()),
+        ),
+        (ColumnStatus::Passed, RunState::Good),
     ];
     let lost = "it has not ended".to_owned();
     for (day, (end, expected)) in (3..).zip(ends) {
         let (run, target) = (format!("r{day}"), "t".to_owned());
         let column = Column { run, target, end, started: day * DAY, ..Column::default() };
         results.add(column, &passed);
-        look(&results, |grid, _| assert_eq!(grid.series[0].runs[0].state, expected));
+        with_grid(&results, |grid, _| assert_eq!(grid.series[0].runs[0].state, expected));
     }
     // The run of the third day did not end in a whole day.
     let lost = RunState::Incomplete(lost);
-    look(&results, |grid, _| assert_eq!(grid.series[0].runs[3].state, lost));
-    let (end, started) = (End::Incomplete("no cluster".to_owned()), 9 * DAY);
+    with_grid(&results, |grid, _| assert_eq!(grid.series[0].runs[3].state, lost));
+    let (end, started) = (ColumnStatus::Incomplete("no cluster".to_owned()), 9 * DAY);
     let column = Column { target: "t".to_owned(), end, started, ..Column::default() };
     results.add(column, &Target::default());
     let expected = RunState::Broken("no cluster".to_owned());
-    look(&results, |grid, _| assert_eq!(grid.series[0].runs[0].state, expected));
+    with_grid(&results, |grid, _| assert_eq!(grid.series[0].runs[0].state, expected));
 }
 
 /// Two CNIs × three modes, over four runs.
@@ -296,7 +301,7 @@ fn matrix() -> Results {
             let serves = if mode == "ipvs" { "PFFF" } else { "PPPP" };
             let flaky = if cni == "calico" { "FPPP" } else { "PPPP" };
             let tests = [("[sig-net] serves <x>", serves), ("flaky", flaky), ("other", "PPPP")];
-            add(&mut results, &format!("{cni}-{mode}"), &tests);
+            add_target(&mut results, &format!("{cni}-{mode}"), &tests);
         }
     }
     results
@@ -304,7 +309,7 @@ fn matrix() -> Results {
 
 #[test]
 fn new_failures_are_explained_by_labels() {
-    look(&matrix(), |_, digest| {
+    with_grid(&matrix(), |_, digest| {
         let [cause] = digest.causes.as_slice() else { panic!("{:?}", digest.causes) };
         assert_eq!(cause.explanation.as_deref(), Some("mode=ipvs"));
         assert_eq!((cause.steady, cause.targets.len()), (true, 2));
@@ -315,9 +320,9 @@ fn new_failures_are_explained_by_labels() {
 #[test]
 fn targets_tests_and_labels_can_be_chosen() {
     let results = matrix();
-    let names = |wanted: GridQuery| {
+    let names = |query: GridQuery| {
         let mut names = Vec::new();
-        with(&results, &wanted, "", |grid, _| {
+        with_queried_grid(&results, &query, "", |grid, _| {
             names = grid
                 .series
                 .iter()
@@ -330,15 +335,15 @@ fn targets_tests_and_labels_can_be_chosen() {
     let label = |key: &str, value: &str| BTreeMap::from([(key.to_owned(), value.to_owned())]);
     let expected = [("calico-ipvs".to_owned(), 3), ("cilium-ipvs".to_owned(), 3)];
     assert_eq!(names(GridQuery { labels: label("mode", "ipvs"), ..all.clone() }), expected);
-    let one = GridQuery { targets: vec!["calico-ipvs".to_owned()], ..all.clone() };
+    let one_target = GridQuery { targets: vec!["calico-ipvs".to_owned()], ..all.clone() };
     assert_eq!(
-        names(GridQuery { text: Some("serves".to_owned()), ..one }),
+        names(GridQuery { text: Some("serves".to_owned()), ..one_target }),
         [("calico-ipvs".to_owned(), 1)]
     );
-    let by = GridQuery { by: Some("cni".to_owned()), ..all };
-    assert_eq!(names(by.clone()), [("cni=calico".to_owned(), 3), ("cni=cilium".to_owned(), 3)]);
-    // What fails in one of the targets of a run has failed in the run.
-    with(&results, &by, "", |grid, _| {
+    let by_cni = GridQuery { by: Some("cni".to_owned()), ..all };
+    assert_eq!(names(by_cni.clone()), [("cni=calico".to_owned(), 3), ("cni=cilium".to_owned(), 3)]);
+    // A test has failed in a run if it failed in any of the grouped targets.
+    with_queried_grid(&results, &by_cni, "", |grid, _| {
         let row = &grid.series[0].tests[0];
         assert_eq!(
             (row.name, row.outcomes().map(|sign| sign.letter()).collect()),
@@ -350,8 +355,8 @@ fn targets_tests_and_labels_can_be_chosen() {
 #[test]
 fn results_that_are_found_twice_count_once() {
     let mut results = matrix();
-    add(&mut results, "calico-ipvs", &[("other", "FFFF")]);
-    look(&results, |grid, _| {
+    add_target(&mut results, "calico-ipvs", &[("other", "FFFF")]);
+    with_grid(&results, |grid, _| {
         let series = grid.series.iter().find(|series| series.name == "calico-ipvs").unwrap();
         assert_eq!((series.runs.len(), series.tests.len()), (4, 3));
     });
@@ -359,7 +364,7 @@ fn results_that_are_found_twice_count_once() {
 
 #[test]
 fn all_formats_report_the_findings_and_escape_markup() {
-    look(&matrix(), |grid, digest| {
+    with_grid(&matrix(), |grid, digest| {
         let markdown = markdown::write(digest);
         for expected in [
             "## 1 test has started failing consistently\n",

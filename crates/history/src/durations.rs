@@ -17,12 +17,12 @@ use std::time::Duration;
 
 use multibeam_model::idle_waits;
 use multibeam_model::outcome::SpecState;
-use multibeam_model::spec_text::{TestKey, fold, sig};
+use multibeam_model::spec_text::{TestKey, lowercase_without_tags, sig};
 use serde::{Deserialize, Serialize};
 
 use crate::history::{DurationSample, History, Labels};
 use crate::robust::{RobustStats, USUAL_SPREAD, robust_stats};
-use crate::table::Table;
+use crate::table::BuiltInTable;
 
 /// How many of the newest durations an estimate uses.
 const MAX_SAMPLES_USED: usize = 9;
@@ -37,11 +37,11 @@ const FALLBACK_STATS: RobustStats =
 /// The minimum guess for a `[Slow]` spec. Kubernetes gives that tag to specs that take longer.
 const MIN_SLOW_GUESS: Duration = Duration::from_secs(120);
 
-/// How long a spec is assumed to be busy. For the rest of its duration it waits: on a busy machine, conformance tests
-/// of any length take only seconds longer than on an idle one.
+/// How long a spec is assumed to do actual work. For the rest of its duration it only waits. The evidence is that an
+/// overloaded machine adds only seconds to a conformance test, however long the test is.
 const BUSY_TIME: Duration = Duration::from_secs(8);
 
-/// The minimum weight of a spec that is not in the table, because it is unverified that the spec mostly waits.
+/// The minimum weight of a spec that is not in the built-in table. Such a spec may be long without being mostly idle.
 const MIN_WEIGHT: f64 = 0.25;
 
 /// How long a spec should take.
@@ -52,13 +52,14 @@ pub struct Estimate {
     /// By how much the duration may differ: about the standard deviation.
     pub spread: Duration,
     /// Where the estimate comes from.
-    pub basis: Basis,
+    pub basis: EstimateBasis,
 }
 
 /// The source of an estimate, best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Basis {
+#[serde(rename = "Basis")]
+pub enum EstimateBasis {
     /// Earlier runs of the spec with the same labels.
     SameLabels,
     /// Earlier runs of the spec with other labels or tags.
@@ -71,27 +72,27 @@ pub enum Basis {
     Anything,
 }
 
-/// Expected durations.
+/// Estimates the durations and loads of specs.
 #[derive(Debug, Default)]
-pub struct Durations {
+pub struct DurationEstimator {
     /// Durations with the same labels.
     same_labels: BTreeMap<TestKey, RobustStats>,
-    /// Durations with any labels, by folded text (lower case, without tags).
+    /// Durations with any labels, by the spec's text in lower case and without tags.
     any_labels: BTreeMap<String, RobustStats>,
-    table: Option<&'static Table>,
+    table: Option<&'static BuiltInTable>,
     by_sig: BTreeMap<String, RobustStats>,
     overall: Option<RobustStats>,
     skips_idle_waits: bool,
 }
 
-// === impl Basis ===
+// === impl EstimateBasis ===
 
-impl Basis {
+impl EstimateBasis {
     /// All bases of estimates, the best first.
     pub const ALL: [Self; 5] =
         [Self::SameLabels, Self::OtherLabels, Self::Table, Self::Sig, Self::Anything];
 
-    /// The text after "durations of 12 specs from".
+    /// Describes the source for users, to complete a phrase such as "durations of 12 specs from ...".
     #[must_use]
     pub fn describe(self) -> &'static str {
         match self {
@@ -105,7 +106,7 @@ impl Basis {
 
     /// Whether the estimate comes from earlier runs.
     #[must_use]
-    #[deprecated(note = "compare the basis with `Basis::OtherLabels`")]
+    #[deprecated(note = "compare the basis with `EstimateBasis::OtherLabels`")]
     pub fn is_history(self) -> bool {
         self <= Self::OtherLabels
     }
@@ -117,25 +118,26 @@ impl Basis {
     }
 }
 
-// === impl Durations ===
+// === impl DurationEstimator ===
 
-impl Durations {
+impl DurationEstimator {
     /// The expected durations without a history.
     #[must_use]
     pub fn built_in() -> &'static Self {
-        static BUILT_IN: OnceLock<Durations> = OnceLock::new();
+        static BUILT_IN: OnceLock<DurationEstimator> = OnceLock::new();
         BUILT_IN.get_or_init(|| Self::of(&History::default(), &Labels::new()))
     }
 
     /// The expected durations in a target with these labels.
     #[must_use]
     pub fn of(history: &History, labels: &Labels) -> Self {
-        Self::with_table(history, labels, Table::built_in())
+        Self::with_table(history, labels, BuiltInTable::built_in())
     }
 
-    fn with_table(history: &History, labels: &Labels, table: &'static Table) -> Self {
+    /// Computes the statistics for each source of estimates, from the history's samples and the built-in table.
+    fn with_table(history: &History, labels: &Labels, table: &'static BuiltInTable) -> Self {
         let mut same_labels = BTreeMap::new();
-        let mut folded: BTreeMap<String, Vec<DurationSample<'_>>> = BTreeMap::new();
+        let mut by_untagged_text: BTreeMap<String, Vec<DurationSample<'_>>> = BTreeMap::new();
         let mut sigs: BTreeMap<&str, Vec<Duration>> = BTreeMap::new();
         for (key, row) in history.tests() {
             let matching = row.seen.iter().filter(|observed| observed.labels == labels);
@@ -148,9 +150,9 @@ impl Durations {
             sigs.entry(sig(row.spec))
                 .or_default()
                 .extend(robust_stats(newest).map(|stats| stats.typical));
-            folded.entry(fold(row.spec)).or_default().extend(row.seen);
+            by_untagged_text.entry(lowercase_without_tags(row.spec)).or_default().extend(row.seen);
         }
-        let any_labels = folded.into_iter().filter_map(|(text, mut observed)| {
+        let any_labels = by_untagged_text.into_iter().filter_map(|(text, mut observed)| {
             observed.sort_by_key(|observed| std::cmp::Reverse(observed.at));
             Some((
                 text,
@@ -194,19 +196,19 @@ impl Durations {
     pub fn estimate(&self, text: &str) -> Estimate {
         let with_basis = |with_basis: Option<&RobustStats>, basis| Some((*with_basis?, basis));
         let under_any_tags = || {
-            let folded = fold(text);
-            with_basis(self.any_labels.get(&folded), Basis::OtherLabels).or_else(|| {
-                let typical = *self.table?.specs.get(&folded)?;
+            let untagged = lowercase_without_tags(text);
+            with_basis(self.any_labels.get(&untagged), EstimateBasis::OtherLabels).or_else(|| {
+                let typical = *self.table?.specs.get(&untagged)?;
                 let spread = typical.mul_f64(USUAL_SPREAD);
-                Some((RobustStats { typical, spread }, Basis::Table))
+                Some((RobustStats { typical, spread }, EstimateBasis::Table))
             })
         };
-        let best = with_basis(self.same_labels.get(&TestKey::of(text)), Basis::SameLabels)
+        let best = with_basis(self.same_labels.get(&TestKey::of(text)), EstimateBasis::SameLabels)
             .or_else(under_any_tags)
-            .or_else(|| with_basis(self.by_sig.get(sig(text)), Basis::Sig))
-            .or_else(|| with_basis(self.overall.as_ref(), Basis::Anything));
+            .or_else(|| with_basis(self.by_sig.get(sig(text)), EstimateBasis::Sig))
+            .or_else(|| with_basis(self.overall.as_ref(), EstimateBasis::Anything));
         let (RobustStats { typical, spread }, basis) =
-            best.unwrap_or((FALLBACK_STATS, Basis::Anything));
+            best.unwrap_or((FALLBACK_STATS, EstimateBasis::Anything));
         if basis.is_guess() && typical < MIN_SLOW_GUESS && text.contains("[Slow]") {
             return Estimate { expected: MIN_SLOW_GUESS, spread: MIN_SLOW_GUESS / 2, basis };
         }
@@ -232,37 +234,38 @@ impl Durations {
     /// one. It is derived from the expected duration, unless the built-in table lists a weight.
     #[must_use]
     pub fn weight(&self, text: &str) -> f64 {
-        let folded = fold(text);
+        let untagged = lowercase_without_tags(text);
         let estimate = self.estimate(text);
         let weight_for = |duration: Duration| BUSY_TIME.div_duration_f64(duration.max(BUSY_TIME));
         let Some((table, table_duration)) =
-            self.table.and_then(|built_in| Some((built_in, built_in.specs.get(&folded)?)))
+            self.table.and_then(|built_in| Some((built_in, built_in.specs.get(&untagged)?)))
         else {
             let learned = weight_for(estimate.expected).max(MIN_WEIGHT);
             return if estimate.basis.is_guess() { 1.0 } else { learned };
         };
-        // A spec that contention slowed down must not weigh less, or the next run would have even more contention.
+        // Longer specs weigh less, so cap the duration at the table's value. Otherwise a spec that was slowed by
+        // contention would get a lower weight, and the next run would have even more contention.
         let weight = weight_for(estimate.expected.min(*table_duration));
-        table.weights.get(&folded).copied().unwrap_or(weight)
+        table.weights.get(&untagged).copied().unwrap_or(weight)
     }
 
     /// Whether the built-in table knows the load of a spec.
     #[doc(hidden)]
     #[must_use]
     pub fn has_known_load(&self, text: &str) -> bool {
-        self.table.is_some_and(|table| table.specs.contains_key(&fold(text)))
+        self.table.is_some_and(|table| table.specs.contains_key(&lowercase_without_tags(text)))
     }
 }
 
-/// Whether the history should keep how long a spec took. A spec that failed or skipped itself is likely to do so again,
-/// so its duration is better than a guess. It is kept unless the built-in table lists the spec.
+/// Whether the history should keep how long a spec took. Passed specs are always kept. A failed or self-skipped spec is
+/// kept only if the built-in table lacks it: the spec will probably do the same again, so its duration beats a guess.
 #[doc(hidden)]
 #[must_use]
 pub fn should_record_duration(text: &str, state: SpecState, duration: Duration) -> bool {
     match state {
         SpecState::Passed => true,
         SpecState::Skipped | SpecState::Failed | SpecState::Panicked | SpecState::TimedOut => {
-            !duration.is_zero() && !Durations::built_in().has_known_load(text)
+            !duration.is_zero() && !DurationEstimator::built_in().has_known_load(text)
         }
         SpecState::Pending | SpecState::Interrupted | SpecState::Aborted => false,
     }
@@ -284,7 +287,7 @@ mod tests {
     fn history(samples: &[(&str, i64, &str, u32)]) -> History {
         let mut history = History::default();
         for (spec, at, cni, secs) in samples {
-            history.learn(&Measurement {
+            history.add_measurement(&Measurement {
                 source: format!("{at}"),
                 at: Timestamp(*at),
                 labels: labels(cni),
@@ -294,23 +297,27 @@ mod tests {
         history
     }
 
-    fn estimate_with(samples: &[(&str, i64, &str, u32)], spec: &str) -> (u64, Basis) {
-        let estimate = Durations::of(&history(samples), &labels("cilium")).estimate(spec);
+    fn estimate_with(samples: &[(&str, i64, &str, u32)], spec: &str) -> (u64, EstimateBasis) {
+        let estimate = DurationEstimator::of(&history(samples), &labels("cilium")).estimate(spec);
         (estimate.expected.as_secs(), estimate.basis)
     }
 
     #[test]
     fn the_best_available_source_is_used() {
         let mut samples = vec![];
-        assert_eq!(estimate_with(&samples, FLOW), (0, Basis::Table));
+        assert_eq!(estimate_with(&samples, FLOW), (0, EstimateBasis::Table));
         let with_blanks = FLOW.replace("should ", "should  ").replace(" [Conformance]", "");
-        assert_eq!(estimate_with(&samples, &with_blanks), (0, Basis::Table));
+        assert_eq!(estimate_with(&samples, &with_blanks), (0, EstimateBasis::Table));
         samples.push((FLOW, 1, "calico", 7));
-        assert_eq!(estimate_with(&samples, FLOW), (7, Basis::OtherLabels));
-        assert_eq!(estimate_with(&samples, &with_blanks), (7, Basis::OtherLabels));
+        assert_eq!(estimate_with(&samples, FLOW), (7, EstimateBasis::OtherLabels));
+        assert_eq!(estimate_with(&samples, &with_blanks), (7, EstimateBasis::OtherLabels));
         samples.push((FLOW, 2, "cilium", 9));
-        assert_eq!(estimate_with(&samples, FLOW), (9, Basis::SameLabels));
-        assert_eq!(estimate_with(&samples, &with_blanks), (8, Basis::OtherLabels), "other tags");
+        assert_eq!(estimate_with(&samples, FLOW), (9, EstimateBasis::SameLabels));
+        assert_eq!(
+            estimate_with(&samples, &with_blanks),
+            (8, EstimateBasis::OtherLabels),
+            "other tags"
+        );
     }
 
     #[test]
@@ -318,24 +325,30 @@ mod tests {
         let (old, new) = ("[sig-x] a [Serial] b [Slow]", "[sig-x] a b [Slow] [Serial]");
         let samples =
             [(old, 1, "cilium", 30), (new, 1, "calico", 90), ("[sig-x] a c", 1, "cilium", 5)];
-        assert_eq!(estimate_with(&samples, new), (30, Basis::SameLabels));
+        assert_eq!(estimate_with(&samples, new), (30, EstimateBasis::SameLabels));
         let both = [samples[0], (new, 2, "cilium", 40)];
-        assert_eq!(estimate_with(&both, old), (35, Basis::SameLabels));
-        assert_eq!(estimate_with(&samples[1..], old), (90, Basis::OtherLabels));
+        assert_eq!(estimate_with(&both, old), (35, EstimateBasis::SameLabels));
+        assert_eq!(estimate_with(&samples[1..], old), (90, EstimateBasis::OtherLabels));
         assert_eq!(
             estimate_with(&samples[..1], "[sig-x] a b [Conformance]"),
-            (30, Basis::OtherLabels),
+            (30, EstimateBasis::OtherLabels),
             "promoted"
         );
         let parts = [("[sig-x] args[0]", 1, "cilium", 30), ("[sig-x] args[1]", 1, "cilium", 5)];
-        assert_eq!(estimate_with(&parts, "[sig-x] args[1] [Slow]"), (5, Basis::OtherLabels));
+        assert_eq!(
+            estimate_with(&parts, "[sig-x] args[1] [Slow]"),
+            (5, EstimateBasis::OtherLabels)
+        );
     }
 
     #[test]
     fn other_labels_count_by_their_age() {
         let old: Vec<_> = (1..=9).map(|at| ("[sig-x] a", at, "calico", 100)).collect();
         let new: Vec<_> = (11..=19).map(|at| ("[sig-x] a", at, "flannel", 3)).collect();
-        assert_eq!(estimate_with(&[old, new].concat(), "[sig-x] a"), (3, Basis::OtherLabels));
+        assert_eq!(
+            estimate_with(&[old, new].concat(), "[sig-x] a"),
+            (3, EstimateBasis::OtherLabels)
+        );
     }
 
     #[test]
@@ -343,12 +356,12 @@ mod tests {
         let names: Vec<String> = (0..5).map(|n| format!("[sig-x] {n}")).collect();
         let samples: Vec<_> =
             (0u32..).zip(&names).map(|(n, name)| (name.as_str(), 1, "cilium", 10 + n)).collect();
-        assert_eq!(estimate_with(&samples, "[sig-x] new"), (12, Basis::Sig));
-        assert_eq!(estimate_with(&samples, "new"), (12, Basis::Anything));
-        let few = Durations::of(&history(&samples[..4]), &labels("cilium"));
-        let table = Durations::built_in();
+        assert_eq!(estimate_with(&samples, "[sig-x] new"), (12, EstimateBasis::Sig));
+        assert_eq!(estimate_with(&samples, "new"), (12, EstimateBasis::Anything));
+        let few = DurationEstimator::of(&history(&samples[..4]), &labels("cilium"));
+        let table = DurationEstimator::built_in();
         assert_eq!(few.estimate("[sig-x] new"), table.estimate("new"), "too few for a median");
-        assert_eq!(table.estimate("[sig-apps] new").basis, Basis::Sig);
+        assert_eq!(table.estimate("[sig-apps] new").basis, EstimateBasis::Sig);
     }
 
     #[test]
@@ -356,7 +369,7 @@ mod tests {
         let suspended = "[sig-apps] CronJob should not schedule jobs when suspended [Conformance]";
         let heavy = "[sig-network] Service endpoints latency should not be very high";
         let samples = [("a", 1, "cilium", 16), ("b", 1, "cilium", 600), (FLOW, 1, "cilium", 80)];
-        let learned = Durations::of(&history(&samples), &labels("cilium"));
+        let learned = DurationEstimator::of(&history(&samples), &labels("cilium"));
         let percent = |text| (learned.weight(text) * 100.0).round() as u32;
         assert_eq!(
             [suspended, heavy, "a", "b", "new", FLOW].map(percent),
@@ -367,8 +380,8 @@ mod tests {
     #[test]
     fn a_slow_spec_is_long_until_it_is_known() {
         let slow = "[sig-storage] new [Slow]";
-        assert_eq!(estimate_with(&[], slow), (120, Basis::Sig));
-        assert_eq!(estimate_with(&[(slow, 1, "cilium", 3)], slow), (3, Basis::SameLabels));
+        assert_eq!(estimate_with(&[], slow), (120, EstimateBasis::Sig));
+        assert_eq!(estimate_with(&[(slow, 1, "cilium", 3)], slow), (3, EstimateBasis::SameLabels));
     }
 
     #[test]
@@ -387,7 +400,8 @@ mod tests {
     fn one_slow_run_does_not_change_the_estimate() {
         let mut samples: Vec<_> = (1..=4).map(|at| ("[sig-x] a", at, "cilium", 30)).collect();
         samples.push(("[sig-x] a", 5, "cilium", 900));
-        let estimate = Durations::of(&history(&samples), &labels("cilium")).estimate("[sig-x] a");
+        let estimate =
+            DurationEstimator::of(&history(&samples), &labels("cilium")).estimate("[sig-x] a");
         assert_eq!((estimate.expected.as_secs(), estimate.spread.as_secs()), (30, 0));
     }
 }

@@ -9,8 +9,9 @@
 //! are ignored. Only `spec` and `seconds` are required, so that tables from elsewhere work as well. An invalid line is
 //! a [`Problem`] and is skipped. Reading fails only if the header shows that the file is not a history.
 //!
-//! A name that a spreadsheet would run as a formula is written after an apostrophe. Then the file has one more column,
-//! `marked`, which names the columns of a line where that was done. All other apostrophes belong to their names.
+//! A spec or run name that a spreadsheet would execute as a formula is *marked*: it is prefixed with an apostrophe. The
+//! file then has an extra column, `marked`, which lists the marked fields of each line. This tells the reader which
+//! apostrophes to remove, and which are part of a name.
 
 mod records;
 
@@ -40,7 +41,7 @@ const TOTAL_ROW_LABELS: [&str; 5] = ["total", "totals", "subtotal", "grand total
 
 /// The defaults for lines without a run, an end time, or labels.
 #[derive(Clone, Debug, Default)]
-pub struct Origin {
+pub struct RowDefaults {
     /// The source, such as a run.
     pub source: String,
     /// When the source ended.
@@ -73,12 +74,12 @@ pub struct Problem {
     /// The line, from 1; 0 when it is not known.
     pub line: u64,
     /// Why the line is invalid.
-    pub what: Mistake,
+    pub what: RowError,
 }
 
 /// The reason why a line is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Mistake {
+pub enum RowError {
     /// The row has no spec.
     #[error("expected the text of a spec, got nothing")]
     NoSpec,
@@ -126,7 +127,7 @@ pub enum FileError {
 
 impl Problems {
     /// Records an invalid line.
-    pub fn push(&mut self, line: u64, reason: Mistake) {
+    pub fn push(&mut self, line: u64, reason: RowError) {
         self.count += 1;
         if self.told.len() < MAX_LISTED_PROBLEMS {
             self.told.push(Problem { line, what: reason });
@@ -135,7 +136,8 @@ impl Problems {
 
     /// The number of problems that are not listed.
     #[must_use]
-    pub fn more(&self) -> usize {
+    #[doc(hidden)]
+    pub fn unlisted_count(&self) -> usize {
         self.count - self.told.len()
     }
 }
@@ -149,9 +151,9 @@ impl fmt::Display for Problem {
     }
 }
 
-// === impl Mistake ===
+// === impl RowError ===
 
-impl Mistake {
+impl RowError {
     /// The error for a field that is not a valid duration.
     #[must_use]
     pub fn seconds(field: &str) -> Self {
@@ -160,10 +162,10 @@ impl Mistake {
 }
 
 /// Converts the seconds in a file to milliseconds; `None` if no spec can take that long.
-pub fn millis(seconds: f64) -> Option<u32> {
+pub fn seconds_to_millis(seconds: f64) -> Option<u32> {
     // False for NaN.
     let is_valid = (0.0..=MAX_SPEC_DURATION.as_secs_f64()).contains(&seconds);
-    // In range, so nothing is cut off.
+    // The range check above ensures that the cast does not overflow.
     is_valid.then(|| (seconds * 1000.0).round() as u32)
 }
 
@@ -171,7 +173,7 @@ pub fn millis(seconds: f64) -> Option<u32> {
 ///
 /// # Errors
 /// [`FileError`] if it is not a history or cannot be read.
-pub fn read(input: impl Read, origin: &Origin) -> Result<ParsedHistory, FileError> {
+pub fn read(input: impl Read, defaults: &RowDefaults) -> Result<ParsedHistory, FileError> {
     let is_header = |record: &StringRecord| Columns::from_header(record).is_ok();
     let mut records = Records::new(input.take(MAX_BYTES), is_header).map_err(not_a_history)?;
     let mut columns = Columns::from_header(&records.header)?;
@@ -181,7 +183,7 @@ pub fn read(input: impl Read, origin: &Origin) -> Result<ParsedHistory, FileErro
     while let Some((line, record)) = records.next() {
         match record {
             Ok(record) if columns.is_total_row(record) => {}
-            Ok(record) => match columns.parse_row(record, origin) {
+            Ok(record) => match columns.parse_row(record, defaults) {
                 Ok(row) => add_line(&mut measurements, row),
                 Err(reason) => parsed.problems.push(line, reason),
             },
@@ -193,10 +195,10 @@ pub fn read(input: impl Read, origin: &Origin) -> Result<ParsedHistory, FileErro
 }
 
 /// Why a record cannot be read; an error if the file itself cannot be read.
-fn classify_error(error: csv::Error) -> Result<Mistake, FileError> {
+fn classify_error(error: csv::Error) -> Result<RowError, FileError> {
     match error.kind() {
         csv::ErrorKind::Io(_) => Err(FileError::Io(error.into())),
-        _ => Ok(Mistake::Encoding),
+        _ => Ok(RowError::Encoding),
     }
 }
 
@@ -244,40 +246,42 @@ impl Columns {
         Ok(Self { spec, seconds, labels, run, ended, marked, width, decimal_comma: false })
     }
 
-    /// Whether the line is a total that a spreadsheet added. Exported lines always name their run.
+    /// Whether the line is a total that a spreadsheet added. A line with a run is never one, even if its spec is called
+    /// "total".
     fn is_total_row(&self, record: &StringRecord) -> bool {
         let spec = record.get(self.spec).unwrap_or_default().trim().trim_end_matches(':');
         let has_run = self.run.and_then(|at| record.get(at)).is_some_and(|run| !run.is_empty());
         !has_run && TOTAL_ROW_LABELS.iter().any(|sum| spec.eq_ignore_ascii_case(sum))
     }
 
-    fn parse_row(&self, record: &StringRecord, origin: &Origin) -> Result<Line, Mistake> {
+    fn parse_row(&self, record: &StringRecord, defaults: &RowDefaults) -> Result<Line, RowError> {
         if filled_field_count(record) > self.width || record.len() < self.width {
             let (expected, actual) = (self.width as u64, record.len() as u64);
-            return Err(Mistake::Fields { expected, found: actual });
+            return Err(RowError::Fields { expected, found: actual });
         }
-        let text = |column: Option<usize>| column.and_then(|at| record.get(at)).unwrap_or_default();
-        let name = |column, title| {
-            let is_marked = text(self.marked).split(' ').any(|marked| marked == title);
-            text(column).strip_prefix(TEXT_MARK).filter(|_| is_marked).unwrap_or(text(column))
+        let field =
+            |column: Option<usize>| column.and_then(|at| record.get(at)).unwrap_or_default();
+        let unmarked_field = |column, title| {
+            let is_marked = field(self.marked).split(' ').any(|marked| marked == title);
+            field(column).strip_prefix(TEXT_MARK).filter(|_| is_marked).unwrap_or(field(column))
         };
-        let spec = name(Some(self.spec), "spec");
+        let spec = unmarked_field(Some(self.spec), "spec");
         if spec.trim().is_empty() {
-            return Err(Mistake::NoSpec);
+            return Err(RowError::NoSpec);
         }
-        let seconds = text(Some(self.seconds)).trim();
-        let actual = parse_number(seconds, self.decimal_comma).and_then(millis);
-        let timing = actual.ok_or_else(|| Mistake::seconds(seconds))?;
-        let labels = match text(self.labels).trim() {
-            "" => origin.labels.clone(),
-            json => serde_json::from_str(json).map_err(|_| Mistake::Labels(excerpt(json)))?,
+        let seconds = field(Some(self.seconds)).trim();
+        let actual = parse_number(seconds, self.decimal_comma).and_then(seconds_to_millis);
+        let timing = actual.ok_or_else(|| RowError::seconds(seconds))?;
+        let labels = match field(self.labels).trim() {
+            "" => defaults.labels.clone(),
+            json => serde_json::from_str(json).map_err(|_| RowError::Labels(excerpt(json)))?,
         };
-        let at = match text(self.ended).trim() {
-            "" => origin.at,
-            time => parse_timestamp(time).ok_or_else(|| Mistake::Ended(excerpt(time)))?,
+        let at = match field(self.ended).trim() {
+            "" => defaults.at,
+            time => parse_timestamp(time).ok_or_else(|| RowError::Ended(excerpt(time)))?,
         };
-        let source = match name(self.run, "run") {
-            "" => &origin.source,
+        let source = match unmarked_field(self.run, "run") {
+            "" => &defaults.source,
             run => run,
         };
         let timing = SpecTiming { spec: spec.to_owned(), millis: timing };

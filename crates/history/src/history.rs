@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use multibeam_model::Timestamp;
 use multibeam_model::measurement::{Measurement, SpecTiming};
-use multibeam_model::spec_text::{TestKey, squeeze};
+use multibeam_model::spec_text::{TestKey, collapse_white_space};
 use serde::{Deserialize, Serialize};
 
 /// How many durations of a spec are kept for each set of labels: enough that two bad runs in a row change
@@ -24,11 +24,11 @@ const MAX_SOURCES: usize = 256;
 /// How many specs are kept: those of six suites like Kubernetes' `e2e.test`.
 const MAX_SPECS: usize = 50_000;
 
-/// How many durations are accepted from one source: half of all specs, so that none displaces all others. A
-/// full e2e suite has 7,500.
+/// How many durations are accepted from one source. This is half of [`MAX_SPECS`], so that a single source cannot evict
+/// all others. A full e2e suite has 7,500 specs.
 const MAX_SAMPLES_PER_SOURCE: u64 = 25_000;
 
-/// How many durations are kept altogether. Each takes about 6 bytes of a snapshot, and each spec its text.
+/// How many durations are kept in total. Each takes about 6 bytes when encoded, in addition to the spec texts.
 const MAX_SAMPLES: u64 = 500_000;
 
 /// The maximum length of a spec's text. Real ones are shorter.
@@ -82,16 +82,16 @@ pub struct DurationSample<'a> {
 
 /// A spec with all its recorded durations.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Row<'a> {
+pub struct SpecSamples<'a> {
     /// The spec's text, with single spaces.
     pub spec: &'a str,
     /// The spec's durations, the newest first; there is at least one.
     pub seen: Vec<DurationSample<'a>>,
 }
 
-// === impl Row ===
+// === impl SpecSamples ===
 
-impl Row<'_> {
+impl SpecSamples<'_> {
     /// Merges the durations recorded under another name of the same test.
     fn join(&mut self, other: Self) {
         let newest = |row: &Self| row.seen.first().map(|sample| sample.at);
@@ -136,7 +136,8 @@ impl History {
 
     /// How many specs the history knows.
     #[must_use]
-    pub fn specs(&self) -> usize {
+    #[doc(hidden)]
+    pub fn spec_count(&self) -> usize {
         self.specs.len()
     }
 
@@ -146,9 +147,9 @@ impl History {
         self.sources.len()
     }
 
-    /// All specs, by the texts with which they were learned.
-    pub fn rows(&self) -> impl Iterator<Item = Row<'_>> {
-        self.specs.iter().map(|(spec, samples)| Row {
+    /// All specs, under the exact texts with which they were recorded.
+    pub fn rows(&self) -> impl Iterator<Item = SpecSamples<'_>> {
+        self.specs.iter().map(|(spec, samples)| SpecSamples {
             spec,
             seen: samples.iter().filter_map(|sample| self.resolve_sample(*sample)).collect(),
         })
@@ -157,8 +158,8 @@ impl History {
     /// All tests. A test whose name differs between releases gets its most recent name, and the durations of all its
     /// names.
     #[must_use]
-    pub fn tests(&self) -> BTreeMap<TestKey, Row<'_>> {
-        let mut tests: BTreeMap<TestKey, Row<'_>> = BTreeMap::new();
+    pub fn tests(&self) -> BTreeMap<TestKey, SpecSamples<'_>> {
+        let mut tests: BTreeMap<TestKey, SpecSamples<'_>> = BTreeMap::new();
         for row in self.rows() {
             match tests.entry(TestKey::of(row.spec)) {
                 Entry::Vacant(entry) => {
@@ -207,19 +208,20 @@ impl History {
 
     /// Adds a measurement; false if it changes nothing. Invalid durations (without a text, or longer than
     /// [`MAX_SPEC_DURATION`]) are skipped.
-    pub fn learn(&mut self, measurement: &Measurement) -> bool {
+    #[doc(hidden)]
+    pub fn add_measurement(&mut self, measurement: &Measurement) -> bool {
         let id = self.source_id(measurement);
         let same_labels = self.sources_with_same_labels(id);
         let mut changed = false;
         for timing in &measurement.durations {
-            let spec = squeeze(&timing.spec);
+            let spec = collapse_white_space(&timing.spec);
             let is_valid = !spec.is_empty() && spec.len() <= MAX_TEXT_BYTES;
             if is_valid && timing.millis <= MAX_SPEC_MILLIS {
                 changed |=
                     self.add(spec, Sample { source: id, millis: timing.millis }, &same_labels);
             }
         }
-        // Newer durations may have replaced the last ones of a source, or a new source had none.
+        // Drop sources without samples. Their samples were either all evicted by newer ones, or none was accepted.
         self.sources.retain(|_, source| source.samples > 0);
         while changed
             && self.is_over_full()

@@ -1,13 +1,13 @@
 //! How long specs took in earlier runs, and how long they should take in the next one.
 //!
-//! Until a history is full, the order and repetition of its inputs make no difference.
+//! Until a history reaches its size limit, adding measurements in a different order, or twice, gives the same result.
 //!
-//! [`History`] stores a few recent durations of each spec for each set of labels. The ledger keeps one, and a results
-//! directory has one as a [file](mod@file). [`Durations`] is derived from it: an expected duration with a spread for
-//! every spec, known or not. The scheduler, plans, and forecasts all use it.
+//! [`History`] stores a few recent durations of each spec for each set of target labels. The ledger holds a history,
+//! and so does each results directory, as a [file](mod@file). [`DurationEstimator`] turns a history into an expected
+//! duration and a spread for every spec, even one that has never run. The scheduler and forecasts use these estimates.
 //!
-//! This crate opens no file, reads no clock, and refuses no content. A history without useful data gives the same
-//! durations as the built-in table.
+//! This crate does no I/O and reads no clock. Unusable data is ignored rather than reported as an error. Without any
+//! data, estimates come from a built-in table of conformance test durations.
 
 mod compat;
 mod durations;
@@ -18,8 +18,8 @@ mod table;
 
 #[doc(hidden)]
 pub use durations::should_record_duration;
-pub use durations::{Basis, Durations, Estimate};
-pub use history::{DurationSample, History, HistoryError, Labels, MAX_SPEC_DURATION, Row};
+pub use durations::{DurationEstimator, Estimate, EstimateBasis};
+pub use history::{DurationSample, History, HistoryError, Labels, MAX_SPEC_DURATION, SpecSamples};
 pub use robust::{RobustStats, USUAL_SPREAD, robust_stats};
 
 pub use crate::compat::root_names::*;

@@ -10,8 +10,7 @@ use std::time::Duration;
 /// from the same paper).
 const MAD_TO_STD_DEV: f64 = 1.4826;
 
-/// How much durations differ from run to run if too few are known to tell, as a fraction of the expected
-/// duration.
+/// The spread that is assumed when there are too few samples to measure it, as a fraction of the expected duration.
 pub const USUAL_SPREAD: f64 = 0.3;
 
 /// How many values are needed before their own spread is used: two may agree by chance.
@@ -46,7 +45,7 @@ pub(crate) fn median(values: &mut [Duration]) -> Option<Duration> {
     let upper = *values.get(values.len() / 2)?;
     match values.len() % 2 {
         1 => Some(upper),
-        // Half of the difference cannot overflow where a sum could.
+        // Computed from the difference, because the sum could overflow.
         _ => values.get(values.len() / 2 - 1).map(|lower| *lower + (upper - *lower) / 2),
     }
 }

@@ -20,7 +20,7 @@ pub(crate) const KUBECTL: &str = "kubectl";
 /// The binaries of a suite.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SuiteFiles {
-    /// The suite.
+    /// The path of the suite's binary, `e2e.test`.
     pub e2e_test: PathBuf,
     /// The `kubectl` of the same release, which some specs start.
     pub kubectl: Option<PathBuf>,
@@ -64,7 +64,7 @@ impl SuiteCache {
     pub(crate) fn by_digest(&self, digest: &Digest, name: &str) -> Option<PathBuf> {
         let dir = self.entry_path(digest);
         let names = File::options().append(true).open(dir.join(NAMES_FILE));
-        // If the name cannot be added, the registry is asked again next time.
+        // A failed write is harmless: the next lookup by this name misses, and resolves the digest again.
         let _ = names.ok()?.write_all(format!("{name}\n").as_bytes());
         Some(dir)
     }
@@ -78,19 +78,19 @@ impl SuiteCache {
     ) -> Result<PathBuf, ImageError> {
         let destination = self.entry_path(digest);
         let names = staged.join(NAMES_FILE);
-        fs::write(&names, format!("{name}\n")).map_err(ImageError::write(&names))?;
+        fs::write(&names, format!("{name}\n")).map_err(ImageError::writing(&names))?;
         let commit = || -> io::Result<()> {
             for entry in fs::read_dir(staged)? {
                 File::open(entry?.path())?.sync_all()?;
             }
             File::open(staged)?.sync_all()?;
             match fs::rename(staged, &destination) {
-                // Another process was faster.
+                // Another process has cached the same suite in the meantime.
                 Err(_) if destination.join(NAMES_FILE).is_file() => Ok(()),
                 renamed => renamed.and_then(|()| File::open(&self.dir)?.sync_all()),
             }
         };
-        commit().map_err(ImageError::write(&destination))?;
+        commit().map_err(ImageError::writing(&destination))?;
         Ok(destination)
     }
 

@@ -31,7 +31,7 @@ pub enum ImageError {
         first: String,
         /// The other image.
         second: String,
-        /// The name.
+        /// The name that both would have in the mirror.
         name: String,
     },
     /// The registry does not answer at all.
@@ -140,10 +140,11 @@ pub enum ImageError {
 }
 
 impl ImageError {
-    /// Whether the user's input is at fault. Otherwise the network, the registry, or the disk failed, and a retry may
+    /// Whether the user's input is at fault. If not, the network, the registry, or the disk failed, and a retry may
     /// succeed.
     #[must_use]
-    pub fn is_input(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_input_error(&self) -> bool {
         match self {
             Self::Disk { source, .. } => source.kind() == io::ErrorKind::NotFound,
             Self::Unreachable { .. }
@@ -156,23 +157,23 @@ impl ImageError {
     }
 
     /// Maps an OS error to `Disk`, and any other read error to `Malformed`.
-    pub(crate) fn read(path: &Path) -> impl FnOnce(io::Error) -> Self {
+    pub(crate) fn reading(path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |error| match error.raw_os_error() {
             Some(_) => Self::disk("read", path)(error),
             None => Self::malformed(path.display(), error),
         }
     }
 
-    pub(crate) fn write(path: &Path) -> impl FnOnce(io::Error) -> Self {
+    pub(crate) fn writing(path: &Path) -> impl FnOnce(io::Error) -> Self {
         Self::disk("write", path)
     }
 
-    fn disk(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
+    fn disk(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
-        move |source| Self::Disk { what, path, source }
+        move |source| Self::Disk { what: operation, path, source }
     }
 
-    pub(crate) fn malformed(what: impl ToString, why: impl ToString) -> Self {
-        Self::Malformed { what: what.to_string(), why: why.to_string() }
+    pub(crate) fn malformed(subject: impl ToString, reason: impl ToString) -> Self {
+        Self::Malformed { what: subject.to_string(), why: reason.to_string() }
     }
 }

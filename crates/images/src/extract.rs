@@ -13,7 +13,7 @@ use crate::files::FileSlice;
 use crate::layers::{self, ExtractError, FileLookup, Layer};
 use crate::limits::{MAX_JSON_BYTES, MAX_LOOKUP_BYTES, MAX_SUITE_LAYER_BYTES};
 use crate::manifest::{Descriptor, Manifest, ManifestContent, Platform, platform_error};
-use crate::store::Image;
+use crate::store::ImageReader;
 use crate::unpack::UnpackBudget;
 
 /// The directory of the binaries in the image.
@@ -21,7 +21,7 @@ const BIN_DIR: &str = "usr/local/bin";
 
 /// The current phase of fetching a suite.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Progress {
+pub enum SuiteFetchProgress {
     /// The image's manifest is being resolved.
     Looking,
     /// The layers are being downloaded. Not all of them may be needed.
@@ -35,14 +35,15 @@ pub enum Progress {
     Unpacking,
 }
 
-/// Extracts the binaries from an image into the new directory `to`.
+/// Extracts the binaries from an image into the new directory `output_dir`. Downloads only as many layers as it takes
+/// to find them.
 pub(crate) async fn extract_binaries(
-    image: &Image<'_>,
+    image: &ImageReader<'_>,
     name: &str,
     manifest: &Manifest,
     scratch: &Path,
-    to: &Path,
-    progress: &(impl Fn(Progress) + Send + Sync),
+    output_dir: &Path,
+    progress: &(impl Fn(SuiteFetchProgress) + Send + Sync),
 ) -> Result<(), ImageError> {
     let ManifestContent::Image { config, layers } = &manifest.content else {
         return Err(ImageError::malformed(name, "expected an image"));
@@ -51,7 +52,7 @@ pub(crate) async fn extract_binaries(
     let binaries = [E2E_TEST, KUBECTL].map(|binary| (binary, format!("{BIN_DIR}/{binary}")));
     let total = layers.iter().map(|layer| layer.size).sum();
     let (mut downloaded, mut listings, mut blobs) = (0, Vec::new(), Vec::new());
-    let (mut budget, mut lookup_budget) =
+    let (mut unpack_budget, mut lookup_budget) =
         (UnpackBudget::new(MAX_SUITE_LAYER_BYTES), MAX_LOOKUP_BYTES);
     let mut find = |listings: &[Layer], path: &str| {
         let location =
@@ -68,13 +69,16 @@ pub(crate) async fn extract_binaries(
             );
             return Err(ImageError::malformed(name, why));
         }
-        let on_bytes = |done| progress(Progress::Downloading { done: downloaded + done, total });
-        let blob = image.blob(layer, scratch, &on_bytes).await?;
+        let on_bytes =
+            |done| progress(SuiteFetchProgress::Downloading { done: downloaded + done, total });
+        let blob = image.open_blob(layer, scratch, &on_bytes).await?;
         downloaded += layer.size;
         let archive = blob.clone();
         let listing;
-        (listing, budget) =
-            run_blocking(move || (Layer::read(archive.reader(), &mut budget), budget)).await;
+        (listing, unpack_budget) = run_blocking(move || {
+            (Layer::read(archive.reader(), &mut unpack_budget), unpack_budget)
+        })
+        .await;
         listings.push(listing.map_err(|error| ImageError::malformed(name, error))?);
         blobs.push(blob);
         let location = binaries.iter().map(|(_, path)| find(&listings, path));
@@ -82,12 +86,18 @@ pub(crate) async fn extract_binaries(
             break;
         }
     }
-    progress(Progress::Unpacking);
-    fs::create_dir(to).map_err(ImageError::write(to))?;
+    progress(SuiteFetchProgress::Unpacking);
+    fs::create_dir(output_dir).map_err(ImageError::writing(output_dir))?;
     for (binary, path) in binaries {
         match find(&listings, &path)? {
-            FileLookup::At(layer, number) => {
-                extract_executable(name, blobs[layer].clone(), number, to.join(binary)).await?;
+            FileLookup::Found(layer, entry_index) => {
+                extract_executable(
+                    name,
+                    blobs[layer].clone(),
+                    entry_index,
+                    output_dir.join(binary),
+                )
+                .await?;
             }
             _ if binary == E2E_TEST => return Err(ImageError::NoSuite(name.to_owned())),
             _ => {}
@@ -96,9 +106,10 @@ pub(crate) async fn extract_binaries(
     Ok(())
 }
 
-/// Checks the architecture in the image's config, which exists even without a multi-platform index.
+/// Checks that the image is for this host's architecture. Reads the image's config, because a single-platform image has
+/// no index that names its platform.
 async fn check_platform(
-    image: &Image<'_>,
+    image: &ImageReader<'_>,
     name: &str,
     config: &Descriptor,
     scratch: &Path,
@@ -117,7 +128,7 @@ async fn check_platform(
         );
         return Err(ImageError::malformed(name, why));
     }
-    let bytes = image.blob(config, scratch, &|_| ()).await?.read_to_vec();
+    let bytes = image.open_blob(config, scratch, &|_| ()).await?.read_to_vec();
     let bytes = bytes.map_err(|error| ImageError::malformed(name, error))?;
     let actual: Config =
         serde_json::from_slice(&bytes).map_err(|error| ImageError::malformed(name, error))?;
@@ -128,22 +139,22 @@ async fn check_platform(
     Err(platform_error(name, &host, &[format!("{}/{}", actual.os, actual.architecture)]))
 }
 
-/// Extracts entry `number` of a layer as an executable file.
+/// Extracts the tar entry at `entry_index` from a layer, as an executable file.
 async fn extract_executable(
     name: &str,
     layer: FileSlice,
-    number: u64,
-    to: PathBuf,
+    entry_index: u64,
+    destination: PathBuf,
 ) -> Result<(), ImageError> {
-    let path = to.clone();
+    let path = destination.clone();
     let copied = run_blocking(move || -> Result<(), ExtractError> {
         let mut file = File::create_new(&path).map_err(ExtractError::Writing)?;
-        layers::extract_file(layer.reader(), number, &mut file)?;
+        layers::extract_file(layer.reader(), entry_index, &mut file)?;
         file.set_permissions(fs::Permissions::from_mode(0o755)).map_err(ExtractError::Writing)
     });
     copied.await.map_err(|failure| match failure {
         ExtractError::Reading(error) => ImageError::malformed(name, error),
-        ExtractError::Writing(error) => ImageError::write(&to)(error),
+        ExtractError::Writing(error) => ImageError::writing(&destination)(error),
     })
 }
 

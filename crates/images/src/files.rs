@@ -65,7 +65,7 @@ impl FileSlice {
         Self::from_file(File::open(path)?)
     }
 
-    /// A key that is equal for all names and links of one content.
+    /// The slice's `(device, inode, offset)`, which is the same whichever name or link it was opened through.
     pub(crate) fn identity(&self) -> io::Result<(u64, u64, u64)> {
         self.file.metadata().map(|file| (file.dev(), file.ino(), self.start))
     }
@@ -193,7 +193,7 @@ pub(crate) fn open_archive(path: &Path, scratch: &Path) -> io::Result<FileTree> 
     FileTree::archive(File::open(plain)?)
 }
 
-/// Says what is wrong with a file that does not start like a tar archive.
+/// Fails with a helpful message unless `start`, the first block of the file, looks like a tar header.
 fn require_tar(path: &Path, start: &[u8]) -> io::Result<()> {
     let is_full_block = start.len() as u64 == TAR_BLOCK;
     let is_empty = start.iter().all(|byte| *byte == 0);

@@ -1,5 +1,5 @@
-//! A fuzzing entry point for this crate's parsers. Each gets the bytes directly, because a fuzzer cannot pass digest
-//! checks.
+//! A fuzzing entry point for this crate's parsers. It calls each parser directly, because the normal code path would
+//! reject fuzzed input at the digest check.
 
 use std::io;
 use std::path::Path;
@@ -7,7 +7,7 @@ use std::path::Path;
 use bytes::Bytes;
 
 use crate::layers::{self, FileLookup, Layer};
-use crate::layout::Layout;
+use crate::layout::ImageLayout;
 use crate::limits::{MAX_LOOKUP_BYTES, MAX_SUITE_LAYER_BYTES};
 use crate::manifest::Manifest;
 use crate::scratch::LockedTempDir;
@@ -25,7 +25,7 @@ pub fn read_as_anything(bytes: &[u8], dir: &Path) -> [bool; 3] {
         Layer::read(bytes, &mut UnpackBudget::new(MAX_SUITE_LAYER_BYTES)).is_ok_and(|layer| {
             let mut lookups = MAX_LOOKUP_BYTES;
             match layers::find_file(&[layer], true, "usr/local/bin/e2e.test", &mut lookups) {
-                FileLookup::At(_, number) => {
+                FileLookup::Found(_, number) => {
                     layers::extract_file(bytes, number, &mut io::sink()).is_ok()
                 }
                 _ => false,
@@ -35,7 +35,7 @@ pub fn read_as_anything(bytes: &[u8], dir: &Path) -> [bool; 3] {
     let scratch = LockedTempDir::new(dir).expect("a folder can be made");
     let path = scratch.path().join("input");
     std::fs::write(&path, bytes).expect("a file can be written");
-    let archive = Layout::open(&path, scratch.path()).is_ok_and(|layout| {
+    let archive = ImageLayout::open(&path, scratch.path()).is_ok_and(|layout| {
         layout.images().first().is_some_and(|image| layout.manifest(&image.digest).is_ok())
     });
     [layer, manifest, archive]

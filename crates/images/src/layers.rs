@@ -27,11 +27,11 @@ pub(crate) struct Layer {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Entry {
-    /// A file, with its number in the archive.
+    /// A regular file, with the index of its entry in the tar archive.
     File(u64),
     Directory,
     Symlink(String),
-    /// The same file as another one of this layer, or of one below.
+    /// A hard link to this path, which is in the same layer or in a lower one.
     HardLink(String),
     Other,
 }
@@ -40,7 +40,7 @@ enum Entry {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FileLookup {
     /// The layer's index from the top, and the entry's index in that layer.
-    At(usize, u64),
+    Found(usize, u64),
     /// The image does not have it.
     Missing,
     /// The result depends on a layer that has not been read yet.
@@ -48,19 +48,19 @@ pub(crate) enum FileLookup {
 }
 
 enum EntryLookup<'a> {
-    At(usize, &'a Entry),
+    Found(usize, &'a Entry),
     Missing,
     NeedsNextLayer,
 }
 
 impl Layer {
-    /// Lists an archive that may be compressed.
+    /// Reads the list of entries from a layer's tar archive, which may be compressed.
     pub(crate) fn read(packed: impl Read, budget: &mut UnpackBudget) -> io::Result<Self> {
-        let (mut layer, mut numbers) = (Self::default(), 0..);
+        let (mut layer, mut entry_indexes) = (Self::default(), 0..);
         budget.unpack(packed, |archive, budget| {
             walk_tar(archive, MAX_HEADER_BYTES, |entry| {
                 budget.count_entry(&entry)?;
-                let number = numbers.next().unwrap_or_default();
+                let entry_index = entry_indexes.next().unwrap_or_default();
                 if entry.size > MAX_FILE_BYTES {
                     return Err(limit_exceeded(format_args!(
                         "files of at most {} GiB",
@@ -72,7 +72,7 @@ impl Layer {
                 let parsed = match entry.kind {
                     tar::EntryType::Regular
                     | tar::EntryType::Continuous
-                    | tar::EntryType::GNUSparse => Entry::File(number),
+                    | tar::EntryType::GNUSparse => Entry::File(entry_index),
                     tar::EntryType::Directory => Entry::Directory,
                     tar::EntryType::Symlink => Entry::Symlink(target()),
                     tar::EntryType::Link => Entry::HardLink(resolve_link("", &target())),
@@ -117,8 +117,10 @@ impl Layer {
     }
 }
 
-/// Finds a file in the layers read so far, topmost first. Each lookup subtracts its path's length from `lookup_budget`.
-/// Once that is zero, the file counts as missing.
+/// Finds a file in `layers`: the layers read so far, topmost first.
+///
+/// `lookup_budget` bounds the work that an image with many links can cause. Each lookup subtracts the length of its
+/// path, and the file counts as missing once the budget is zero.
 pub(crate) fn find_file(
     layers: &[Layer],
     has_all_layers: bool,
@@ -135,7 +137,8 @@ pub(crate) fn find_file(
     FileLookup::Missing
 }
 
-/// Walks along a path. At a symbolic link, returns the path to continue with.
+/// Looks up `path` component by component. Returns `Continue` with the resolved path at the first symbolic link, or
+/// else `Break` with the result.
 fn walk(
     layers: &[Layer],
     has_all_layers: bool,
@@ -145,13 +148,15 @@ fn walk(
     let ends = path.match_indices('/').map(|(end, _)| end).chain([path.len()]);
     for (prefix, rest) in ends.map(|end| path.split_at(end)) {
         let (layer, entry) = match resolve_entry(layers, has_all_layers, prefix, lookup_budget) {
-            EntryLookup::At(layer, entry) => (layer, entry),
+            EntryLookup::Found(layer, entry) => (layer, entry),
             EntryLookup::Missing => return Break(FileLookup::Missing),
             EntryLookup::NeedsNextLayer => return Break(FileLookup::NeedsNextLayer),
         };
         match entry {
             Entry::Directory if !rest.is_empty() => {}
-            Entry::File(number) if rest.is_empty() => return Break(FileLookup::At(layer, *number)),
+            Entry::File(entry_index) if rest.is_empty() => {
+                return Break(FileLookup::Found(layer, *entry_index));
+            }
             Entry::Symlink(target) => {
                 return Continue(format!("{}{rest}", resolve_link(prefix, target)));
             }
@@ -170,7 +175,7 @@ fn resolve_entry<'a>(
 ) -> EntryLookup<'a> {
     let mut result = find_entry(layers, 0, has_all_layers, path, lookup_budget);
     for _ in 0..MAX_LINK_DEPTH {
-        let EntryLookup::At(layer, Entry::HardLink(target)) = result else { return result };
+        let EntryLookup::Found(layer, Entry::HardLink(target)) = result else { return result };
         result = find_entry(layers, layer, has_all_layers, target, lookup_budget);
     }
     EntryLookup::Missing
@@ -184,13 +189,13 @@ fn find_entry<'a>(
     path: &str,
     lookup_budget: &mut usize,
 ) -> EntryLookup<'a> {
-    for (number, layer) in layers.iter().enumerate().skip(from) {
+    for (layer_index, layer) in layers.iter().enumerate().skip(from) {
         *lookup_budget = lookup_budget.saturating_sub(path.len() + 1);
         if *lookup_budget == 0 {
             return EntryLookup::Missing;
         }
         if let Some(entry) = layer.entries.get(path) {
-            return EntryLookup::At(number, entry);
+            return EntryLookup::Found(layer_index, entry);
         }
         if layer.hides(path) {
             return EntryLookup::Missing;
@@ -206,20 +211,25 @@ pub(crate) enum ExtractError {
     Writing(io::Error),
 }
 
-/// Copies entry `number` out of a layer that [`Layer::read`] has validated.
+/// Copies the entry at `entry_index` out of a layer that [`Layer::read`] has validated.
 pub(crate) fn extract_file(
     packed: impl Read,
-    number: u64,
-    to: &mut impl Write,
+    entry_index: u64,
+    output: &mut impl Write,
 ) -> Result<(), ExtractError> {
-    let copy = |archive: &mut dyn Read, _: &mut UnpackBudget| Ok(copy_entry(archive, number, to));
+    let copy =
+        |archive: &mut dyn Read, _: &mut UnpackBudget| Ok(copy_entry(archive, entry_index, output));
     UnpackBudget::new(MAX_SUITE_LAYER_BYTES).unpack(packed, copy).map_err(ExtractError::Reading)?
 }
 
-fn copy_entry(archive: impl Read, number: u64, to: &mut impl Write) -> Result<(), ExtractError> {
+fn copy_entry(
+    archive: impl Read,
+    entry_index: u64,
+    output: &mut impl Write,
+) -> Result<(), ExtractError> {
     let mut archive = tar::Archive::new(archive);
     let mut entries = (0..).zip(archive.entries().map_err(ExtractError::Reading)?);
-    let Some((_, entry)) = entries.find(|(at, _)| *at == number) else {
+    let Some((_, entry)) = entries.find(|(at, _)| *at == entry_index) else {
         return Err(ExtractError::Reading(io::ErrorKind::UnexpectedEof.into()));
     };
     let mut entry = entry.map_err(ExtractError::Reading)?;
@@ -227,7 +237,7 @@ fn copy_entry(archive: impl Read, number: u64, to: &mut impl Write) -> Result<()
     loop {
         match entry.read(&mut buffer).map_err(ExtractError::Reading)? {
             0 => return Ok(()),
-            read => to.write_all(&buffer[..read]).map_err(ExtractError::Writing)?,
+            read => output.write_all(&buffer[..read]).map_err(ExtractError::Writing)?,
         }
     }
 }
@@ -275,7 +285,8 @@ mod tests {
         super::find_file(layers, has_all_layers, path, &mut 10_000)
     }
 
-    /// A layer out of `path`, `path/`, `path -> target`, and `path = target`. Files are numbered.
+    /// Builds a layer from lines: `path` is a file, `path/` a directory, `path -> target` a symlink, and
+    /// `path = target` a hard link.
     fn layer(lines: &[&str]) -> Layer {
         let mut layer = Layer::default();
         for (number, line) in (0..).zip(lines) {
@@ -300,8 +311,8 @@ mod tests {
 
     #[test]
     fn the_highest_layer_wins_and_the_last_entry_in_it() {
-        assert_eq!(find_in(&[&["x"], &["a/b", "a/b"], &["a/b"]], "a/b"), FileLookup::At(1, 1));
-        assert_eq!(find_in(&[&["a/"], &["a/b"]], "a/b"), FileLookup::At(1, 0));
+        assert_eq!(find_in(&[&["x"], &["a/b", "a/b"], &["a/b"]], "a/b"), FileLookup::Found(1, 1));
+        assert_eq!(find_in(&[&["a/"], &["a/b"]], "a/b"), FileLookup::Found(1, 0));
         assert_eq!(find_in(&[&["a/c"]], "a/b"), FileLookup::Missing);
         assert_eq!(find_in(&[&["a/b/"]], "a/b"), FileLookup::Missing);
     }
@@ -312,7 +323,7 @@ mod tests {
             assert_eq!(find_in(&[top, &["a/b"]], "a/b"), FileLookup::Missing, "{top:?}");
         }
         let again = find_in(&[&[".wh.a", "a/b"], &["a/b"]], "a/b");
-        assert_eq!(again, FileLookup::At(0, 1), "removed below, and made again");
+        assert_eq!(again, FileLookup::Found(0, 1), "removed below, and made again");
         let between = find_in(&[&["a/c"], &["a"], &["a/b"]], "a/b");
         assert_eq!(between, FileLookup::Missing, "the folder was a file in between");
     }
@@ -326,9 +337,13 @@ mod tests {
             (&["a = c/b", "c/b"], "a"),
             (&["a = l", "b", "l -> b"], "a"),
         ] {
-            assert!(matches!(find_in(&[lines], path), FileLookup::At(0, _)), "{lines:?}");
+            assert!(matches!(find_in(&[lines], path), FileLookup::Found(0, _)), "{lines:?}");
         }
-        assert_eq!(find_in(&[&["a = b"], &["b"]], "a"), FileLookup::At(1, 0), "in the layer below");
+        assert_eq!(
+            find_in(&[&["a = b"], &["b"]], "a"),
+            FileLookup::Found(1, 0),
+            "in the layer below"
+        );
         assert_eq!(find_in(&[&["a -> b", "b -> a"]], "a"), FileLookup::Missing);
         assert_eq!(find_in(&[&["a = b", "b = a"]], "a"), FileLookup::Missing);
         assert_eq!(find_in(&[&["a -> missing"]], "a"), FileLookup::Missing);
@@ -337,7 +352,7 @@ mod tests {
     #[test]
     fn no_more_layers_are_read_than_needed() {
         let top = [layer(&["a/b", "a/.wh.c"])];
-        assert_eq!(find(&top, false, "a/b"), FileLookup::At(0, 0));
+        assert_eq!(find(&top, false, "a/b"), FileLookup::Found(0, 0));
         assert_eq!(find(&top, false, "a/c"), FileLookup::Missing);
         assert_eq!(find(&top, false, "a/d"), FileLookup::NeedsNextLayer);
     }

@@ -22,9 +22,9 @@ use crate::unpack::{UnpackBudget, limit_exceeded};
 /// The file that lists the images of an OCI layout.
 pub(crate) const INDEX_FILE: &str = "index.json";
 
-/// The annotations that name an image. Some tools write the full reference in the first. The second is often only a
-/// tag.
+/// The annotation in which some tools write an image's full reference.
 pub(crate) const FULL_NAME_ANNOTATION: &str = "io.containerd.image.name";
+/// The standard annotation for an image's name. It often holds only a tag.
 pub(crate) const REF_NAME_ANNOTATION: &str = "org.opencontainers.image.ref.name";
 
 /// The registry to assume for a conformance image that has only a tag, or no name.
@@ -35,7 +35,7 @@ const MAX_SUGGESTIONS: usize = 3;
 
 /// The images in a directory or an archive.
 #[derive(Debug)]
-pub(crate) struct Layout {
+pub(crate) struct ImageLayout {
     /// The layout's path, for messages.
     name: String,
     files: FileTree,
@@ -54,7 +54,8 @@ pub(crate) struct LayoutImage {
 }
 
 impl LayoutImage {
-    /// The image's names that include a registry or path. One is generated for a conformance image without any.
+    /// The image's names that include a registry or path. If there are none, names such as `v1.36.2` are expanded into
+    /// conformance image names under [`PLACEHOLDER_REGISTRY`].
     pub(crate) fn full_names(&self) -> Vec<String> {
         let is_full = |name: &&String| name.contains('/') && names::parse_image(name).is_ok();
         let full = Vec::from_iter(self.names.iter().filter(is_full).cloned());
@@ -67,20 +68,20 @@ impl LayoutImage {
 }
 
 /// The tag of a name that may refer to a conformance image, such as `conformance-acme:v1.36.2` or `v1.36.2`. More
-/// lenient than [`names::suite_tag`], because the user chose this layout as the suite's source.
+/// lenient than [`names::conformance_image_tag`], because the user chose this layout as the suite's source.
 fn possible_suite_tag(name: &str) -> Option<&str> {
     let last = name.rsplit('/').next()?;
     let (repository, tag) = last.split_once(':').unwrap_or(("conformance", last));
     (repository.starts_with("conformance") && release_from_tag(tag).is_some()).then_some(tag)
 }
 
-impl Layout {
+impl ImageLayout {
     /// Opens a directory or an archive. A compressed archive is unpacked to `scratch` first.
     pub(crate) fn open(path: &Path, scratch: &Path) -> Result<Self, ImageError> {
         let files = if path.is_dir() {
             FileTree::Directory(path.to_owned())
         } else {
-            open_archive(path, scratch).map_err(ImageError::read(path))?
+            open_archive(path, scratch).map_err(ImageError::reading(path))?
         };
         let mut layout = Self {
             name: path.display().to_string(),
@@ -126,8 +127,10 @@ impl Layout {
                 (None, [only]) if !only.names.iter().any(has_release) => (requested_tag, only),
                 (None, _) => return Err(self.missing_suite_error(requested_tag)),
             };
-        let full_name =
-            image.full_names().into_iter().find(|name| names::suite_tag(name) == Some(tag));
+        let full_name = image
+            .full_names()
+            .into_iter()
+            .find(|name| names::conformance_image_tag(name) == Some(tag));
         Ok((
             full_name.unwrap_or_else(|| names::conformance_image_name(PLACEHOLDER_REGISTRY, tag)),
             &image.digest,
@@ -139,14 +142,14 @@ impl Layout {
         if names.iter().any(|name| possible_suite_tag(name).is_some()) {
             names.retain(|name| possible_suite_tag(name).is_some());
         }
-        let others = match Vec::from_iter(names.into_iter().cloned()).as_slice() {
+        let hint = match Vec::from_iter(names.into_iter().cloned()).as_slice() {
             [] => " (hint: its images have no names)".to_owned(),
             names if names.len() > MAX_SUGGESTIONS => {
                 format!(" (hint: it has {} other images)", self.images.len())
             }
             names => format!(" (hint: it has {})", names.join(", ")),
         };
-        ImageError::Missing { image: format!("conformance:{tag} in {}", self.name), others }
+        ImageError::Missing { image: format!("conformance:{tag} in {}", self.name), others: hint }
     }
 
     /// The entries of `index.json`, and all blobs. The old format of `docker save` has neither.
@@ -162,7 +165,7 @@ impl Layout {
         };
         let blobs = members.keys().filter_map(|name| name.strip_prefix("blobs/sha256/"));
         let blobs = blobs.filter_map(|hex| Digest::try_from(format!("sha256:{hex}")).ok());
-        Ok((self.json::<Index>(&index)?.manifests, blobs.collect()))
+        Ok((self.parse_json::<Index>(&index)?.manifests, blobs.collect()))
     }
 
     /// Reads a manifest.
@@ -176,12 +179,12 @@ impl Layout {
     }
 
     pub(crate) fn has_blob(&self, digest: &Digest) -> bool {
-        self.files.open(&self.path(digest)).is_ok()
+        self.files.open(&self.path_of_blob(digest)).is_ok()
     }
 
     /// Opens a blob of at most `max_bytes`, and verifies its digest.
     pub(crate) fn blob(&self, digest: &Digest, max_bytes: u64) -> Result<FileSlice, ImageError> {
-        let path = self.path(digest);
+        let path = self.path_of_blob(digest);
         let failed = |error| ImageError::malformed(&self.name, format!("{path}: {error}"));
         let slice =
             self.files.open(&path).and_then(|slice| slice.check_size(max_bytes)).map_err(failed)?;
@@ -193,8 +196,8 @@ impl Layout {
                 found: actual.to_string(),
             });
         }
-        // `docker save` has no digest for a compressed layer, so ours was computed from this same file. Decompress it
-        // to detect damage.
+        // The check above proves nothing for a compressed `docker save` layer: the archive has no digest for it, so
+        // `digest` was computed from this very file. Decompress the layer to detect damage.
         if self.docker_blob_paths.contains_key(digest)
             && slice.compression().map_err(failed)?.is_some()
         {
@@ -205,7 +208,7 @@ impl Layout {
         Ok(slice)
     }
 
-    fn path(&self, digest: &Digest) -> String {
+    fn path_of_blob(&self, digest: &Digest) -> String {
         self.docker_blob_paths.get(digest).cloned().unwrap_or_else(|| blob_path(digest))
     }
 
@@ -213,7 +216,7 @@ impl Layout {
         ImageError::malformed(&self.name, limit_exceeded(expected))
     }
 
-    fn json<T: for<'a> Deserialize<'a>>(&self, file: &FileSlice) -> Result<T, ImageError> {
+    fn parse_json<T: for<'a> Deserialize<'a>>(&self, file: &FileSlice) -> Result<T, ImageError> {
         let bytes = file.read_to_vec().map_err(|error| ImageError::malformed(&self.name, error))?;
         serde_json::from_slice(&bytes).map_err(|error| ImageError::malformed(&self.name, error))
     }
@@ -258,17 +261,17 @@ impl Layout {
         struct Rootfs {
             diff_ids: Vec<Digest>,
         }
-        let entries: Vec<DockerSaveEntry> = self.json(list)?;
+        let entries: Vec<DockerSaveEntry> = self.parse_json(list)?;
         let names = entries.iter().map(|saved| saved.repo_tags.as_ref().map_or(1, Vec::len).max(1));
         if names.sum::<usize>() > MAX_IMAGES {
             return Err(self.limit_error(format_args!("at most {MAX_IMAGES} images")));
         }
-        // Images share layers. Each is read once.
+        // Images share layers, so cache the digests in order to hash each layer only once.
         let (mut digests, mut config_bytes) = (BTreeMap::new(), 0);
         for saved in entries {
             let failed = |error| ImageError::malformed(&self.name, error);
             let config = self.files.open(&saved.config).map_err(failed)?;
-            let Config { rootfs } = self.json(&config)?;
+            let Config { rootfs } = self.parse_json(&config)?;
             let config_digest = config.digest().map_err(failed)?;
             config_bytes += config.len();
             if config_bytes > MAX_TOTAL_JSON_BYTES {

@@ -30,18 +30,18 @@ mod tests;
 
 pub use cache::SuiteFiles;
 pub use error::ImageError;
-pub use extract::Progress;
+pub use extract::SuiteFetchProgress;
 #[doc(hidden)]
 pub use fuzzing::read_as_anything;
 pub use mirror::{
-    MirrorEvent, MirrorOutcome, MirrorTarget, Mirroring, PlannedCopy, images_in, mirror, mirror_as,
-    mirror_with, plan,
+    MirrorEvent, MirrorOutcome, MirrorRequest, MirrorTarget, PlannedCopy, images_in, mirror,
+    mirror_planned, mirror_with, plan_copies,
 };
-pub use names::{in_repo_list, must_not_be_mirrored, repo_list, usual_repo_list};
+pub use names::{apply_repo_list, default_repo_list, must_not_be_mirrored, repo_list_for_mirror};
 pub use registry::RegistryAccess;
-pub use release::release_of;
+pub use release::upstream_release;
 pub use source::SuiteSource;
-pub use suite::{suite, suite_with};
+pub use suite::{fetch_suite_files, fetch_suite_files_with};
 
 pub use crate::compat::root_names::*;
 
@@ -49,8 +49,8 @@ pub use crate::compat::root_names::*;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::mirror::mirror_release;
-    pub use crate::names::{OFFICIAL_REGISTRY, conformance_image_name, suite_tag};
+    pub use crate::names::{OFFICIAL_REGISTRY, conformance_image_name, conformance_image_tag};
     pub use crate::registry::web::download_small_file;
     pub use crate::scratch::LockedTempDir;
-    pub use crate::suite::{binaries_dir, fallback_patch_release, suite_image};
+    pub use crate::suite::{binaries_dir, fallback_patch_release, suite_image_name};
 }

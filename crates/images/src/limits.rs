@@ -1,17 +1,17 @@
 //! Size limits for images, against decompression bombs. Real images stay far below all of them: `e2e.test` has about
 //! 200 MB, and the layers above it have a handful of files.
 
-/// Bytes of a manifest, an index, a configuration, or a file with logins or certificates. Registries accept no
-/// larger manifests.
+/// The maximum size of a manifest, an index, an image config, or a file with credentials or certificates. Registries
+/// accept no larger manifests.
 pub(crate) const MAX_JSON_BYTES: u64 = 4 << 20;
 
-/// Bytes of all manifests of an image, and of all configurations in an archive of `docker save`.
+/// The maximum total size of an image's manifests, or of the image configs in a `docker save` archive.
 pub(crate) const MAX_TOTAL_JSON_BYTES: u64 = 16 << 20;
 
-/// Images, and names of images, in an archive or directory.
+/// The maximum number of images, or of image names, in an archive or directory.
 pub(crate) const MAX_IMAGES: usize = 10_000;
 
-/// Manifests of one image: one for each platform, and its attestations.
+/// The maximum number of manifests of one image, counting those for platforms and for attestations.
 pub(crate) const MAX_PLATFORMS: usize = 500;
 
 /// Layers of an image. Docker allows 127.
@@ -23,13 +23,14 @@ pub(crate) const MAX_BLOB_BYTES: u64 = 32 << 30;
 /// Bytes of a compressed archive of images after decompression.
 pub(crate) const MAX_ARCHIVE_BYTES: u64 = 128 << 30;
 
-/// Bytes of the layers that are searched for a suite: as they are stored, and again after decompression.
+/// The maximum total size of the layers that are searched for a suite. Applies to both the compressed and the
+/// decompressed size.
 pub(crate) const MAX_SUITE_LAYER_BYTES: u64 = 4 << 30;
 
 /// Bytes of one file in a layer that is searched for a suite.
 pub(crate) const MAX_FILE_BYTES: u64 = 1 << 30;
 
-/// Decompressed bytes per compressed byte, beyond [`RATIO_EXEMPT_BYTES`]. Binaries reach about 5.
+/// The maximum ratio of decompressed to compressed size, beyond [`RATIO_EXEMPT_BYTES`]. Real binaries reach about 5.
 pub(crate) const MAX_COMPRESSION_RATIO: u64 = 20;
 
 /// Decompressed bytes that are accepted at any ratio.
@@ -44,7 +45,7 @@ pub(crate) const MAX_TOTAL_NAME_BYTES: u64 = 32 << 20;
 /// Bytes of one name or link target, as in Linux.
 pub(crate) const MAX_PATH_BYTES: usize = 4 << 10;
 
-/// Bytes of the header of one entry. Long names, for example, are read into memory.
+/// The maximum size of one tar entry's headers, including long names. Headers are read into memory.
 pub(crate) const MAX_HEADER_BYTES: u64 = 1 << 20;
 
 /// Bytes of the paths that are looked up in layers while links are followed.

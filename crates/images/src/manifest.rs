@@ -11,7 +11,8 @@ use crate::error::ImageError;
 use crate::limits::{MAX_BLOB_BYTES, MAX_IMAGES, MAX_LAYERS};
 use crate::unpack::limit_exceeded;
 
-/// The SHA-256 of some content, as `sha256:` and 64 hexadecimal digits. So it is also safe in paths.
+/// A content digest: `sha256:` and 64 hexadecimal digits. The format is validated, so a digest is safe to use in file
+/// paths.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String")]
 pub(crate) struct Digest(String);
@@ -39,7 +40,7 @@ pub(crate) struct Platform {
     pub(crate) variant: Option<String>,
 }
 
-/// A manifest as its registry sent it: its digest is that of these bytes.
+/// A parsed manifest. It keeps the original bytes, because serializing it again could change its digest.
 #[derive(Clone, Debug)]
 pub(crate) struct Manifest {
     pub(crate) bytes: Bytes,
@@ -103,7 +104,8 @@ impl fmt::Display for Digest {
 // === impl Descriptor ===
 
 impl Descriptor {
-    /// Whether the blob is a layer that registries need not store, such as the base of Windows. Nodes get it elsewhere.
+    /// Whether the blob is a foreign layer, such as a Windows base layer. Registries need not store these, because
+    /// nodes download them from another location.
     pub(crate) fn is_foreign(&self) -> bool {
         self.urls.as_ref().is_some_and(|urls| !urls.is_empty())
             || [".foreign.", ".nondistributable."].iter().any(|word| self.media_type.contains(word))
@@ -121,7 +123,7 @@ impl Platform {
         is_valid.then_some(Self { os, architecture, variant })
     }
 
-    /// The platform of this machine. The names are those of Go.
+    /// The platform of this machine, with Go's architecture names, such as `amd64`.
     pub(crate) fn host() -> Self {
         let architecture = match std::env::consts::ARCH {
             "x86_64" => "amd64",

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use crate::error::ImageError;
-use crate::layout::{Layout, LayoutImage};
+use crate::layout::{ImageLayout, LayoutImage};
 use crate::manifest::Platform;
 use crate::names;
 use crate::registry::RegistryAccess;
@@ -23,8 +23,8 @@ use target::MirrorWriter;
 
 /// The images to copy, with their source and destination.
 #[derive(Debug)]
-pub struct Mirroring<'a> {
-    /// The images, by the names that the suite has for them.
+pub struct MirrorRequest<'a> {
+    /// The original references of the images, as the suite lists them.
     pub images: &'a [String],
     /// A directory or archive to copy from. By default, images come from their registries.
     pub from: Option<&'a Path>,
@@ -84,12 +84,12 @@ pub struct PlannedCopy {
 ///
 /// # Errors
 /// If an image reference is invalid, or two different images would get the same name.
-pub fn plan(images: &[String], to: &MirrorTarget) -> Result<Vec<PlannedCopy>, ImageError> {
-    let mut taken: BTreeMap<String, &String> = BTreeMap::new();
+pub fn plan_copies(images: &[String], to: &MirrorTarget) -> Result<Vec<PlannedCopy>, ImageError> {
+    let mut image_by_mirror_name: BTreeMap<String, &String> = BTreeMap::new();
     let mut planned = Vec::new();
     for image in images {
         let name = to.mirrored_name(&names::parse_image(image)?);
-        match taken.insert(name.clone(), image) {
+        match image_by_mirror_name.insert(name.clone(), image) {
             Some(other) if other == image => continue,
             Some(other) => {
                 return Err(ImageError::SameName {
@@ -110,44 +110,46 @@ pub fn plan(images: &[String], to: &MirrorTarget) -> Result<Vec<PlannedCopy>, Im
 /// # Errors
 /// If nothing can be copied: a name is invalid, or the source or destination is unusable.
 pub async fn mirror(
-    request: &Mirroring<'_>,
+    request: &MirrorRequest<'_>,
     on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,
 ) -> Result<Vec<MirrorOutcome>, ImageError> {
     mirror_with(&RegistryAccess::from_environment(), request, on_event).await
 }
 
-/// Like [`mirror`], with other settings for registries than those of this process.
+/// Like [`mirror`], but takes the registry settings from `access` instead of the environment.
 ///
 /// # Errors
 /// As for [`mirror`].
 pub async fn mirror_with(
     access: &RegistryAccess,
-    request: &Mirroring<'_>,
+    request: &MirrorRequest<'_>,
     on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,
 ) -> Result<Vec<MirrorOutcome>, ImageError> {
-    copy_all(access, request, plan(request.images, request.to)?, None, &on_event).await
+    copy_all(access, request, plan_copies(request.images, request.to)?, None, &on_event).await
 }
 
-/// Like [`mirror`], for the images of the suite with this tag. They are also looked for in the suite's `source`.
+/// Like [`mirror`], for the images that the suite with the tag `tag` uses. `source` is the registry, archive, or
+/// directory that holds the suite's own image. It is searched for the other images too.
 ///
 /// # Errors
 /// As for [`mirror`].
 pub async fn mirror_release(
-    request: &Mirroring<'_>,
+    request: &MirrorRequest<'_>,
     source: &SuiteSource,
     tag: &str,
     on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,
 ) -> Result<Vec<MirrorOutcome>, ImageError> {
-    let (access, planned) = (RegistryAccess::from_environment(), plan(request.images, request.to)?);
+    let (access, planned) =
+        (RegistryAccess::from_environment(), plan_copies(request.images, request.to)?);
     copy_all(&access, request, planned, Some((source, tag)), &on_event).await
 }
 
 /// Copies images to the names that the caller has chosen, which may be in several registries. `from`, `platforms`,
-/// and `cache` are those of [`Mirroring`].
+/// and `cache` are those of [`MirrorRequest`].
 ///
 /// # Errors
 /// As for [`mirror`].
-pub async fn mirror_as(
+pub async fn mirror_planned(
     planned: &[PlannedCopy],
     from: Option<&Path>,
     platforms: &[String],
@@ -155,10 +157,11 @@ pub async fn mirror_as(
     on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,
 ) -> Result<Vec<MirrorOutcome>, ImageError> {
     let mut by_registry: BTreeMap<String, Vec<PlannedCopy>> = BTreeMap::new();
-    let mut taken = BTreeMap::new();
+    let mut image_by_mirror_name = BTreeMap::new();
     for entry in planned {
-        if let Some(other) =
-            taken.insert(&entry.to, &entry.image).filter(|other| **other != entry.image)
+        if let Some(other) = image_by_mirror_name
+            .insert(&entry.to, &entry.image)
+            .filter(|other| **other != entry.image)
         {
             let (first, second, name) = (other.clone(), entry.image.clone(), entry.to.clone());
             return Err(ImageError::SameName { first, second, name });
@@ -169,7 +172,7 @@ pub async fn mirror_as(
     let (access, mut outcomes) = (RegistryAccess::from_environment(), Vec::new());
     for (registry, planned) in by_registry {
         let to = MirrorTarget::Registry(registry);
-        let request = Mirroring { images: &[], from, to: &to, platforms, cache };
+        let request = MirrorRequest { images: &[], from, to: &to, platforms, cache };
         outcomes.extend(copy_all(&access, &request, planned, None, &on_event).await?);
     }
     Ok(outcomes)
@@ -177,7 +180,7 @@ pub async fn mirror_as(
 
 async fn copy_all(
     access: &RegistryAccess,
-    request: &Mirroring<'_>,
+    request: &MirrorRequest<'_>,
     planned: Vec<PlannedCopy>,
     suite: Option<(&SuiteSource, &str)>,
     on_event: &(impl Fn(MirrorEvent<'_>) + Send + Sync),
@@ -202,7 +205,7 @@ async fn copy_all(
                 .await
         };
         let result = copy_one.await;
-        // Stop now, rather than wait for the same timeout for every image.
+        // If the destination is unreachable, stop now instead of waiting for the same timeout for every image.
         if matches!(&result, Err(ImageError::Unreachable { registry, .. }) if request.to.is_in_registry(registry))
         {
             return result.map(|_| outcomes);
@@ -221,7 +224,7 @@ async fn copy_all(
 /// When it cannot be read.
 pub fn images_in(path: &Path, cache: &Path) -> Result<Vec<String>, ImageError> {
     let scratch = LockedTempDir::new(&cache.join("mirror"))?;
-    let layout = Layout::open(path, scratch.path())?;
+    let layout = ImageLayout::open(path, scratch.path())?;
     let (names, mut seen) =
         (layout.images().iter().flat_map(LayoutImage::full_names), BTreeSet::new());
     Ok(names.filter(|name| seen.insert(name.clone())).collect())

@@ -12,7 +12,8 @@ use crate::release::release_from_tag;
 /// The registry of Kubernetes' own images.
 pub const OFFICIAL_REGISTRY: &str = "registry.k8s.io";
 
-/// The first minor release with a conformance image. Other projects have images of that name with lower versions.
+/// The first minor release of Kubernetes with a conformance image. An image called `conformance` with a lower version
+/// belongs to another project.
 const FIRST_SUITE_MINOR: u16 = 13;
 
 /// The name of the conformance image with this tag in a registry.
@@ -24,7 +25,7 @@ pub fn conformance_image_name(registry: &str, tag: &str) -> String {
 /// The tag, if `name` is a release's conformance image. Also accepts a suffix for this host's architecture, as in
 /// `conformance-amd64`.
 #[must_use]
-pub fn suite_tag(name: &str) -> Option<&str> {
+pub fn conformance_image_tag(name: &str) -> Option<&str> {
     let tagged = name.split('@').next()?.rsplit('/').next()?;
     let (arch_suffix, tag) = tagged.strip_prefix("conformance")?.split_once(':')?;
     let is_host_arch = arch_suffix.strip_prefix('-') == Some(&Platform::host().architecture);
@@ -34,7 +35,7 @@ pub fn suite_tag(name: &str) -> Option<&str> {
 
 pub(crate) fn parse_image(text: &str) -> Result<Reference, ImageError> {
     let invalid = || ImageError::Name(text.to_owned());
-    // The parser does not know IPv6 addresses.
+    // `Reference` cannot parse an IPv6 host, so parse the rest with a dummy host, and put the real one back.
     if text.starts_with('[') {
         let (host, rest) = text.split_once('/').ok_or_else(invalid)?;
         let rest = Reference::try_from(format!("localhost/{rest}")).map_err(|_| invalid())?;
@@ -71,10 +72,14 @@ pub(crate) fn parse_registry(text: &str) -> Result<String, ImageError> {
     }
 }
 
-/// The name of an image in a mirror. A conformance image goes directly under the mirror's root, where suites are looked
-/// up.
+/// The name of an image in a mirror. A conformance image always becomes `MIRROR/conformance`, because that is where
+/// Multibeam looks for the suite.
 pub(crate) fn name_in_mirror(image: &Reference, mirror: &str) -> Reference {
-    let path = if suite_tag(&image.whole()).is_some() { "conformance" } else { image.repository() };
+    let path = if conformance_image_tag(&image.whole()).is_some() {
+        "conformance"
+    } else {
+        image.repository()
+    };
     let full_path = format!("{mirror}/{path}");
     let (host, repository) = full_path.split_once('/').unwrap_or((&full_path, ""));
     let (host, repository) = (host.to_owned(), repository.to_owned());
@@ -98,7 +103,7 @@ pub fn must_not_be_mirrored(image: &str) -> bool {
 }
 
 /// Replaces the host of `original` with `mirror`, and keeps the path.
-fn mirrored(original: &str, mirror: &str) -> String {
+fn with_mirror_host(original: &str, mirror: &str) -> String {
     match original.split_once('/') {
         Some((_, path)) => format!("{mirror}/{path}"),
         None => mirror.to_owned(),
@@ -125,27 +130,28 @@ const REGISTRIES: [(&str, &str); 8] = [
     ("sigStorageRegistry", "registry.k8s.io/sig-storage"),
 ];
 
-/// The file for `KUBE_TEST_REPO_LIST`, which makes the suite use a mirror. Registries that must stay invalid
-/// or private for their specs are not in it, so they keep their names.
+/// Generates the `KUBE_TEST_REPO_LIST` file that makes the suite pull from `mirror`. Omits the registries that specs
+/// expect to be invalid or private.
 #[must_use]
-pub fn repo_list(mirror: &str) -> String {
+pub fn repo_list_for_mirror(mirror: &str) -> String {
     let mut file = String::new();
     for (key, original) in REGISTRIES {
-        // The names of registries need no quotes, except for IPv6 addresses.
-        writeln!(file, "{key}: \"{}\"", mirrored(original, mirror)).expect("strings can grow");
+        // Quote the value, because YAML would read an IPv6 address in brackets as a list.
+        writeln!(file, "{key}: \"{}\"", with_mirror_host(original, mirror))
+            .expect("strings can grow");
     }
     file
 }
 
 /// The file for `KUBE_TEST_REPO_LIST` with the usual registries, for people to edit.
 #[must_use]
-pub fn usual_repo_list() -> String {
+pub fn default_repo_list() -> String {
     REGISTRIES.map(|(key, original)| format!("{key}: {original}\n")).concat()
 }
 
 /// The name that the suite uses for an image if its `KUBE_TEST_REPO_LIST` has these entries.
 #[must_use]
-pub fn in_repo_list(image: &str, list: &BTreeMap<String, String>) -> String {
+pub fn apply_repo_list(image: &str, list: &BTreeMap<String, String>) -> String {
     let matches = REGISTRIES.iter().filter_map(|(key, original)| {
         let rest = image.strip_prefix(original)?.strip_prefix('/')?;
         // Both keys stand for registry.k8s.io: `gcEtcdRegistry` applies to etcd, and `gcRegistry` to all other images.
@@ -184,7 +190,7 @@ mod tests {
     #[test]
     fn a_mirror_has_an_image_where_the_suite_looks_for_it() {
         let mirror = "localhost:5000/k8s";
-        let list = repo_list(mirror);
+        let list = repo_list_for_mirror(mirror);
         for (key, original) in REGISTRIES {
             let copy = name_in_mirror(
                 &parse_image(&format!("{original}/some/image:1.0")).unwrap(),
@@ -208,7 +214,7 @@ mod tests {
             ("registry.k8s.io/sig-storage/hello:1", "registry.k8s.io/sig-storage/hello:1"),
             ("quay.io/other:1", "quay.io/other:1"),
         ] {
-            assert_eq!(in_repo_list(image, &list), expected);
+            assert_eq!(apply_repo_list(image, &list), expected);
         }
     }
 
@@ -221,7 +227,7 @@ mod tests {
 
     #[test]
     fn the_suite_finds_its_images_in_a_mirror() {
-        let list = repo_list("localhost:5000/k8s");
+        let list = repo_list_for_mirror("localhost:5000/k8s");
         for line in [
             "gcRegistry: \"localhost:5000/k8s\"",
             "promoterE2eRegistry: \"localhost:5000/k8s/e2e-test-images\"",

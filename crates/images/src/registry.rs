@@ -2,7 +2,7 @@
 
 mod access;
 mod download;
-mod fault;
+mod failure;
 mod host;
 mod http;
 mod login;
@@ -24,9 +24,9 @@ use crate::error::ImageError;
 use crate::limits::MAX_JSON_BYTES;
 use crate::manifest::{DOCKER_IMAGE, DOCKER_INDEX, Digest, Manifest, OCI_IMAGE, OCI_INDEX};
 pub use access::RegistryAccess;
-use fault::{FailureKind, RegistryFailure, RetryState};
+use failure::{FailureKind, RegistryFailure, RetryState};
 use http::{header_text, read_body};
-use session::{Scope, Session};
+use session::{Session, TokenScope};
 
 /// How long a registry may be silent.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -38,7 +38,8 @@ const LONG_PAUSE: Duration = Duration::from_secs(5);
 const TAGS_PER_PAGE: usize = 1000;
 const MAX_TAG_PAGES: usize = 20;
 
-/// Some registries send all tags in one response, with their manifests.
+/// The size limit for one page of tags. It is large, because some registries send all tags in one response, along with
+/// their manifests.
 const MAX_TAG_LIST_BYTES: u64 = 16 << 20;
 
 /// A connection to a registry, with the user's credentials.
@@ -64,19 +65,19 @@ impl Registry {
     pub(crate) async fn manifest(&self, image: &Reference) -> Result<Option<Manifest>, ImageError> {
         let types = [OCI_INDEX, DOCKER_INDEX, OCI_IMAGE, DOCKER_IMAGE].join(", ");
         let customize = |request: RequestBuilder| request.header(ACCEPT, &types);
-        let (path, scope) = (manifest_path(image), Scope::Pull(image.repository()));
+        let (path, scope) = (manifest_path(image), TokenScope::Pull(image.repository()));
         let pull = || async {
             let response = self.session.send(Method::GET, &path, scope, &customize).await?;
-            let announced =
+            let digest_header =
                 header_text(&response, HeaderName::from_static("docker-content-digest"));
-            Ok((announced.map(str::to_owned), read_body(response, MAX_JSON_BYTES).await?))
+            Ok((digest_header.map(str::to_owned), read_body(response, MAX_JSON_BYTES).await?))
         };
-        let Some((announced, bytes)) =
+        let Some((digest_header, bytes)) =
             self.none_if_not_found(image, self.with_retries(pull).await)?
         else {
             return Ok(None);
         };
-        if let Some(expected) = image.digest().or(announced.as_deref()) {
+        if let Some(expected) = image.digest().or(digest_header.as_deref()) {
             let actual = if expected.starts_with("sha512:") {
                 format!("sha512:{}", hex::encode(Sha512::digest(&bytes)))
             } else {
@@ -97,7 +98,7 @@ impl Registry {
             tags: Option<Vec<String>>,
         }
         let path = format!("{}/tags/list?n={TAGS_PER_PAGE}", image.repository());
-        let scope = Scope::Pull(image.repository());
+        let scope = TokenScope::Pull(image.repository());
         let mut all_tags: Vec<String> = Vec::new();
         for _ in 0..MAX_TAG_PAGES {
             let last: Vec<_> =
@@ -113,7 +114,7 @@ impl Registry {
             };
             let page = self.none_if_not_found(image, self.with_retries(list).await)?;
             let tags = page.and_then(|page| page.tags).unwrap_or_default();
-            // Some registries ignore the limit, and would send the same page again.
+            // An oversized page is the last one too: that registry ignores paging, and would send the same tags again.
             let is_last = tags.len() != TAGS_PER_PAGE;
             all_tags.extend(tags);
             if is_last {
@@ -129,23 +130,24 @@ impl Registry {
         image: &Reference,
         blob: &Digest,
     ) -> Result<bool, ImageError> {
-        self.has_blob(image, blob, Scope::Pull(image.repository())).await
+        self.has_blob(image, blob, TokenScope::Pull(image.repository())).await
     }
 
     async fn has_blob(
         &self,
         image: &Reference,
         blob: &Digest,
-        scope: Scope<'_>,
+        scope: TokenScope<'_>,
     ) -> Result<bool, ImageError> {
         let path = blob_path(image, blob);
         let plain = |request: RequestBuilder| request;
         match self.with_retries(|| self.session.send(Method::HEAD, &path, scope, &plain)).await {
             Ok(_) => Ok(true),
             Err(failure) => match failure.kind {
-                // A HEAD response has no body. If access is denied, the next request will report why.
+                // Treat a denied request as a missing blob. A HEAD response has no body with the reason, so the request
+                // that follows gives a better error.
                 FailureKind::NotFound
-                | FailureKind::Refused
+                | FailureKind::Unauthorized
                 | FailureKind::Blocked
                 | FailureKind::Other => Ok(false),
                 _ => Err(self.to_image_error(image, failure)),
@@ -158,14 +160,14 @@ impl Registry {
     where
         F: Future<Output = Result<T, RegistryFailure>>,
     {
-        let mut tries = RetryState::default();
+        let mut retry_state = RetryState::default();
         loop {
             match timeout(RESPONSE_TIMEOUT, call()).await {
                 Ok(Ok(response)) => return Ok(response),
-                Ok(Err(failure)) => self.back_off(&mut tries, failure).await?,
+                Ok(Err(failure)) => self.back_off(&mut retry_state, failure).await?,
                 Err(_) => {
                     self.back_off(
-                        &mut tries,
+                        &mut retry_state,
                         RegistryFailure::timed_out(FailureKind::Timeout, RESPONSE_TIMEOUT),
                     )
                     .await?
@@ -177,10 +179,10 @@ impl Registry {
     /// Sleeps until the next retry, or returns `failure` if none is left.
     async fn back_off(
         &self,
-        tries: &mut RetryState,
+        retry_state: &mut RetryState,
         failure: RegistryFailure,
     ) -> Result<(), RegistryFailure> {
-        let Some(pause) = tries.next_retry_delay(failure.kind) else { return Err(failure) };
+        let Some(pause) = retry_state.next_retry_delay(failure.kind) else { return Err(failure) };
         if pause >= LONG_PAUSE {
             let (host, seconds) = (&self.session.host, pause.as_secs());
             tracing::warn!("waiting {seconds} s for the registry {host}: {}", failure.message);
@@ -207,20 +209,20 @@ impl Registry {
         image: &Reference,
         RegistryFailure { kind, message: why }: RegistryFailure,
     ) -> ImageError {
-        let problem = self.session.login_problem(image.repository());
+        let login_note = self.session.missing_login_note(image.repository());
         let (registry, image) = (self.session.host.clone(), image.whole());
         match kind {
             FailureKind::Unreachable
             | FailureKind::Timeout
             | FailureKind::Untrusted
             | FailureKind::NoTls => ImageError::Unreachable { registry, why },
-            FailureKind::Refused => {
-                ImageError::Refused { registry, image, login: format!("{problem}: {why}") }
+            FailureKind::Unauthorized => {
+                ImageError::Refused { registry, image, login: format!("{login_note}: {why}") }
             }
             FailureKind::Blocked => ImageError::Blocked { registry, image, why },
             FailureKind::NotFound
             | FailureKind::Throttled(_)
-            | FailureKind::Busy
+            | FailureKind::ServerError
             | FailureKind::Disconnected
             | FailureKind::Other => ImageError::Registry { registry, image, why },
         }

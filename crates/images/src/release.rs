@@ -3,12 +3,12 @@
 use std::cmp::Reverse;
 
 pub(crate) use multibeam_text::release::Tag as Release;
-pub use multibeam_text::release::release_of;
+pub use multibeam_text::release::upstream_release;
 
 /// The release that the tag of an image stands for. Vendors add suffixes, as in `v1.36.2-acme.1` and `v1.36.2_acme.1`.
 pub(crate) fn release_from_tag(tag: &str) -> Option<Release> {
     let is_tag = tag.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
-    Release::exact(&release_of(&tag.replace('_', "+")).filter(|_| is_tag)?)
+    Release::parse_exact(&upstream_release(&tag.replace('_', "+")).filter(|_| is_tag)?)
 }
 
 /// Chooses the candidate with the `requested` tag, or else the highest-numbered vendor build of that release. Among
@@ -89,7 +89,7 @@ mod tests {
         .map(str::to_owned)
         .into();
         let nearest = |requested: &str, limit| -> Vec<String> {
-            let requested = Release::exact(requested).unwrap();
+            let requested = Release::parse_exact(requested).unwrap();
             nearest_releases(requested, &tags, limit).iter().map(ToString::to_string).collect()
         };
         assert_eq!(nearest("v1.36.3", 4), ["v1.36.1", "v1.36.0", "v1.36.0-rc.1", "v1.37.0"]);

@@ -29,9 +29,9 @@ impl LockedTempDir {
     pub fn new(parent: &Path) -> Result<Self, ImageError> {
         fs::create_dir_all(parent)
             .and_then(|()| remove_abandoned_dirs(parent))
-            .map_err(ImageError::write(parent))?;
+            .map_err(ImageError::writing(parent))?;
         loop {
-            if let Some(scratch) = Self::try_create(parent).map_err(ImageError::write(parent))? {
+            if let Some(scratch) = Self::try_create(parent).map_err(ImageError::writing(parent))? {
                 return Ok(scratch);
             }
         }
@@ -50,7 +50,8 @@ impl LockedTempDir {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened?,
         };
-        // Some network file systems cannot lock directories. Other processes then cannot lock and delete it either.
+        // Ignore a failure, because some network file systems cannot lock directories. That is safe: other processes
+        // delete a directory only after locking it, which fails there too.
         let _ = lock.lock();
         let still_exists = fs::metadata(&dir)
             .is_ok_and(|current| lock.metadata().is_ok_and(|locked| current.ino() == locked.ino()));

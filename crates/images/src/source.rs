@@ -21,7 +21,7 @@ impl SuiteSource {
     /// Parses user input as a path if it exists or starts with `/`, `./`, or `../`, and otherwise as a registry.
     ///
     /// # Errors
-    /// When it is neither.
+    /// If the path does not exist, or the registry name is invalid.
     pub fn parse(text: &str) -> Result<Self, ImageError> {
         let path = Path::new(text);
         if path.is_dir() {
@@ -77,7 +77,7 @@ mod tests {
         ] {
             let error = SuiteSource::parse(text).unwrap_err();
             assert!(error.to_string().contains(hint), "{text}: {error}");
-            assert!(error.is_input());
+            assert!(error.is_input_error());
         }
     }
 }

@@ -7,19 +7,19 @@ use oci_spec::distribution::Reference;
 
 use crate::error::ImageError;
 use crate::files::FileSlice;
-use crate::layout::Layout;
+use crate::layout::ImageLayout;
 use crate::manifest::{Descriptor, Digest, Manifest};
 use crate::registry::Registry;
 
 /// An image whose content can be read.
-pub(crate) enum Image<'a> {
+pub(crate) enum ImageReader<'a> {
     /// In a registry, by its name there.
     Remote(&'a Registry, Reference),
     /// In a directory or an archive.
-    Local(&'a Layout),
+    Local(&'a ImageLayout),
 }
 
-impl Image<'_> {
+impl ImageReader<'_> {
     /// The image's name, if it is in a registry.
     pub(crate) fn remote_reference(&self) -> Option<&Reference> {
         match self {
@@ -53,7 +53,7 @@ impl Image<'_> {
 
     /// Opens and verifies a blob. A remote one is downloaded to `scratch`, and `on_bytes` receives the number of bytes
     /// downloaded.
-    pub(crate) async fn blob(
+    pub(crate) async fn open_blob(
         &self,
         blob: &Descriptor,
         scratch: &Path,
@@ -67,7 +67,7 @@ impl Image<'_> {
                     let downloaded = registry.download(image, blob, &path, on_bytes).await;
                     downloaded.inspect_err(|_| drop(fs::remove_file(&path)))?;
                 }
-                File::open(&path).and_then(FileSlice::from_file).map_err(ImageError::read(&path))
+                File::open(&path).and_then(FileSlice::from_file).map_err(ImageError::reading(&path))
             }
             Self::Local(layout) => layout.blob(&blob.digest, blob.size),
         }

@@ -10,16 +10,16 @@ use crate::cache::E2E_TEST;
 use crate::cache::SuiteFiles;
 use crate::cache::{SuiteCache, suite_files_in};
 use crate::error::ImageError;
-use crate::extract::Progress;
+use crate::extract::SuiteFetchProgress;
 use crate::extract::extract_binaries;
-use crate::layout::{INDEX_FILE, Layout};
+use crate::layout::{INDEX_FILE, ImageLayout};
 use crate::manifest::{Manifest, ManifestContent, Platform, select_platform};
 use crate::names;
 use crate::registry::{Registry, RegistryAccess};
 use crate::release::{Release, choose_tag, nearest_releases, release_from_tag};
 use crate::scratch::LockedTempDir;
 use crate::source::SuiteSource;
-use crate::store::Image;
+use crate::store::ImageReader;
 
 /// How many releases to suggest if the requested one does not exist.
 const MAX_SUGGESTED_RELEASES: usize = 3;
@@ -30,26 +30,27 @@ const MAX_SUGGESTED_RELEASES: usize = 3;
 /// The binaries are cached in `cache`. Once the given tag is cached, no network is used.
 ///
 /// # Errors
-/// When there is no such image, it cannot be read, or the disk fails. Then nothing is left behind.
-pub async fn suite(
+/// If the image does not exist or cannot be read, or the disk fails. No partial files are left behind.
+pub async fn fetch_suite_files(
     source: &SuiteSource,
     release: &str,
     cache: &Path,
-    progress: impl Fn(Progress) + Send + Sync,
+    progress: impl Fn(SuiteFetchProgress) + Send + Sync,
 ) -> Result<SuiteFiles, ImageError> {
-    suite_with(&RegistryAccess::from_environment(), source, release, cache, progress).await
+    fetch_suite_files_with(&RegistryAccess::from_environment(), source, release, cache, progress)
+        .await
 }
 
-/// Like [`suite`], with other settings for registries than those of this process.
+/// Like [`fetch_suite_files`], with explicit registry settings.
 ///
 /// # Errors
-/// As for [`suite`].
-pub async fn suite_with(
+/// As for [`fetch_suite_files`].
+pub async fn fetch_suite_files_with(
     access: &RegistryAccess,
     source: &SuiteSource,
     release: &str,
     cache: &Path,
-    progress: impl Fn(Progress) + Send + Sync,
+    progress: impl Fn(SuiteFetchProgress) + Send + Sync,
 ) -> Result<SuiteFiles, ImageError> {
     let requested =
         release_from_tag(release).ok_or_else(|| ImageError::Release(release.to_owned()))?;
@@ -61,7 +62,7 @@ pub async fn suite_with(
     if let Some(dir) = cache.by_name(&key) {
         return Ok(suite_files_in(&dir, name, true));
     }
-    progress(Progress::Looking);
+    progress(SuiteFetchProgress::Looking);
     let scratch = cache.create_scratch_dir()?;
     let (registry, layout);
     let (image, manifest) = match source {
@@ -79,16 +80,18 @@ pub async fn suite_with(
             }
             let manifest =
                 manifest.ok_or_else(|| missing_release_error(&name, requested, &tags))?;
-            (Image::Remote(&registry, reference), manifest)
+            (ImageReader::Remote(&registry, reference), manifest)
         }
         SuiteSource::Archive(path) | SuiteSource::Directory(path) => {
-            layout = Layout::open(path, scratch.path())?;
+            layout = ImageLayout::open(path, scratch.path())?;
             let (image_name, digest) = layout.find_conformance_image(release)?;
-            if let Some(tag) = names::suite_tag(&image_name).filter(|tag| *tag != release) {
+            if let Some(tag) =
+                names::conformance_image_tag(&image_name).filter(|tag| *tag != release)
+            {
                 (_, key) = name_and_cache_key(source, tag)?;
                 name.clone_from(&image_name);
             }
-            (Image::Local(&layout), layout.manifest(digest)?)
+            (ImageReader::Local(&layout), layout.manifest(digest)?)
         }
     };
     let manifest = host_manifest(&image, &name, manifest).await?;
@@ -101,7 +104,8 @@ pub async fn suite_with(
     Ok(suite_files_in(&dir, name, false))
 }
 
-/// If the source has no suite of the cluster's exact version, returns its newest patch of the same minor release.
+/// Returns the newest patch release that `source` has for the cluster's minor version. Returns `None` if there is none,
+/// or if `source` has the suite of the cluster's exact version.
 ///
 /// # Errors
 /// When the source cannot be read.
@@ -110,7 +114,7 @@ pub async fn fallback_patch_release(
     version: &ClusterVersion,
     cache: &Path,
 ) -> Result<Option<Release>, ImageError> {
-    let is_exact = version.tag().is_some();
+    let has_exact_version = version.tag().is_some();
     let suite_release = version.suite_release().filter(|_| binaries_dir(source).is_none());
     let Some((suite_release, requested)) =
         suite_release.as_deref().zip(suite_release.as_deref().and_then(release_from_tag))
@@ -119,28 +123,28 @@ pub async fn fallback_patch_release(
     };
     let (cache, (name, key)) =
         (SuiteCache::new(cache, requested), name_and_cache_key(source, suite_release)?);
-    if is_exact && cache.by_name(&key).is_some() {
+    if has_exact_version && cache.by_name(&key).is_some() {
         return Ok(None);
     }
     let tags = match source {
         SuiteSource::Registry(_) => {
             let reference = names::parse_image(&name)?;
             let registry = Registry::open(&RegistryAccess::from_environment(), &reference).await?;
-            if is_exact && registry.manifest(&reference).await?.is_some() {
+            if has_exact_version && registry.manifest(&reference).await?.is_some() {
                 return Ok(None);
             }
             registry.tags(&reference).await?
         }
         SuiteSource::Archive(path) | SuiteSource::Directory(path) => {
             let scratch = cache.create_scratch_dir()?;
-            Layout::open(path, scratch.path())?
+            ImageLayout::open(path, scratch.path())?
                 .suite_tags()
                 .map(|(tag, _)| tag.to_owned())
                 .collect()
         }
     };
     let releases = Vec::from_iter(tags.iter().filter_map(|tag| release_from_tag(tag)));
-    if is_exact && releases.contains(&requested) {
+    if has_exact_version && releases.contains(&requested) {
         return Ok(None);
     }
     Ok(releases
@@ -153,7 +157,11 @@ pub async fn fallback_patch_release(
 ///
 /// # Errors
 /// If an archive or directory cannot be read, or lacks the image.
-pub fn suite_image(source: &SuiteSource, tag: &str, cache: &Path) -> Result<String, ImageError> {
+pub fn suite_image_name(
+    source: &SuiteSource,
+    tag: &str,
+    cache: &Path,
+) -> Result<String, ImageError> {
     match source {
         SuiteSource::Registry(registry) => Ok(names::conformance_image_name(registry, tag)),
         _ if binaries_dir(source).is_some() => {
@@ -161,7 +169,7 @@ pub fn suite_image(source: &SuiteSource, tag: &str, cache: &Path) -> Result<Stri
         }
         SuiteSource::Archive(path) | SuiteSource::Directory(path) => {
             let scratch = LockedTempDir::new(&cache.join("mirror"))?;
-            Ok(Layout::open(path, scratch.path())?.find_conformance_image(tag)?.0)
+            Ok(ImageLayout::open(path, scratch.path())?.find_conformance_image(tag)?.0)
         }
     }
 }
@@ -177,9 +185,9 @@ pub fn binaries_dir(source: &SuiteSource) -> Option<&Path> {
 
 /// Uses the binaries in a user's directory without copying them.
 fn use_in_place(dir: &Path) -> Result<SuiteFiles, ImageError> {
-    let dir = fs::canonicalize(dir).map_err(ImageError::read(dir))?;
+    let dir = fs::canonicalize(dir).map_err(ImageError::reading(dir))?;
     let suite = dir.join(E2E_TEST);
-    let mode = fs::metadata(&suite).map_err(ImageError::read(&suite))?.permissions().mode();
+    let mode = fs::metadata(&suite).map_err(ImageError::reading(&suite))?.permissions().mode();
     if mode & 0o111 == 0 {
         let why = format!("it is not executable (hint: `chmod +x {}`)", suite.display());
         return Err(ImageError::malformed(suite.display(), why));
@@ -196,13 +204,13 @@ fn name_and_cache_key(source: &SuiteSource, tag: &str) -> Result<(String, String
         }
         SuiteSource::Archive(path) | SuiteSource::Directory(path) => path,
     };
-    let path = fs::canonicalize(path).map_err(ImageError::read(path))?;
+    let path = fs::canonicalize(path).map_err(ImageError::reading(path))?;
     let index = if path.is_dir() { path.join(INDEX_FILE) } else { path.clone() };
     let key = match fs::metadata(&index) {
         Ok(file) => {
             format!("{} {} {}.{}", index.display(), file.len(), file.mtime(), file.mtime_nsec())
         }
-        // Opening the directory reports the error later.
+        // Ignore the error here. It is reported later, when the layout is opened.
         Err(_) => index.display().to_string(),
     };
     Ok((path.display().to_string(), format!("{key} {tag}")))
@@ -214,17 +222,17 @@ fn missing_release_error(name: &str, requested: Release, tags: &[String]) -> Ima
         .iter()
         .map(ToString::to_string)
         .collect();
-    let others = match nearest.as_slice() {
+    let hint = match nearest.as_slice() {
         [] => " (hint: the registry has no conformance image at all)".to_owned(),
         [only] => format!(" (hint: it only has {only})"),
         nearest => format!(" (hint: the nearest releases are {})", nearest.join(", ")),
     };
-    ImageError::Missing { image: name.to_owned(), others }
+    ImageError::Missing { image: name.to_owned(), others: hint }
 }
 
 /// Resolves an index to the manifest for this host's platform.
 async fn host_manifest(
-    image: &Image<'_>,
+    image: &ImageReader<'_>,
     name: &str,
     manifest: Manifest,
 ) -> Result<Manifest, ImageError> {

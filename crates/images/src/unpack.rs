@@ -10,7 +10,8 @@ use crate::limits::{
     MAX_COMPRESSION_RATIO, MAX_ENTRIES, MAX_PATH_BYTES, MAX_TOTAL_NAME_BYTES, RATIO_EXEMPT_BYTES,
 };
 
-/// The normal size of a tar header with a long name, including the padding before it.
+/// The normal size of a tar header with a long name, including the padding before it. Header bytes beyond this count
+/// against the limit on names.
 const BASE_HEADER_BYTES: u64 = 2 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +40,7 @@ struct LimitedDecompressor<'a> {
     max_unpacked: u64,
 }
 
-/// The error for input beyond a limit.
+/// The error for input that exceeds a limit. `expected` states the limit, such as `at most 10 layers`.
 pub(crate) fn limit_exceeded(expected: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::FileTooLarge, format!("expected {expected}, got more"))
 }

@@ -1,6 +1,6 @@
 //! Checks that a cluster has the features that specs require. [`NEEDS`] lists these requirements, and a [`Checkup`]
-//! records which are met. Some checks only read, active checks create objects, and others inspect a failed spec's
-//! objects.
+//! records which are met. There are three kinds of checks: read-only checks, active checks that create objects, and
+//! inspections of a failed spec's objects.
 
 mod active_checks;
 mod objects;
@@ -15,12 +15,13 @@ pub use objects::{read_namespace_objects, timestamp_seconds_ago};
 use tokio::time::timeout;
 
 use crate::client::{Cluster, message_without_cluster};
-pub use crate::diagnosis::admission::{attribute_mutations, detect_admission_mutations};
+pub use crate::diagnosis::admission::{add_mutation_sources, detect_admission_mutations};
 use crate::diagnosis::doctor::capacity::PodAllowance;
 use crate::diagnosis::doctor::{
-    Finding, INCONCLUSIVE_PROBE_CHECK, RunRequirements, Severity, abbreviated_list, diagnose_in_run,
+    Finding, INCONCLUSIVE_PROBE_CHECK, RunRequirements, Severity, abbreviated_list,
+    diagnose_during_run,
 };
-use crate::diagnosis::probe::overtime::{ChecksOutcome, DeadlineExtension};
+use crate::diagnosis::probe::deadline::{ChecksOutcome, DeadlineExtension};
 use crate::diagnosis::probe::{INCONCLUSIVE_PROBE_ADVICE, ProbeSettings};
 use crate::diagnosis::unix_millis;
 use crate::pods::namespace::{ScratchNamespace, ScratchPurpose};
@@ -37,8 +38,9 @@ pub struct FinishedCheckup {
     poll_interval: Duration,
 }
 
-/// Runs the read-only checks of `multibeam doctor`. `release` is the suite's Kubernetes release. Some checks are
-/// reliable only at the start of a run. The result is empty if the cluster does not respond.
+/// Runs the read-only checks of `multibeam doctor`, and records which requirements they show to be met or unmet.
+/// `release` is the suite's Kubernetes release. Checks that are reliable only at the start of a run are ignored unless
+/// `is_run_start` is set. The result is empty if the cluster does not respond.
 pub async fn run_read_only_checks(
     cluster: &Cluster,
     release: Option<String>,
@@ -46,41 +48,46 @@ pub async fn run_read_only_checks(
 ) -> Checkup {
     let mut checkup = Checkup { at: unix_millis(), ..Checkup::default() };
     let Ok(diagnosis) =
-        diagnose_in_run(cluster, &RunRequirements { release, certified: true }).await
+        diagnose_during_run(cluster, &RunRequirements { release, certified: true }).await
     else {
         return checkup;
     };
-    let is_complete = diagnosis.findings.iter().all(|finding| finding.check != "unseen");
+    let could_read_everything = diagnosis.findings.iter().all(|finding| finding.check != "unseen");
     for need in NEEDS.iter().filter(|need| {
-        need.doctor.is_some_and(|trust| is_run_start || trust == DoctorTrust::Always)
+        need.doctor_trust.is_some_and(|trust| is_run_start || trust == DoctorTrust::Always)
     }) {
-        let min_severity = if need.with_warnings { Severity::Warning } else { Severity::Error };
+        let min_severity =
+            if need.counts_doctor_warnings { Severity::Warning } else { Severity::Error };
         let mut findings = diagnosis.findings.iter();
         match findings.find(|finding| finding.check == need.id && finding.severity <= min_severity)
         {
             Some(finding) => checkup.unmet.push(UnmetNeed::new(&need.id, &finding.what)),
-            None => checkup.met.extend(is_complete.then(|| need.id.clone())),
+            None => checkup.met.extend(could_read_everything.then(|| need.id.clone())),
         }
     }
     checkup
 }
 
-/// Actively checks the requirements whose pods fit into `capacity`, until all have a result, the deadline passes, or
-/// `stop` completes. `overtime` may extend the deadline to confirm a suspected fault.
+/// Checks the requirements by creating objects in a temporary namespace, and then deletes the objects. Skips checks
+/// whose pods do not fit into `capacity`.
+///
+/// Runs until every check has a result, the deadline passes, or `stop` completes. `extension` may extend the deadline
+/// to confirm a suspected fault.
 pub async fn run_active_checks(
     cluster: &Cluster,
     settings: &ProbeSettings,
     capacity: &PodAllowance,
-    overtime: &DeadlineExtension,
+    extension: &DeadlineExtension,
     stop: impl Future<Output = ()>,
 ) -> FinishedCheckup {
     let base_deadline = settings.deadline;
     let settings =
-        &ProbeSettings { deadline: overtime.extended_deadline(base_deadline), ..settings.clone() };
+        &ProbeSettings { deadline: extension.extended_deadline(base_deadline), ..settings.clone() };
     let scratch = ScratchNamespace::new(cluster, ScratchPurpose::Checkup, settings.secret.clone());
     let outcomes = Mutex::new(CheckResults::default());
     let checks = CheckRunner::new(cluster, &scratch, settings, capacity, &outcomes);
-    // Creation is never cancelled, or the namespace might appear after its deletion.
+    // The request that creates the namespace is never canceled: a canceled request could still take effect after the
+    // clean-up below.
     let created = scratch.create().await;
     let work = async {
         created?;
@@ -88,12 +95,14 @@ pub async fn run_active_checks(
     };
     let outcomes = || outcomes.lock().unwrap_or_else(PoisonError::into_inner);
     let unmet = |certainty| outcomes().faults(certainty);
-    let error = match overtime.run_with_deadline(base_deadline, work, stop, unmet).await {
+    let error = match extension.run_with_deadline(base_deadline, work, stop, unmet).await {
         ChecksOutcome::Finished(result) => result.err(),
         ChecksOutcome::TimedOut | ChecksOutcome::Stopped => None,
     };
-    let mut checkup = Checkup { at: unix_millis(), ..outcomes().checkup() };
-    checkup.untried.extend(error.map(|error| ("all".to_owned(), message_without_cluster(&error))));
+    let mut checkup = Checkup { at: unix_millis(), ..outcomes().to_checkup() };
+    checkup
+        .unchecked
+        .extend(error.map(|error| ("all".to_owned(), message_without_cluster(&error))));
     let name = &scratch.name;
     let cluster_scoped_paths = [
         format!("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/{name}"),
@@ -119,29 +128,33 @@ impl FinishedCheckup {
             .then_some(&self.scratch.name)
     }
 
-    /// Converts the results into findings. Unchecked requirements are reported only if there is no fault to explain
-    /// them.
+    /// Converts the results into findings. Warns about unchecked requirements only if no fault was found, since a fault
+    /// often prevents other checks from running.
     #[must_use]
     pub fn findings(&self, has_other_fault: bool) -> Vec<Finding> {
-        let Checkup { unmet, untried, .. } = &self.checkup;
-        let mut untried = untried.clone();
-        untried.retain(|id, _| !NEEDS.iter().any(|need| need.id == *id && need.only_explains));
+        let Checkup { unmet, unchecked, .. } = &self.checkup;
+        let mut unchecked = unchecked.clone();
+        unchecked.retain(|id, _| !NEEDS.iter().any(|need| need.id == *id && need.only_explains));
         let finding = |unmet: &UnmetNeed| {
             let need = unmet.need()?;
-            // Many clusters change pods in ways that no spec notices.
-            let severity =
-                match (need.fields.is_empty(), need.specs.is_empty() && !need.always_warns) {
-                    _ if need.only_explains => Severity::Info,
-                    (true, _) => Severity::Error,
-                    (false, false) => Severity::Warning,
-                    (false, true) => Severity::Info,
-                };
+            // A requirement with `protected_fields` is unmet if admission control mutates those fields. That is not an
+            // error, because many clusters mutate pods in ways that no spec notices.
+            let severity = match (
+                need.protected_fields.is_empty(),
+                need.specs.is_empty() && !need.always_warns,
+            ) {
+                _ if need.only_explains => Severity::Info,
+                (true, _) => Severity::Error,
+                (false, false) => Severity::Warning,
+                (false, true) => Severity::Info,
+            };
             let node_suffix = if unmet.nodes.is_empty() {
                 String::new()
             } else {
                 format!(" ({})", abbreviated_list(&unmet.nodes))
             };
-            let (summary, why) = (format!("{}{node_suffix}", need.fault), unmet.proof.clone());
+            let (summary, why) =
+                (format!("{}{node_suffix}", need.fault_description), unmet.proof.clone());
             Some(Finding {
                 check: "probe",
                 severity,
@@ -153,13 +166,13 @@ impl FinishedCheckup {
         let mut findings = Vec::from_iter(unmet.iter().filter_map(finding));
         let has_fault =
             has_other_fault || findings.iter().any(|finding| finding.severity == Severity::Error);
-        if let Some(why) = untried.values().next().filter(|_| !has_fault) {
+        if let Some(why) = unchecked.values().next().filter(|_| !has_fault) {
             findings.push(Finding {
                 check: INCONCLUSIVE_PROBE_CHECK,
                 severity: Severity::Warning,
                 what: format!(
                     "these spec requirements were not checked: {}",
-                    abbreviated_list(&Vec::from_iter(untried.keys().cloned()))
+                    abbreviated_list(&Vec::from_iter(unchecked.keys().cloned()))
                 ),
                 why: format!("the probe may have missed a fault ({why})"),
                 todo: INCONCLUSIVE_PROBE_ADVICE.into(),

@@ -3,12 +3,12 @@
 //! A [`Cluster`]'s requests pass through `connection`, `retry`, `session` (credentials), and `transport` (`proxy` and
 //! `tls`). `explain` converts failures into a [`ClusterError`].
 
+mod bounded_file;
 pub(crate) mod cluster;
 mod connection;
 pub(crate) mod credentials;
 pub(crate) mod error;
 mod explain;
-mod input;
 pub mod kubeconfig;
 pub(crate) mod login;
 mod proxy;
@@ -21,7 +21,7 @@ mod tls;
 mod transport;
 
 pub(crate) use cluster::Cluster;
-pub(crate) use error::{ClusterError, Obstacle};
+pub(crate) use error::{ClusterError, UnreachableReason};
 pub(crate) use explain::{message_without_cluster, status_message};
 pub(crate) use read::list_mapped;
 pub(crate) use retry::RetryBudget;

@@ -1,5 +1,5 @@
-//! All access to a cluster under test. An [`Access`] names a kubeconfig. Connecting with it yields a [`Cluster`], which
-//! the other modules take as an argument.
+//! All access to a cluster under test. Connecting with a kubeconfig and a context ([`ClusterAccess`]) yields a [`Cluster`],
+//! which the other modules take as an argument.
 //!
 //! | module | job | start with |
 //! |---|---|---|
@@ -33,21 +33,21 @@ mod observe;
 pub mod plugins;
 pub mod pods;
 
-pub use cleanup::{Baseline, CleanupReport, Scope};
+pub use cleanup::{Baseline, CleanupReport, CleanupScope};
 pub use client::cluster::{Cluster, Identity, Readiness};
 #[doc(hidden)]
 pub use client::credentials::prompt::set_login_prompt_handler;
-pub use client::error::{ClusterError, Obstacle, Tries};
+pub use client::error::{ClusterError, RequestAttempts, UnreachableReason};
 pub use client::kubeconfig;
 #[doc(hidden)]
 pub use client::login::CredentialReplacements;
 pub use client::session::Timeouts;
 pub use diagnosis::{doctor, host, probe, pull};
-pub use doctor::{Diagnosis, Facts, Finding, RunRequirements, Severity, diagnose};
-pub use kubeconfig::{Access, Server};
+pub use doctor::{ClusterFacts, Diagnosis, Finding, RunRequirements, Severity, diagnose};
+pub use kubeconfig::{ClusterAccess, Server};
 pub use leftovers::mark::{InvalidMark, SuiteMark};
 pub use leftovers::{clean, cleanup};
-pub use lock::{LockError, LockSettings, Member, Policy, RunLock};
+pub use lock::{LockError, LockMember, LockSettings, LockWaitPolicy, RunLock};
 #[doc(hidden)]
 pub use observe::components;
 pub use observe::{inspect, snapshot, watch};

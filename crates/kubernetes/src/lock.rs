@@ -7,21 +7,23 @@
 //! The Lease is in kube-system, where all versions of Multibeam look for it. If a cluster rejects it there, `default`
 //! is used instead. A run reads both namespaces, and needs both to be free.
 
-mod decide;
-mod held;
+pub(crate) mod decide;
 mod lease;
 mod locations;
+mod run_lock;
 
-pub use decide::{Decision, Departure, LeaseView, Member, decide, depart};
-pub use held::{LockError, RunLock};
-pub(crate) use locations::holder;
+pub use decide::{Decision, LeaseView, LockMember, ReleaseAction, decide, decide_release};
+pub(crate) use locations::current_holder;
+pub use run_lock::{LockError, RunLock};
 
 use std::time::Duration;
+
+pub use crate::compat::lock_names::*;
 
 /// The name and the timing of the Lease that reserves a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockSettings {
-    /// Namespace of the Lease. If the cluster refuses it there, it is in `default`.
+    /// The preferred namespace of the Lease. If the cluster rejects a Lease there, `default` is used instead.
     pub namespace: String,
     /// Name of the Lease; the same for all runs.
     pub name: String,
@@ -45,7 +47,7 @@ impl Default for LockSettings {
 
 /// What to do when another run holds the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Policy {
+pub enum LockWaitPolicy {
     /// Return an error with the holder's name.
     Fail,
     /// Wait until it is free.

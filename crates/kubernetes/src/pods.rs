@@ -22,10 +22,10 @@ pub mod placeholders;
 pub(crate) mod pull_secret;
 pub mod state;
 
-pub use abandoned::OwnPod;
+pub use abandoned::CurrentPod;
 pub use account::{AccountError, write_kubeconfig};
-pub use binary::{Program, ProgramError};
-pub use install::INPUTS;
+pub use binary::{WorkerBinary, WorkerBinaryError};
+pub use install::POD_INPUTS_DIR;
 pub use lifecycle::{PodError, RunPods};
 #[doc(hidden)]
 pub use namespace::ManagedNamespace;
@@ -34,4 +34,4 @@ pub use objects::{RunNamespace, WorkerPod};
 pub use crate::compat::pods_names::*;
 
 /// The manifests that an administrator applies for users who cannot create the workers' namespace and RBAC objects.
-pub const PREPARED: &str = include_str!("pods/prepared.yaml");
+pub const ADMIN_SETUP_MANIFESTS: &str = include_str!("pods/prepared.yaml");

@@ -21,15 +21,15 @@ impl Ledger {
     /// Applies the command at `index` in the log and returns the reply, which is the same on every replica.
     ///
     /// # Panics
-    /// If `index` is not after the last one that was applied: the caller has mixed up its log, and continuing
-    /// would make this replica differ from the others. (Gaps are fine.)
+    /// If `index` is not greater than the last applied index, because applying commands out of order would make this
+    /// replica diverge. Gaps between indexes are allowed.
     pub fn apply(&mut self, index: u64, command: &Command) -> Reply {
         self.advance_applied_index(index);
         match command {
             Command::Claim { coordinator, at, take_over: _ } => self.apply_claim(coordinator, *at),
             Command::CreateRun { run, spec, seed, at } => self.create_run(run, spec, *seed, *at),
             Command::Expire { runs } => self.expire(runs),
-            // Only the replication layer uses this command, to compare the replicas' states.
+            // `Witness` changes nothing here. The replication layer uses it to compare the replicas' state hashes.
             Command::Witness { .. } => Reply::Done,
             Command::Raise { format } => self.raise_format(*format),
             Command::Learn(measurement) => self.add_measurement(measurement),
@@ -40,7 +40,7 @@ impl Ledger {
             Command::Run { run, change } => {
                 let entry = PayloadRef { index };
                 let context = ApplyContext { epoch: self.epoch(), format: self.format, entry };
-                self.digests.invalidate(run);
+                self.hash_cache.invalidate_run(run);
                 match self.runs.get_mut(run) {
                     Some(run) => apply_change(Arc::make_mut(run), context, change),
                     None => Reply::Refused(Refusal::NoSuchRun),
@@ -49,16 +49,17 @@ impl Ledger {
         }
     }
 
-    /// Applies the `Reopen` entry at `index` in the log. Like a decision, it must carry the newest epoch.
+    /// Applies the log entry at `index`, which reopens a completed attempt. Like a coordinator's decision, the entry
+    /// must carry the newest epoch.
     #[doc(hidden)]
-    pub fn reopen(
+    pub fn apply_reopen_entry(
         &mut self,
         index: u64,
         ReopenEntry { run, epoch, attempt }: &ReopenEntry,
     ) -> Reply {
         self.advance_applied_index(index);
         let newest = self.epoch();
-        self.digests.invalidate(run);
+        self.hash_cache.invalidate_run(run);
         match self.runs.get_mut(run) {
             None => Reply::Refused(Refusal::NoSuchRun),
             Some(_) if *epoch != newest => Reply::Refused(Refusal::OldEpoch { newest }),
@@ -75,6 +76,7 @@ impl Ledger {
         self.applied = index;
     }
 
+    /// Makes a coordinator the active one, under a new epoch. A retry of the same claim gets the same epoch.
     fn apply_claim(&mut self, coordinator: &str, at: Timestamp) -> Reply {
         let repeated =
             self.claim.as_ref().filter(|last| last.coordinator == coordinator && last.at == at);
@@ -86,6 +88,7 @@ impl Ledger {
         Reply::Claimed(epoch)
     }
 
+    /// Deletes runs. Deletes nothing if any of the runs is still in progress.
     fn expire(&mut self, runs: &[RunId]) -> Reply {
         let existing = || runs.iter().filter_map(|id| self.runs.get(id));
         if let Some(run) = existing().find(|run| run.ended.is_none()) {
@@ -97,12 +100,13 @@ impl Ledger {
         for run in runs {
             self.runs.remove(run);
             self.attachments.remove(run);
-            self.digests.invalidate(run);
+            self.hash_cache.invalidate_run(run);
             self.remove_forecasts_and_incidents(run);
         }
         Reply::Done
     }
 
+    /// Raises the newest command format version that the ledger accepts.
     fn raise_format(&mut self, format: u8) -> Reply {
         if format <= self.format {
             return Reply::Duplicate;
@@ -159,6 +163,8 @@ fn apply_change(run: &mut RunRecord, context: ApplyContext, change: &Change) -> 
     }
 }
 
+/// Applies a decision of the active coordinator. A session is one Ginkgo run on one cluster, and an attempt is one
+/// execution of a group of specs.
 fn apply_decision(run: &mut RunRecord, context: ApplyContext, decision: &Decision) -> Reply {
     match decision {
         Decision::AdmitCatalog { target, digest, catalog: _, at } => {
@@ -188,7 +194,7 @@ fn apply_decision(run: &mut RunRecord, context: ApplyContext, decision: &Decisio
         Decision::GiveUp { target, group, cause } => attempt::give_up(run, *target, *group, cause),
         Decision::Clean { cluster, removed } => {
             let cleaned = CleanupRecord { cluster: *cluster, removed: removed.clone() };
-            // Lines contain generated object names, so equal lists are the same clean-up, reported twice.
+            // `removed` contains generated object names, so equal lists are the same clean-up, reported twice.
             if run.cleaned.contains(&cleaned) {
                 return Reply::Duplicate;
             }
@@ -237,6 +243,7 @@ fn set_once<T: PartialEq>(slot: &mut Option<T>, value: T) -> Reply {
     }
 }
 
+/// Stores a target's catalog (its list of specs). A second, different catalog is refused.
 fn admit_catalog(run: &mut RunRecord, target: TargetId, catalog: CatalogRecord) -> Reply {
     let target = run.targets.entry(target).or_default();
     match &target.catalog {
@@ -293,8 +300,9 @@ fn add_suite_node(run: &mut RunRecord, entry: PayloadRef, node: &SuiteNode) -> R
     }
 }
 
-/// Adds a fact (a result that a session's processes share), keeping the first of each kind. A restarted process 1 runs
-/// `BeforeSuite` again, but by then no other process needs the new result.
+/// Records a fact: a result that all processes of a session share, such as that of `BeforeSuite`. Only the first fact
+/// of each kind is kept. If Ginkgo's process 1 is restarted, it runs `BeforeSuite` again, but no other process needs
+/// that second result.
 fn add_fact(run: &mut RunRecord, session: SessionId, fact: &SessionFact) -> Reply {
     let Some(session) = run.sessions.get_mut(&session) else {
         return Reply::Refused(Refusal::Unknown);
@@ -334,8 +342,8 @@ fn end_target(run: &mut RunRecord, target: TargetId, end: TargetEnd) -> Reply {
     }
 }
 
-/// Reopens a run: its incomplete targets, and the groups in them that were given up. How many more attempts
-/// these get is up to the coordinator. Their losses stay on record.
+/// Reopens a run: its incomplete targets, and their groups that had run out of attempts. The coordinator decides how
+/// many more attempts those groups get. Their lost attempts stay on record.
 fn resume(run: &mut RunRecord, at: Timestamp) -> Reply {
     if run.resumed.last() == Some(&at) {
         return Reply::Duplicate;

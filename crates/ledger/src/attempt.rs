@@ -12,6 +12,8 @@ use multibeam_model::{AttemptId, GroupId, LossCause, ProcessId, TargetId, Worker
 use crate::context::ApplyContext;
 use crate::plant::{self, Plant};
 
+/// Records a new attempt, assigned to `process` on `worker`. `reports` is the number of spec reports that will complete
+/// the attempt.
 pub(crate) fn assign(
     run: &mut RunRecord,
     ApplyContext { epoch, format, entry }: ApplyContext,
@@ -51,7 +53,7 @@ pub(crate) fn assign(
         return Reply::Refused(Refusal::WrongNumber { expected });
     }
     let attempts = &mut target.groups.entry(id.group).or_default().attempts;
-    // Hardly any group has a second attempt, and a ledger has hundreds of thousands of groups.
+    // Avoid spare capacity: hardly any group has a second attempt, and a ledger has hundreds of thousands of groups.
     attempts.reserve_exact(1);
     attempts.push(AttemptRecord {
         number: id.number,
@@ -67,8 +69,8 @@ pub(crate) fn assign(
     Reply::Done
 }
 
-/// Why a group accepts no new attempt in this process, if it does not. A group with skipped specs can run once on each
-/// cluster.
+/// Returns the reason to refuse a new attempt of `group` in `process`, if there is one. Normally any live or sealed
+/// attempt blocks a new attempt. In a group with skipped specs, only attempts on the same cluster do.
 fn new_attempt_refusal(
     run: &RunRecord,
     format: u8,
@@ -113,7 +115,8 @@ pub(crate) fn add_report(run: &mut RunRecord, entry: PayloadRef, report: &Report
         len: report.payload.len() as u64,
     };
     let is_sealed = match &attempt.state {
-        // The worker is resending the last report, and still needs the `Sealed` reply.
+        // A reopened attempt was sealed earlier. Its worker is resending the last report, and still needs the `Sealed`
+        // reply.
         AttemptState::Returned if attempt.is_reopened() => true,
         AttemptState::Lost(_) | AttemptState::Returned => {
             let recorded = [&attempt.received, &attempt.late];
@@ -126,14 +129,15 @@ pub(crate) fn add_report(run: &mut RunRecord, entry: PayloadRef, report: &Report
         AttemptState::Live => false,
     };
     if let Some(old) = attempt.received.get(report.ordinal)
-        && !plant::is(Plant::SealTwice)
+        && !plant::is_bug_injected(Plant::SealTwice)
     {
         if !same_report(old, &record) {
             return Reply::Refused(Refusal::Conflict);
         }
         return if is_sealed { Reply::Sealed } else { Reply::Duplicate };
     }
-    // A sealed attempt has every ordinal, so this one can only be beyond the end.
+    // The report's ordinal (its position in the attempt) is new. A sealed attempt already has all valid ordinals, so
+    // the range check also rejects new reports for sealed attempts.
     let is_out_of_range = report.ordinal >= attempt.reports;
     let same_spec =
         |(ordinal, old): (u32, &ReportRecord)| ordinal != report.ordinal && old.spec == report.spec;
@@ -162,6 +166,7 @@ pub(crate) fn mark_lost(run: &mut RunRecord, id: AttemptId, cause: &LossCause) -
     end_unsealed(run, id, AttemptState::Lost(cause.clone()))
 }
 
+/// Marks an attempt as given back unstarted. Unlike a loss, this does not use up a retry.
 pub(crate) fn mark_returned(run: &mut RunRecord, id: AttemptId) -> Reply {
     end_unsealed(run, id, AttemptState::Returned)
 }
@@ -196,7 +201,9 @@ fn end_unsealed(run: &mut RunRecord, id: AttemptId, state: AttemptState) -> Repl
         return Reply::Refused(Refusal::Unknown);
     };
     match attempt.state {
-        AttemptState::Sealed if !plant::is(Plant::LossAfterSeal) => Reply::AlreadySealed,
+        AttemptState::Sealed if !plant::is_bug_injected(Plant::LossAfterSeal) => {
+            Reply::AlreadySealed
+        }
         AttemptState::Live | AttemptState::Sealed => {
             attempt.state = state;
             Reply::Done

@@ -1,7 +1,7 @@
 //! Hashes the ledger's state, so that replicas can check that they agree.
 //!
-//! The hash is computed often, and few of the many runs change in between. So it combines per-run hashes, which are
-//! cached.
+//! The hash is computed often, and few runs change between computations. The state's hash is therefore built from
+//! cached per-run hashes.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ pub(crate) type Hash = [u8; 32];
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HashCache {
     runs: BTreeMap<RunId, Hash>,
-    expectations: Option<Hash>,
+    supplement: Option<Hash>,
 }
 
 /// The cache is derived from the state, so it is ignored when two states are compared.
@@ -31,13 +31,13 @@ impl Eq for HashCache {}
 
 impl HashCache {
     /// Drops the cached hash of a run that was changed or deleted.
-    pub(crate) fn invalidate(&mut self, run: &RunId) {
+    pub(crate) fn invalidate_run(&mut self, run: &RunId) {
         self.runs.remove(run);
     }
 
-    /// Drops the cached hash of the expectations: the timing history, forecasts, and incidents.
-    pub(crate) fn invalidate_expectations(&mut self) {
-        self.expectations = None;
+    /// Drops the cached hash of the supplement: the timing history, forecasts, and incidents.
+    pub(crate) fn invalidate_supplement(&mut self) {
+        self.supplement = None;
     }
 }
 
@@ -48,12 +48,13 @@ impl Ledger {
         let mut digest = Sha256::new();
         digest.update(encode(&(self.applied, self.format, &self.members, &self.claim)));
         for id in self.runs.keys() {
-            // The record of a run contains its id.
-            digest.update(self.digests.runs.get(id).copied().unwrap_or_else(|| self.hash_run(id)));
+            // The id need not be hashed separately, because the run's record contains it.
+            digest
+                .update(self.hash_cache.runs.get(id).copied().unwrap_or_else(|| self.hash_run(id)));
         }
-        // If this is empty, nothing is added, so that members with an earlier version get the same hash.
-        if !self.expectations.is_empty() {
-            digest.update(self.digests.expectations.unwrap_or_else(|| hash_of(&self.expectations)));
+        // An empty supplement is left out, so that members with an earlier version get the same hash.
+        if !self.supplement.is_empty() {
+            digest.update(self.hash_cache.supplement.unwrap_or_else(|| hash_of(&self.supplement)));
         }
         digest.finalize().into()
     }
@@ -61,16 +62,17 @@ impl Ledger {
     /// Hashes the state, and keeps the hashes of the parts for the next time.
     pub(crate) fn hash_and_cache(&mut self) -> Hash {
         for id in self.runs.keys() {
-            if !self.digests.runs.contains_key(id) {
+            if !self.hash_cache.runs.contains_key(id) {
                 let hash = self.hash_run(id);
-                self.digests.runs.insert(id.clone(), hash);
+                self.hash_cache.runs.insert(id.clone(), hash);
             }
         }
-        self.digests.expectations.get_or_insert_with(|| hash_of(&self.expectations));
+        self.hash_cache.supplement.get_or_insert_with(|| hash_of(&self.supplement));
         self.hash()
     }
 
-    /// Without attachments, a run has the hash that earlier versions give it.
+    /// Hashes a run with its attachments. A run without attachments must hash exactly as in releases that predate
+    /// attachments.
     fn hash_run(&self, id: &RunId) -> Hash {
         match self.attachments.get(id) {
             Some(attached) => hash_of(&(&self.runs[id], attached)),

@@ -13,14 +13,13 @@ use crate::Ledger;
 pub(crate) type Incidents = BTreeMap<RunId, Vec<Incident>>;
 
 impl Ledger {
-    /// Adds an incident, replacing any earlier incident with the same subject. A withdrawal only removes the earlier
-    /// incident.
+    /// Adds an incident, replacing any earlier incident with the same subject. A withdrawal, which says that a problem
+    /// is over, removes the earlier incident and is not stored itself.
     pub(crate) fn record_incident(&mut self, run: &RunId, incident: &Incident) -> Reply {
         if !self.runs.contains_key(run) {
             return Reply::Refused(Refusal::NoSuchRun);
         }
-        // Incidents live in `expectations` (with the timing history) only because snapshots store them together.
-        let incidents = &mut Arc::make_mut(&mut self.expectations).incidents;
+        let incidents = &mut Arc::make_mut(&mut self.supplement).incidents;
         if incident.is_withdrawal() {
             let recorded = incidents.entry(run.clone()).or_default();
             let before = recorded.len();
@@ -32,7 +31,7 @@ impl Ledger {
             if !withdrawn {
                 return Reply::Duplicate;
             }
-            self.digests.invalidate_expectations();
+            self.hash_cache.invalidate_supplement();
             return Reply::Done;
         }
         let recorded = incidents.entry(run.clone()).or_default();
@@ -41,7 +40,7 @@ impl Ledger {
             Some(earlier) => earlier.clone_from(incident),
             None => recorded.push(incident.clone()),
         }
-        self.digests.invalidate_expectations();
+        self.hash_cache.invalidate_supplement();
         Reply::Done
     }
 }

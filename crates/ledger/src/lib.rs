@@ -17,7 +17,6 @@ mod attempt;
 mod compat;
 mod context;
 mod digest;
-mod expectations;
 mod incidents;
 pub mod merge;
 pub mod node;
@@ -25,6 +24,7 @@ mod parts;
 mod payloads;
 pub mod plant;
 mod snapshot;
+mod supplement;
 
 #[cfg(test)]
 mod tests;
@@ -43,11 +43,10 @@ use serde::{Deserialize, Serialize};
 
 use attachments::Attachments;
 use digest::HashCache;
-use expectations::Expectations;
 pub use snapshot::{SNAPSHOT_FORMAT, SnapshotError};
+use supplement::SupplementalState;
 
-/// The state of the ledger. A clone is a snapshot of one moment and costs little: it shares all runs with the
-/// ledger until they change.
+/// The state of the ledger. Cloning is a cheap way to take a snapshot, because run records are copy-on-write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ledger {
     /// The index of the last command that was applied; 0 when there was none.
@@ -56,19 +55,19 @@ pub struct Ledger {
     format: u8,
     /// The members that replicate the ledger.
     members: BTreeMap<NodeId, Member>,
-    /// The latest claim of a coordinator.
+    /// The most recent successful claim to be the active coordinator.
     claim: Option<Claim>,
     runs: BTreeMap<RunId, Arc<RunRecord>>,
     /// Timing history, forecasts, and incidents (since format 2). They are appended to snapshots and hashes only if not
     /// empty, because earlier versions do not know them.
     #[serde(skip)]
-    expectations: Arc<Expectations>,
+    supplement: Arc<SupplementalState>,
     /// Run attachments (since format 4). They are included in snapshots and hashes only if not empty.
     #[serde(skip)]
     attachments: Attachments,
     /// Cached hashes, which are not a part of the state.
     #[serde(skip)]
-    digests: HashCache,
+    hash_cache: HashCache,
 }
 
 /// The format of commands that a new ledger accepts.
@@ -82,9 +81,9 @@ impl Default for Ledger {
             members: BTreeMap::new(),
             claim: None,
             runs: BTreeMap::new(),
-            expectations: Arc::default(),
+            supplement: Arc::default(),
             attachments: Attachments::new(),
-            digests: HashCache::default(),
+            hash_cache: HashCache::default(),
         }
     }
 }
@@ -96,15 +95,16 @@ pub struct Claim {
     pub epoch: Epoch,
     /// The coordinator's display name.
     pub coordinator: String,
-    /// When the coordinator asked.
+    /// When the claim was made.
     pub at: Timestamp,
 }
 
 impl Ledger {
-    /// The initial state of a group of aggregators: nothing but its founding members, at the index of
-    /// [`node::founding`].
+    /// The initial state of a new Raft group. It holds only the founding members, and its applied index matches
+    /// [`node::initial_disk_contents`].
     #[must_use]
-    pub fn founded(members: BTreeMap<NodeId, Member>) -> Self {
+    #[doc(hidden)]
+    pub fn with_founding_members(members: BTreeMap<NodeId, Member>) -> Self {
         Self { applied: node::FOUNDING_INDEX, members, ..Self::default() }
     }
 
@@ -122,7 +122,8 @@ impl Ledger {
 
     /// The index of the last command that was applied; 0 when there was none.
     #[must_use]
-    pub fn applied(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn applied_index(&self) -> u64 {
         self.applied
     }
 
@@ -147,19 +148,20 @@ impl Ledger {
     /// How long specs took in earlier runs, including expired ones.
     #[must_use]
     pub fn history(&self) -> &History {
-        &self.expectations.history
+        &self.supplement.history
     }
 
-    /// The target's forecast duration from before it started, if that was recorded.
+    /// The duration that was forecast for a target before the target started, if a forecast was recorded.
     #[must_use]
-    pub fn planned(&self, run: &RunId, target: TargetId) -> Option<&InitialForecast> {
-        self.expectations.planned.get(run)?.get(&target)
+    #[doc(hidden)]
+    pub fn initial_forecast(&self, run: &RunId, target: TargetId) -> Option<&InitialForecast> {
+        self.supplement.initial_forecasts.get(run)?.get(&target)
     }
 
     /// A run's non-fatal problems, in the order in which they were reported.
     #[must_use]
     pub fn incidents(&self, run: &RunId) -> &[Incident] {
-        self.expectations.incidents.get(run).map_or(&[], Vec::as_slice)
+        self.supplement.incidents.get(run).map_or(&[], Vec::as_slice)
     }
 
     /// All runs, by id.

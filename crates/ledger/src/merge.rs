@@ -15,14 +15,18 @@ use multibeam_model::record::{
     AttemptRecord, AttemptState, GroupRecord, PayloadRef, ReportRecord, RunRecord, TargetEnd,
     TargetRecord,
 };
-use multibeam_model::{AttemptId, Cause, LossCause, ProcessId, SpecIndex, SpecState, TargetId};
+use multibeam_model::{
+    AttemptId, LossCause, NotRunCause, ProcessId, SpecIndex, SpecState, TargetId,
+};
+
+pub use crate::compat::merge_names::*;
 
 /// Ginkgo's message for a suite whose `BeforeSuite` calls `Skip()`.
 const SUITE_SKIPPED_MESSAGE: &str = "Suite skipped in BeforeSuite";
 
 /// One entry of a target's report.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Item {
+pub enum MergedEntry {
     /// A suite node, as received.
     SuiteNode {
         /// The process that reported it.
@@ -43,7 +47,7 @@ pub enum Item {
     Spec {
         /// The spec.
         spec: SpecIndex,
-        /// The attempt that counts.
+        /// The attempt whose report was chosen.
         attempt: AttemptId,
         /// The process that reported it.
         process: ProcessId,
@@ -73,15 +77,15 @@ pub enum Item {
         /// The spec.
         spec: SpecIndex,
         /// Why the target ended early; `None` if it has not ended, or ended without a cause.
-        cause: Option<Cause>,
+        cause: Option<NotRunCause>,
     },
 }
 
 /// The report of a target, as far as the ledger knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Merge {
+pub struct MergedTargetReport {
     /// The entries, in the order of the report.
-    pub items: Vec<Item>,
+    pub items: Vec<MergedEntry>,
     /// How many selected specs ended in each state. Interrupted ones count as `interrupted`; those that did
     /// not run are not included.
     pub states: BTreeMap<SpecState, u32>,
@@ -98,7 +102,7 @@ pub struct Merge {
     pub reasons: Vec<String>,
 }
 
-impl Merge {
+impl MergedTargetReport {
     /// Ginkgo's SuiteSucceeded: every selected spec ran, and neither a spec nor a suite node nor a
     /// suite process failed.
     #[must_use]
@@ -111,23 +115,36 @@ impl Merge {
 
 /// Merges the reports of a target.
 #[must_use]
-pub fn merge(run: &RunRecord, target: TargetId, plan: &[PlannedGroup]) -> Merge {
+pub fn merge_target_reports(
+    run: &RunRecord,
+    target: TargetId,
+    plan: &[PlannedGroup],
+) -> MergedTargetReport {
     merge_with(run, target, plan, false)
 }
 
-/// Like [`merge`], but for result files, which include specs interrupted by a stop even before the target has ended.
+/// Like [`merge_target_reports`], but for result files. Specs interrupted by stopping the run are included even if the
+/// target has not ended.
 #[doc(hidden)]
 #[must_use]
-pub fn merge_for_files(run: &RunRecord, target: TargetId, plan: &[PlannedGroup]) -> Merge {
+pub fn merge_for_result_files(
+    run: &RunRecord,
+    target: TargetId,
+    plan: &[PlannedGroup],
+) -> MergedTargetReport {
     merge_with(run, target, plan, true)
 }
 
+/// Chooses one entry for each selected spec, adds the suite nodes, and orders the result.
+///
+/// A report is provisional if stopping the run interrupted its spec or suite node, so that a resume would replace it.
+/// Provisional reports are shown if the target ended incomplete or, with `is_for_files`, has not ended.
 fn merge_with(
     run: &RunRecord,
     target: TargetId,
     plan: &[PlannedGroup],
     is_for_files: bool,
-) -> Merge {
+) -> MergedTargetReport {
     let empty = TargetRecord::default();
     let record = run.targets.get(&target).unwrap_or(&empty);
     let shows_provisional =
@@ -139,9 +156,9 @@ fn merge_with(
     }
     let not_run = |spec| {
         if has_skipped_itself(record) {
-            Item::Skipped { spec }
+            MergedEntry::Skipped { spec }
         } else {
-            Item::NotRun { spec, cause: not_run_cause(run, record) }
+            MergedEntry::NotRun { spec, cause: not_run_cause(run, record) }
         }
     };
     let mut missing = Vec::new();
@@ -164,7 +181,7 @@ fn merge_with(
         let id =
             |attempt: &AttemptRecord| AttemptId { target, group: group.id, number: attempt.number };
         for &spec in &group.selected {
-            let lost = |attempt: &AttemptRecord, cause: &LossCause| Item::Interrupted {
+            let lost = |attempt: &AttemptRecord, cause: &LossCause| MergedEntry::Interrupted {
                 spec,
                 attempt: id(attempt),
                 process: attempt.process,
@@ -180,7 +197,7 @@ fn merge_with(
                 }
                 (Some((attempt, &ReportRecord { state, payload, .. })), ..) => {
                     let (attempt, process) = (id(attempt), attempt.process);
-                    let item = Item::Spec { spec, attempt, process, state, payload };
+                    let item = MergedEntry::Spec { spec, attempt, process, state, payload };
                     reported.insert(payload, (process, item));
                 }
                 (None, _, Some((attempt, Some(cause)))) => missing.push(lost(attempt, cause)),
@@ -193,9 +210,9 @@ fn merge_with(
     summarize(items)
 }
 
-/// Handles a lost retry of a group's skipped specs on another cluster. Returns the specs left without a result: the
-/// skipped specs that the retry did not pass, or else the spec that was running. In `best`, the retry's passes replace
-/// the skips.
+/// Specs that skipped themselves are retried on another cluster; `lost` is such a retry that was lost. Returns the
+/// specs to report as interrupted: the skipped specs that did not pass in the retry or, if all passed, the spec that
+/// was running when the retry was lost. Also updates `best`, replacing skips with the retry's passes.
 fn specs_interrupted_by_lost_retry<'a>(
     group: &GroupRecord,
     lost: &'a AttemptRecord,
@@ -218,8 +235,9 @@ fn specs_interrupted_by_lost_retry<'a>(
     interrupted
 }
 
-/// The attempt to report for a group's specs that have no final report, and why it was lost. There is no cause if the
-/// worker shut down cleanly, and no attempt if the group never started or may still run.
+/// Returns the attempt to report for those specs of a group that have no final report, with the cause of the attempt's
+/// loss. The cause is `None` if the worker shut down cleanly. Returns `None` if the group never started or may still
+/// run.
 fn unfinished_attempt<'a>(
     group: &'a GroupRecord,
     target: &TargetRecord,
@@ -228,10 +246,10 @@ fn unfinished_attempt<'a>(
     if let Some(sealed) = group.sealed() {
         return Some((sealed, Some(LossCause::Killed)));
     }
-    if let Some(stopped) = group.provisional().filter(|_| shows_provisional) {
+    if let Some(stopped) = group.provisional_attempt().filter(|_| shows_provisional) {
         return Some((stopped, None));
     }
-    let last = group.last_begun()?;
+    let last = group.last_started_attempt()?;
     let cause = match (&group.given_up, &last.state) {
         (Some(cause), _) | (None, AttemptState::Lost(cause)) => cause.clone(),
         // A coordinator that was killed together with its workers can leave live attempts behind.
@@ -241,38 +259,38 @@ fn unfinished_attempt<'a>(
     (group.given_up.is_some() || target.end.is_some()).then_some((last, Some(cause)))
 }
 
-/// A spec's report in an unfinished attempt. A skip is ignored unless the spec skipped itself: it means that the
-/// process never reached the spec.
+/// Finds a spec's report in an unfinished attempt. A skip counts only if the spec called `Skip()` (`explained`); any
+/// other skip means that the process never reached the spec.
 fn find_report(attempt: &AttemptRecord, spec: SpecIndex) -> Option<&ReportRecord> {
     let never_reached = |r: &ReportRecord| r.state == SpecState::Skipped && !r.explained;
     attempt.received.values().find(|report| report.spec == spec && !never_reached(report))
 }
 
-/// Whether the suite skipped itself, so that its specs count as skipped rather than not run. Such a target has a cause
-/// for ending early, yet is not incomplete.
+/// Whether `BeforeSuite` skipped the whole suite, so that its specs count as skipped rather than not run. Only in that
+/// case does a target have both a cause for ending early and a verdict of passed or failed.
 fn has_skipped_itself(target: &TargetRecord) -> bool {
     let skipped = |end: &TargetEnd| end.verdict <= Verdict::Failed && end.cause.is_some();
     target.end.as_ref().is_some_and(skipped)
 }
 
-fn not_run_cause(run: &RunRecord, target: &TargetRecord) -> Option<Cause> {
+fn not_run_cause(run: &RunRecord, target: &TargetRecord) -> Option<NotRunCause> {
     match &target.end {
         Some(end) => end.cause.clone(),
-        None => run.cancelled.is_some().then_some(Cause::Cancelled),
+        None => run.cancelled.is_some().then_some(NotRunCause::Cancelled),
     }
 }
 
 fn add_suite_nodes(
     run: &RunRecord,
     target: TargetId,
-    reported: &mut BTreeMap<PayloadRef, (ProcessId, Item)>,
+    reported: &mut BTreeMap<PayloadRef, (ProcessId, MergedEntry)>,
 ) {
     for (&id, _) in run.sessions.iter().filter(|(_, session)| session.target == target) {
-        for (process, ordinal, node) in run.counted_nodes(id) {
+        for (process, ordinal, node) in run.counted_suite_nodes(id) {
             let (state, payload) = (node.state, node.payload);
             let item = match ordinal {
-                SuiteNode::END => Item::FailedProcess { process, payload },
-                _ => Item::SuiteNode { process, state, payload },
+                SuiteNode::END => MergedEntry::FailedProcess { process, payload },
+                _ => MergedEntry::SuiteNode { process, state, payload },
             };
             reported.insert(payload, (process, item));
         }
@@ -283,7 +301,7 @@ fn add_suite_nodes(
 fn add_interrupted_nodes(
     run: &RunRecord,
     target: TargetId,
-    reported: &mut BTreeMap<PayloadRef, (ProcessId, Item)>,
+    reported: &mut BTreeMap<PayloadRef, (ProcessId, MergedEntry)>,
 ) {
     let sessions = run.sessions.values().filter(|session| session.target == target);
     let last = BTreeMap::from_iter(sessions.map(|session| (session.cluster, session)));
@@ -292,16 +310,19 @@ fn add_interrupted_nodes(
         {
             reported.insert(
                 payload,
-                (process, Item::SuiteNode { process, state: SpecState::Interrupted, payload }),
+                (
+                    process,
+                    MergedEntry::SuiteNode { process, state: SpecState::Interrupted, payload },
+                ),
             );
         }
     }
 }
 
-/// Puts reports in Ginkgo's order. Those of one process stay in the order in which they came, which is that
-/// of the log: a process sends the next one only when the last one is durable.
-fn in_ginkgo_order(reported: BTreeMap<PayloadRef, (ProcessId, Item)>) -> Vec<Item> {
-    let mut by_process: BTreeMap<ProcessId, (PayloadRef, Vec<Item>)> = BTreeMap::new();
+/// Puts reports in Ginkgo's order. Each process's reports keep their log order. Log order equals sending order, because
+/// a process sends a report only after its previous report is durable.
+fn in_ginkgo_order(reported: BTreeMap<PayloadRef, (ProcessId, MergedEntry)>) -> Vec<MergedEntry> {
+    let mut by_process: BTreeMap<ProcessId, (PayloadRef, Vec<MergedEntry>)> = BTreeMap::new();
     for (payload, (process, item)) in reported {
         let (last, items) = by_process.entry(process).or_insert_with(|| (payload, Vec::new()));
         *last = payload;
@@ -309,32 +330,36 @@ fn in_ginkgo_order(reported: BTreeMap<PayloadRef, (ProcessId, Item)>) -> Vec<Ite
     }
     let mut processes: Vec<_> = by_process.into_iter().collect();
     processes.sort_by_key(|(process, (last, _))| {
-        let later = !process.number.is_first();
+        let is_not_process_1 = !process.number.is_first();
         // Restarts of process 1 are ordered by incarnation, other processes by their last report.
-        (process.session, later, if later { last.index } else { process.incarnation.into() })
+        (
+            process.session,
+            is_not_process_1,
+            if is_not_process_1 { last.index } else { process.incarnation.into() },
+        )
     });
     processes.into_iter().flat_map(|(_, (_, items))| items).collect()
 }
 
-fn summarize(items: Vec<Item>) -> Merge {
-    let mut merge = Merge::default();
-    let mut not_run: BTreeMap<Option<Cause>, u32> = BTreeMap::new();
+fn summarize(items: Vec<MergedEntry>) -> MergedTargetReport {
+    let mut merge = MergedTargetReport::default();
+    let mut not_run: BTreeMap<Option<NotRunCause>, u32> = BTreeMap::new();
     let mut skipped_itself = false;
     for item in &items {
         match item {
-            Item::SuiteNode { state, .. } if state.is_failure() => merge.failed_nodes += 1,
-            Item::SuiteNode { .. } => {}
-            Item::FailedProcess { .. } => merge.failed_processes += 1,
-            Item::Spec { state, .. } => *merge.states.entry(*state).or_default() += 1,
-            Item::Interrupted { .. } => {
+            MergedEntry::SuiteNode { state, .. } if state.is_failure() => merge.failed_nodes += 1,
+            MergedEntry::SuiteNode { .. } => {}
+            MergedEntry::FailedProcess { .. } => merge.failed_processes += 1,
+            MergedEntry::Spec { state, .. } => *merge.states.entry(*state).or_default() += 1,
+            MergedEntry::Interrupted { .. } => {
                 merge.interrupted += 1;
                 *merge.states.entry(SpecState::Interrupted).or_default() += 1;
             }
-            Item::Skipped { .. } => {
+            MergedEntry::Skipped { .. } => {
                 skipped_itself = true;
                 *merge.states.entry(SpecState::Skipped).or_default() += 1;
             }
-            Item::NotRun { cause, .. } => {
+            MergedEntry::NotRun { cause, .. } => {
                 merge.not_run += 1;
                 *not_run.entry(cause.clone()).or_default() += 1;
             }
@@ -368,6 +393,6 @@ fn spec_count_phrase(count: u32) -> String {
 
 /// Why specs were not run, as text.
 #[must_use]
-pub fn not_run_text(cause: Option<&Cause>) -> String {
+pub fn not_run_text(cause: Option<&NotRunCause>) -> String {
     cause.map_or_else(|| "the run did not get to it".to_owned(), ToString::to_string)
 }

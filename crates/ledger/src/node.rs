@@ -12,8 +12,8 @@
 //! only from [`Node::written`]. A proposal is answered once a majority has it on disk. Every error is fatal, because a
 //! node that continued could diverge from the others.
 //!
-//! The raft crate randomises its election timeouts. That is the only randomness here, and a range of one
-//! ([`NodeConfig::election_ticks`]) removes it.
+//! The only randomness is the raft crate's choice of election timeouts. For a fully deterministic node, set
+//! [`NodeConfig::election_ticks`] to a range that holds a single value.
 
 mod active_coordinator;
 mod apply;
@@ -40,17 +40,20 @@ use raft::eraftpb::{Message, MessageType};
 use raft::{RawNode, Ready, SnapshotStatus, StateRole};
 
 use crate::Ledger;
+pub use crate::compat::node_names::*;
 use crate::snapshot::SnapshotError;
 use active_coordinator::ActiveCoordinator;
-use disk::{DiskContents, Install, NodeId, ReadLog, Write};
+use disk::{DiskContents, LogWrite, NodeId, ReadLog, SnapshotInstall};
 use envelope::ReceivedMessage;
-use io::{Answer, FollowUpWork, Input, Outcome, OutgoingMessage, SnapshotOrder, Ticket, Work};
+use io::{
+    Answer, FollowUpWork, Input, NodeResult, OutgoingMessage, SnapshotSendRequest, Ticket, Work,
+};
 use pending::{PendingProposals, PendingReads};
 use propose::ProposalBatch;
 use storage::LogStore;
 
 pub use compact::Compaction;
-pub use config::{Codec, FOUNDING_INDEX, Level, NodeConfig, founding};
+pub use config::{Codec, FOUNDING_INDEX, NodeConfig, RaftLogLevel, initial_disk_contents};
 pub use status::{MemberStatus, Role, Status};
 
 /// A fatal error of a node.
@@ -87,7 +90,7 @@ pub enum NodeError {
 /// A member of the group. `L` reads the log's older entries.
 pub struct Node<L: ReadLog> {
     config: NodeConfig,
-    raw: RawNode<LogStore<L>>,
+    raw_node: RawNode<LogStore<L>>,
     ledger: Ledger,
     now: Moment,
     proposals: PendingProposals,
@@ -98,21 +101,22 @@ pub struct Node<L: ReadLog> {
     /// Coordinator heartbeats, which are answered once a majority has confirmed that this node is the leader.
     pending_heartbeats: BTreeMap<Ticket, Epoch>,
     /// The members that were active before raft last reset its `recent_active` flags.
-    last_active: BTreeSet<NodeId>,
-    /// The newest format that each other member reads, as far as it is known.
+    previously_active_members: BTreeSet<NodeId>,
+    /// The newest command format version that each peer has reported it can decode.
     peer_formats: BTreeMap<NodeId, u8>,
     /// The newest command format that this leader has proposed to enable.
     proposed_format: u8,
     /// The log index and state hash of this node's last consistency check.
     last_state_hash: Option<(u64, [u8; 32])>,
-    /// Commands of the leader itself, to be proposed after the current work.
-    follow_ups: Vec<Command>,
+    /// Commands that this node generates as the leader, to be proposed in [`Node::written`].
+    pending_leader_commands: Vec<Command>,
     /// A snapshot from another member that raft has not accepted yet.
     staged_snapshot: Option<(Vec<u8>, Ledger)>,
     should_discard_staged: bool,
     /// Returned by [`Node::work`], to be completed by [`Node::written`].
     pending_ready: Option<Ready>,
     answers: Vec<(Ticket, Answer)>,
+    /// The log indexes of payloads that are no longer needed, and may be deleted from disk.
     expired_payloads: Vec<u64>,
     /// The log index of the snapshot on disk.
     snapshot_index: u64,
@@ -128,7 +132,7 @@ impl<L: ReadLog> Node<L> {
     ///
     /// # Errors
     /// If the disk's contents are inconsistent.
-    pub fn new(config: NodeConfig, recovered: &DiskContents, log: L) -> Outcome<Self> {
+    pub fn new(config: NodeConfig, recovered: &DiskContents, log: L) -> NodeResult<Self> {
         let ledger = match recovered.base.index {
             0 => Ledger::default(),
             _ => Ledger::from_snapshot(&recovered.state).map_err(NodeError::State)?,
@@ -142,7 +146,7 @@ impl<L: ReadLog> Node<L> {
             raw.campaign()?;
         }
         Ok(Self {
-            raw,
+            raw_node: raw,
             ledger,
             now: Moment::default(),
             proposals: PendingProposals::default(),
@@ -150,11 +154,11 @@ impl<L: ReadLog> Node<L> {
             reads: PendingReads::default(),
             active_coordinator: ActiveCoordinator::new(config.office_silence),
             pending_heartbeats: BTreeMap::new(),
-            last_active: BTreeSet::new(),
+            previously_active_members: BTreeSet::new(),
             peer_formats: BTreeMap::new(),
             proposed_format: 0,
             last_state_hash: None,
-            follow_ups: Vec::new(),
+            pending_leader_commands: Vec::new(),
             staged_snapshot: None,
             should_discard_staged: false,
             pending_ready: None,
@@ -183,25 +187,26 @@ impl<L: ReadLog> Node<L> {
     /// The leader, as far as this node knows.
     #[must_use]
     pub fn leader(&self) -> Option<NodeId> {
-        Some(NodeId(self.raw.raft.leader_id)).filter(|id| id.0 != raft::INVALID_ID)
+        Some(NodeId(self.raw_node.raft.leader_id)).filter(|id| id.0 != raft::INVALID_ID)
     }
 
     /// Whether this node is the leader.
     #[must_use]
-    pub fn leads(&self) -> bool {
-        self.raw.raft.state == StateRole::Leader
+    #[doc(hidden)]
+    pub fn is_leader(&self) -> bool {
+        self.raw_node.raft.state == StateRole::Leader
     }
 
-    /// Handles an input. `now` never goes back. Must not be called between [`Node::work`] and
-    /// [`Node::written`].
+    /// Handles an input. A ticket identifies a request, and comes back with its answer. `now` must be monotonic. Must
+    /// not be called between [`Node::work`] and [`Node::written`].
     ///
     /// # Errors
     /// If the node cannot continue.
-    pub fn handle(&mut self, now: Moment, input: Input) -> Outcome<()> {
+    pub fn handle(&mut self, now: Moment, input: Input) -> NodeResult<()> {
         assert!(self.pending_ready.is_none(), "the last work was not reported as written");
         self.now = self.now.max(now);
         if !matches!(input, Input::Propose { .. }) {
-            // Flush first, so that batching is invisible to all other inputs.
+            // Append the batched proposals first, so that this input cannot overtake them.
             self.flush_batch();
         }
         match input {
@@ -215,10 +220,10 @@ impl<L: ReadLog> Node<L> {
             Input::Attend { ticket, epoch } => self.on_coordinator_heartbeat(ticket, epoch),
             Input::Leave { ticket, epoch } => self.on_coordinator_resigned(ticket, epoch),
             Input::Members { ticket, change, force } => self.change_members(ticket, &change, force),
-            Input::Unreachable(node) => self.raw.report_unreachable(node.0),
+            Input::Unreachable(node) => self.raw_node.report_unreachable(node.0),
             Input::SnapshotSent { to, ok } => {
                 let status = if ok { SnapshotStatus::Finish } else { SnapshotStatus::Failure };
-                self.raw.report_snapshot(to.0, status);
+                self.raw_node.report_snapshot(to.0, status);
             }
             Input::Snapshot { message, state } => self.receive_snapshot(message, state),
             Input::Reads { node, format } => {
@@ -233,9 +238,9 @@ impl<L: ReadLog> Node<L> {
     ///
     /// # Errors
     /// If the node cannot continue.
-    pub fn work(&mut self) -> Outcome<Option<Work>> {
+    pub fn work(&mut self) -> NodeResult<Option<Work>> {
         self.flush_batch();
-        if !self.raw.has_ready() {
+        if !self.raw_node.has_ready() {
             if self.answers.is_empty() && !self.should_discard_staged {
                 return Ok(None);
             }
@@ -243,25 +248,25 @@ impl<L: ReadLog> Node<L> {
             let unstage = std::mem::take(&mut self.should_discard_staged);
             return Ok(Some(Work { answers, unstage, ..Work::default() }));
         }
-        let mut ready = self.raw.ready();
+        let mut ready = self.raw_node.ready();
         if ready.ss().is_some() {
             self.on_role_changed();
         }
         let mut work = Work::default();
-        self.route(ready.take_messages(), &mut work.send, &mut work.snapshots);
+        self.split_outgoing_messages(ready.take_messages(), &mut work.send, &mut work.snapshots);
         for state in ready.take_read_states() {
             if let Some(ticket) = self.ticket_of(&state.request_ctx) {
                 self.reads.confirm(ticket, state.index);
             }
         }
-        let hard = ready.hs().map(convert::hard_state);
+        let hard_state = ready.hs().map(convert::hard_state);
         if !ready.snapshot().is_empty() {
-            work.install = Some(self.install(&ready, hard)?);
+            work.install = Some(self.install_staged_snapshot(&ready, hard_state)?);
         }
         self.apply_committed_entries(ready.take_committed_entries())?;
         let entries: Vec<_> = ready.entries().iter().map(convert::log_entry).collect();
-        if hard.is_some() || !entries.is_empty() {
-            work.write = Some(Write { entries, hard, sync: ready.must_sync() });
+        if hard_state.is_some() || !entries.is_empty() {
+            work.write = Some(LogWrite { entries, hard: hard_state, sync: ready.must_sync() });
         }
         work.answers = std::mem::take(&mut self.answers);
         work.unstage = std::mem::take(&mut self.should_discard_staged);
@@ -273,25 +278,33 @@ impl<L: ReadLog> Node<L> {
     ///
     /// # Errors
     /// If the node cannot continue.
-    pub fn written(&mut self) -> Outcome<FollowUpWork> {
+    pub fn written(&mut self) -> NodeResult<FollowUpWork> {
         let mut output = FollowUpWork::default();
         let Some(mut ready) = self.pending_ready.take() else { return Ok(output) };
-        self.route(ready.take_persisted_messages(), &mut output.send, &mut output.snapshots);
-        let store = self.raw.mut_store();
+        self.split_outgoing_messages(
+            ready.take_persisted_messages(),
+            &mut output.send,
+            &mut output.snapshots,
+        );
+        let store = self.raw_node.mut_store();
         store.append(ready.take_entries().iter().map(convert::log_entry).collect());
-        if let Some(hard) = ready.hs() {
-            store.set_hard_state(convert::hard_state(hard));
+        if let Some(hard_state) = ready.hs() {
+            store.set_hard_state(convert::hard_state(hard_state));
         }
-        let mut light = self.raw.advance_append(ready);
-        self.route(light.take_messages(), &mut output.send, &mut output.snapshots);
-        self.apply_committed_entries(light.take_committed_entries())?;
-        self.raw.advance_apply();
-        self.propose_follow_ups();
+        let mut light_ready = self.raw_node.advance_append(ready);
+        self.split_outgoing_messages(
+            light_ready.take_messages(),
+            &mut output.send,
+            &mut output.snapshots,
+        );
+        self.apply_committed_entries(light_ready.take_committed_entries())?;
+        self.raw_node.advance_apply();
+        self.propose_leader_commands();
         output.answers = std::mem::take(&mut self.answers);
         output.forget = std::mem::take(&mut self.expired_payloads);
         output.compact = self.start_compaction_if_due();
         output.removed = self.is_removed_from_group;
-        match self.raw.mut_store().take_failure() {
+        match self.raw_node.mut_store().take_read_error() {
             Some(failure) => Err(NodeError::Disk(failure)),
             None => Ok(output),
         }
@@ -302,7 +315,7 @@ impl<L: ReadLog> Node<L> {
             return;
         }
         // This fails for messages from removed members, which may not know yet that they were removed.
-        let _ = self.raw.step(message);
+        let _ = self.raw_node.step(message);
     }
 
     fn request_read_index(&mut self, ticket: Ticket) {
@@ -310,7 +323,7 @@ impl<L: ReadLog> Node<L> {
         for part in [self.config.id.0, self.config.boot, ticket.0] {
             context.extend_from_slice(&part.to_le_bytes());
         }
-        self.raw.read_index(context);
+        self.raw_node.read_index(context);
     }
 
     /// The ticket in a read's context, if this node issued the read since its last start.
@@ -324,11 +337,11 @@ impl<L: ReadLog> Node<L> {
 
     fn receive_snapshot(&mut self, received: ReceivedMessage, state: Vec<u8>) {
         match Ledger::from_snapshot(&state) {
-            Ok(ledger) if ledger.applied() == received.snapshot_index() => {
+            Ok(ledger) if ledger.applied_index() == received.snapshot_index() => {
                 self.staged_snapshot = Some((state, ledger));
                 self.step(received.message);
                 // Raft ignored the snapshot, for example because this node has caught up in the meantime.
-                if self.raw.snap().is_none() {
+                if self.raw_node.snap().is_none() {
                     self.staged_snapshot = None;
                     self.should_discard_staged = true;
                 }
@@ -338,30 +351,34 @@ impl<L: ReadLog> Node<L> {
     }
 
     /// Switches to the staged snapshot, which raft has accepted.
-    fn install(&mut self, ready: &Ready, hard: Option<disk::HardState>) -> Outcome<Install> {
+    fn install_staged_snapshot(
+        &mut self,
+        ready: &Ready,
+        hard_state: Option<disk::HardState>,
+    ) -> NodeResult<SnapshotInstall> {
         let metadata = ready.snapshot().get_metadata();
         let membership = convert::membership(metadata.get_conf_state());
-        let base = disk::Base { index: metadata.index, term: metadata.term, membership };
+        let base = disk::SnapshotBase { index: metadata.index, term: metadata.term, membership };
         let (state, ledger) = self
             .staged_snapshot
             .take()
             .ok_or(NodeError::Raft(raft::Error::Store(raft::StorageError::SnapshotOutOfDate)))?;
-        let mut hard = hard.unwrap_or(self.raw.store().hard_state());
-        hard.commit = hard.commit.max(base.index);
+        let mut hard_state = hard_state.unwrap_or(self.raw_node.store().hard_state());
+        hard_state.commit = hard_state.commit.max(base.index);
         self.ledger = ledger;
         self.snapshot_index = base.index;
-        self.compacted(state.len() as u64);
+        self.finish_compaction(state.len() as u64);
         self.last_state_hash = None;
-        self.raw.mut_store().install(&base, hard);
-        Ok(Install { base, state, hard })
+        self.raw_node.mut_store().reset_to_snapshot(&base, hard_state);
+        Ok(SnapshotInstall { base, state, hard: hard_state })
     }
 
     /// Splits raft's outgoing messages into ordinary ones and snapshots, which are sent separately.
-    fn route(
+    fn split_outgoing_messages(
         &self,
         messages: Vec<Message>,
         send: &mut Vec<OutgoingMessage>,
-        snapshots: &mut Vec<SnapshotOrder>,
+        snapshots: &mut Vec<SnapshotSendRequest>,
     ) {
         use protobuf::Message as _;
         for message in messages {
@@ -372,7 +389,7 @@ impl<L: ReadLog> Node<L> {
                 .expect("writing to memory cannot fail and every field has a value")
                 .into();
             if snapshot {
-                snapshots.push(SnapshotOrder { to, message, ledger: self.ledger.clone() });
+                snapshots.push(SnapshotSendRequest { to, message, ledger: self.ledger.clone() });
             } else {
                 send.push(OutgoingMessage { to, message });
             }
@@ -382,8 +399,8 @@ impl<L: ReadLog> Node<L> {
     /// Handles a change of leader, or of this node's role.
     fn on_role_changed(&mut self) {
         self.proposed_format = 0;
-        self.last_active.clear();
-        if self.leads() {
+        self.previously_active_members.clear();
+        if self.is_leader() {
             self.active_coordinator.reset(self.now);
             return;
         }

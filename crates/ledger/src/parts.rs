@@ -1,21 +1,23 @@
 //! Tracks large report payloads, which arrive in several log entries (parts). All parts are durable before their
 //! report, so an incomplete payload never counts.
 
-use multibeam_model::command::{Part, Refusal, Reply, ReportId};
+use multibeam_model::command::{PayloadPart, Refusal, Reply, ReportId};
 use multibeam_model::record::{PayloadRef, RunRecord};
 
 use crate::Ledger;
 
-/// How many parts a payload may have; with [`multibeam_model::command::PART_BYTES`] far more than a report
-/// needs.
+/// The maximum number of parts per payload. At [`multibeam_model::command::PART_BYTES`] per part, this is far more than
+/// any report needs.
 const MAX_PARTS: usize = 1024;
 
-pub(crate) fn add_part(run: &mut RunRecord, entry: PayloadRef, part: &Part) -> Reply {
+/// Records one part of the report identified by `part.of`. Parts must arrive in order, and wait in `parts.open` until
+/// the report itself arrives.
+pub(crate) fn add_part(run: &mut RunRecord, entry: PayloadRef, part: &PayloadPart) -> Reply {
     if has_report(run, part.of) {
         // The report has arrived, so all its parts have too.
         return Reply::Duplicate;
     }
-    if !has_owner(run, part.of) {
+    if !has_attempt_or_session(run, part.of) {
         return Reply::Refused(Refusal::Unknown);
     }
     let parts = run.parts.open.entry(part.of).or_default();
@@ -37,7 +39,7 @@ pub(crate) fn link_to_report(
     reply: &Reply,
 ) {
     let is_accepted = matches!(reply, Reply::Done | Reply::Sealed);
-    // A report of a lost attempt stays on record as well.
+    // A report that arrives after its attempt was declared lost is refused, but is still stored, so it needs its parts.
     let is_late = *reply == Reply::Refused(Refusal::AttemptLost);
     if !(is_accepted || is_late) {
         return;
@@ -60,8 +62,7 @@ fn has_report(run: &RunRecord, report: ReportId) -> bool {
     }
 }
 
-/// Whether the report's attempt or session exists.
-fn has_owner(run: &RunRecord, report: ReportId) -> bool {
+fn has_attempt_or_session(run: &RunRecord, report: ReportId) -> bool {
     match report {
         ReportId::Report { attempt, .. } => run.attempt(attempt).is_some(),
         ReportId::SuiteNode { process, .. } => run.sessions.contains_key(&process.session),
@@ -69,10 +70,11 @@ fn has_owner(run: &RunRecord, report: ReportId) -> bool {
 }
 
 impl Ledger {
-    /// The log indices of the commands that brought a payload, in order: its parts, if there are any, and
-    /// then the report itself.
+    /// The log indexes of the commands that hold a payload, in order: its parts, if there are any, and then the report
+    /// itself.
     #[must_use]
-    pub fn places(&self, payload: PayloadRef) -> Vec<u64> {
+    #[doc(hidden)]
+    pub fn log_indexes_of_payload(&self, payload: PayloadRef) -> Vec<u64> {
         let parts = self.runs().find_map(|run| run.parts.joined.get(&payload.index));
         parts.into_iter().flatten().copied().chain([payload.index]).collect()
     }

@@ -10,7 +10,8 @@ use crate::Ledger;
 impl Ledger {
     /// The indices in `range` of entries that carry payloads the state refers to, in order.
     #[must_use]
-    pub fn payloads(&self, range: impl RangeBounds<u64>) -> Vec<u64> {
+    #[doc(hidden)]
+    pub fn payload_log_indexes(&self, range: impl RangeBounds<u64>) -> Vec<u64> {
         let referenced = self.runs().flat_map(|run| self.referenced_log_indexes(run));
         referenced
             .filter(|index| range.contains(index))
@@ -21,7 +22,7 @@ impl Ledger {
 
     /// The log indexes of a run's payloads and attachments, unordered.
     pub(crate) fn referenced_log_indexes(&self, run: &RunRecord) -> impl Iterator<Item = u64> {
-        payload_indexes(run).chain(self.attached_entries(&run.run))
+        payload_indexes(run).chain(self.all_attachment_log_indexes(&run.run))
     }
 }
 

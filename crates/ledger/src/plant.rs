@@ -1,14 +1,14 @@
-//! Bug injection: a test can plant a bug, to check that it would detect it. Without the `plant` feature, every check is
-//! a constant `false`, and the bugs are compiled out.
+//! Bug injection: tests plant a deliberate bug to verify that their assertions catch the bug. Without the `plant`
+//! feature, the bugs are compiled out.
 
 /// A bug that can be planted in the ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Plant {
     /// A repeated report replaces the first one.
     SealTwice,
-    /// A loss counts although the attempt was sealed before.
+    /// An attempt that is already complete (sealed) can still be marked as lost.
     LossAfterSeal,
-    /// A leader that may have been replaced confirms that a coordinator is active.
+    /// The Raft leader answers a coordinator's heartbeat without first confirming its own leadership with a majority.
     AttendUnconfirmed,
 }
 
@@ -25,12 +25,12 @@ pub fn set(plant: Option<Plant>) {
 
 /// Whether this bug is planted.
 #[cfg(feature = "plant")]
-pub(crate) fn is(plant: Plant) -> bool {
+pub(crate) fn is_bug_injected(plant: Plant) -> bool {
     PLANTED.get() == Some(plant)
 }
 
 /// Always false without the `plant` feature.
 #[cfg(not(feature = "plant"))]
-pub(crate) const fn is(_: Plant) -> bool {
+pub(crate) const fn is_bug_injected(_: Plant) -> bool {
     false
 }

@@ -11,13 +11,13 @@ use crate::Ledger;
 /// that members that are not upgraded yet can still read the snapshot.
 pub const SNAPSHOT_FORMAT: u8 = 5;
 
-/// The format without a history.
+/// The oldest supported format, which has no timing history.
 const PLAIN_FORMAT: u8 = 2;
 
-/// The format with a history, and with the incident kinds that the first release knew.
+/// Adds the timing history, and the kinds of incident (non-fatal problems of a run) that the first release supported.
 const BASIC_INCIDENTS_FORMAT: u8 = 3;
 
-/// The format with all incidents, and without attachments.
+/// Adds the remaining kinds of incident, but has no attachments.
 const ALL_INCIDENTS_FORMAT: u8 = 4;
 
 const HASH_LEN: usize = 32;
@@ -51,21 +51,21 @@ pub enum SnapshotError {
 }
 
 impl Ledger {
-    /// Encodes a snapshot: the format, a hash, the state, the expectations (timing history, forecasts, and incidents;
+    /// Encodes a snapshot: the format, a hash, the state, the supplement (timing history, forecasts, and incidents;
     /// since format 3), and the attachments (since format 5).
     #[must_use]
     pub fn snapshot(&self) -> Vec<u8> {
         let mut bytes = vec![0; BODY_OFFSET];
         let format = match () {
             () if !self.attachments.is_empty() => SNAPSHOT_FORMAT,
-            () if self.expectations.is_empty() => PLAIN_FORMAT,
-            () if self.expectations.is_readable_by_first_release() => BASIC_INCIDENTS_FORMAT,
+            () if self.supplement.is_empty() => PLAIN_FORMAT,
+            () if self.supplement.is_readable_by_first_release() => BASIC_INCIDENTS_FORMAT,
             () => ALL_INCIDENTS_FORMAT,
         };
         bytes[0] = format;
         bytes = encode(bytes, self);
         if format > PLAIN_FORMAT {
-            bytes = encode(bytes, &self.expectations);
+            bytes = encode(bytes, &self.supplement);
         }
         if format > ALL_INCIDENTS_FORMAT {
             bytes = encode(bytes, &self.attachments);
@@ -80,22 +80,22 @@ impl Ledger {
     /// # Errors
     /// An unknown format, or bytes that differ from those that were written.
     pub fn from_snapshot(bytes: &[u8]) -> Result<Self, SnapshotError> {
-        let short = SnapshotError::Short { len: bytes.len() };
-        let (&format, rest) = bytes.split_first().ok_or(short)?;
+        let too_short = SnapshotError::Short { len: bytes.len() };
+        let (&format, rest) = bytes.split_first().ok_or(too_short)?;
         if !(PLAIN_FORMAT..=SNAPSHOT_FORMAT).contains(&format) {
             return Err(SnapshotError::Format { found: format });
         }
-        let short = SnapshotError::Short { len: bytes.len() };
-        let (hash, body) = rest.split_at_checked(HASH_LEN).ok_or(short)?;
+        let too_short = SnapshotError::Short { len: bytes.len() };
+        let (hash, body) = rest.split_at_checked(HASH_LEN).ok_or(too_short)?;
         if Sha256::digest(body)[..] != *hash {
             return Err(SnapshotError::Hash);
         }
         let (mut ledger, rest): (Self, _) =
             postcard::take_from_bytes(body).map_err(SnapshotError::Damaged)?;
         if format > PLAIN_FORMAT {
-            let (expectations, rest) =
+            let (supplement, rest) =
                 postcard::take_from_bytes(rest).map_err(SnapshotError::Damaged)?;
-            ledger.expectations = Arc::new(expectations);
+            ledger.supplement = Arc::new(supplement);
             if format > ALL_INCIDENTS_FORMAT {
                 ledger.attachments = postcard::from_bytes(rest).map_err(SnapshotError::Damaged)?;
             }

@@ -29,12 +29,12 @@ pub(crate) struct Fixture {
 
 impl Fixture {
     pub(crate) fn new() -> Self {
-        let mut bench = Self { ledger: Ledger::default(), index: 0 };
-        assert_eq!(bench.apply(claim("a", 1)), Reply::Claimed(Epoch(1)));
-        assert_eq!(bench.apply(create("r", 7)), Reply::Done);
-        assert_eq!(bench.decide(catalog("d")), Reply::Done);
-        assert_eq!(bench.decide(open(0)), Reply::Done);
-        bench
+        let mut fixture = Self { ledger: Ledger::default(), index: 0 };
+        assert_eq!(fixture.apply(claim("a", 1)), Reply::Claimed(Epoch(1)));
+        assert_eq!(fixture.apply(create("r", 7)), Reply::Done);
+        assert_eq!(fixture.decide(catalog("d")), Reply::Done);
+        assert_eq!(fixture.decide(open(0)), Reply::Done);
+        fixture
     }
 
     pub(crate) fn apply(&mut self, command: Command) -> Reply {
@@ -72,8 +72,8 @@ pub(crate) fn run() -> RunId {
     RunId::from("r")
 }
 
-pub(crate) fn claim(who: &str, at: i64) -> Command {
-    Command::Claim { coordinator: who.to_owned(), at: Timestamp(at), take_over: false }
+pub(crate) fn claim(coordinator: &str, at: i64) -> Command {
+    Command::Claim { coordinator: coordinator.to_owned(), at: Timestamp(at), take_over: false }
 }
 
 pub(crate) fn create(id: &str, seed: i64) -> Command {
@@ -110,7 +110,7 @@ pub(crate) fn hand_out(group: u32, number: u32, reports: u32) -> Decision {
     }
 }
 
-/// The spec with this ordinal in its group; group `g` has the specs from `10 g` on.
+/// The spec with this ordinal in its group. The specs of group `g` start at index `10 * g`.
 pub(crate) fn spec(group: u32, ordinal: u32) -> SpecIndex {
     SpecIndex(group * 10 + ordinal)
 }

@@ -1,8 +1,8 @@
 //! Attachments: the evidence, timeline, and suite files that the ledger stores alongside a run's results. No verdict
 //! depends on them, so each run has a fixed storage quota for them.
 //!
-//! An attachment is a separate kind of log entry, because [`Command`](crate::command::Command) cannot get another
-//! variant.
+//! An attachment is a separate kind of Raft log entry, because a new variant of [`Command`](crate::command::Command)
+//! would break the public API.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +10,8 @@ use crate::command::DecodeError;
 use crate::ids::{RunId, TargetId};
 use crate::time::Timestamp;
 
-/// The first byte of an encoded attachment. Attachments and commands share one sequence of format numbers.
+/// The format number, which is the first byte of an encoded attachment. No command uses this number, so the first byte
+/// distinguishes attachments from commands.
 pub const ATTACHMENT_FORMAT: u8 = 4;
 
 /// The file name under which aggregators serve all attachments of a run or target, concatenated.
@@ -43,18 +44,19 @@ pub struct Attachment {
     /// The run.
     pub run: RunId,
     /// Identifies the attachment within its run.
-    pub subject: AttachmentSubject,
-    /// A higher version replaces a lower one with the same subject. An equal or lower version is a duplicate.
+    #[serde(rename = "subject")]
+    pub key: AttachmentKey,
+    /// A higher version replaces a lower one with the same key. An equal or lower version is a duplicate.
     pub version: u64,
     /// The content, compressed with zstd.
     #[serde(with = "serde_bytes")]
     pub payload: Vec<u8>,
 }
 
-/// The key of an attachment. A run has at most one attachment per subject.
+/// Identifies an attachment. A run has at most one attachment per key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum AttachmentSubject {
-    /// The first forecast, as the JSON of a [`Timeline`](crate::timeline::Timeline).
+pub enum AttachmentKey {
+    /// The first forecast of the run's schedule, as the JSON of a [`Timeline`](crate::timeline::Timeline).
     Plan,
     /// The timeline that one coordinator recorded, as JSON.
     Timeline {
@@ -66,7 +68,8 @@ pub enum AttachmentSubject {
         /// The target.
         target: TargetId,
         /// The quota that the file counts against.
-        share: QuotaCategory,
+        #[serde(rename = "share")]
+        category: QuotaCategory,
         /// A hash of the content.
         id: u64,
     },
@@ -106,7 +109,7 @@ pub struct OmittedFiles {
 }
 
 impl Attachment {
-    /// The bytes that the ledger's log and the wire carry: the format, then postcard.
+    /// Encodes the attachment for the Raft log and the network: the format number, followed by the postcard encoding.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_extend(self, vec![ATTACHMENT_FORMAT])
@@ -134,7 +137,7 @@ impl Attachment {
     }
 }
 
-impl AttachmentSubject {
+impl AttachmentKey {
     /// The attachment's target, or `None` if it concerns the whole run.
     #[must_use]
     pub fn target(self) -> Option<TargetId> {
@@ -148,7 +151,7 @@ impl AttachmentSubject {
     #[must_use]
     pub fn quota_category(self) -> QuotaCategory {
         match self {
-            Self::File { share, .. } => share,
+            Self::File { category, .. } => category,
             Self::Plan | Self::Timeline { .. } | Self::LeftOut { .. } => QuotaCategory::Records,
         }
     }

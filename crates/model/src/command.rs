@@ -17,7 +17,7 @@ use crate::ids::{
 use crate::incident::Incident;
 use crate::link::SessionFact;
 use crate::measurement::Measurement;
-use crate::outcome::{Cause, LossCause, SpecState, Verdict};
+use crate::outcome::{LossCause, NotRunCause, SpecState, Verdict};
 use crate::plan::InitialForecast;
 use crate::time::Timestamp;
 
@@ -32,11 +32,11 @@ pub enum Command {
         coordinator: String,
         /// When the coordinator asked.
         at: Timestamp,
-        /// Whether the coordinator takes over even if another one is active and alive. Otherwise the leader of the
-        /// aggregators refuses such a claim ([`Refusal::InOffice`]).
+        /// Whether to take over from a coordinator that is active and alive. Without this flag, the Raft leader refuses
+        /// the claim as long as there is such a coordinator ([`Refusal::InOffice`]).
         take_over: bool,
     },
-    /// A new run. A second one with the same id and the same bytes is a duplicate.
+    /// Creates a run. Repeating the command with the same id and the same bytes has no effect.
     CreateRun {
         /// The run's id.
         run: RunId,
@@ -55,12 +55,12 @@ pub enum Command {
     },
     /// The hash of the leading aggregator's state, which followers compare with their own.
     Witness {
-        /// The last command that was applied to that state.
+        /// The log index of the last command that was applied to the hashed state.
         index: u64,
         /// The SHA-256 of the state.
         hash: [u8; 32],
     },
-    /// Commands of this format are accepted from now on, because all aggregators can read it.
+    /// Raises the highest command format that the ledger accepts, once all aggregators can read the new format.
     Raise {
         /// The format.
         format: u8,
@@ -72,11 +72,11 @@ pub enum Command {
         /// The change to apply.
         change: Change,
     },
-    /// Adds durations to the history. Repeated measurements are recognised. The history outlives the run. Since
-    /// format 2.
+    /// Adds measured spec durations to the duration history, which outlives the run. A repeated measurement is ignored.
+    /// Since format 2.
     Learn(Measurement),
-    /// The forecast of a target, made when its specs are known. Only the first one counts. It is deleted
-    /// together with its run. Since format 2.
+    /// Stores the forecast for a target, made when its specs are known. Later forecasts for the same target are
+    /// ignored. The forecast is deleted together with its run. Since format 2.
     Plan {
         /// The run.
         run: RunId,
@@ -113,7 +113,7 @@ pub enum Change {
     Fact {
         /// The session.
         session: SessionId,
-        /// The fact.
+        /// The shared result.
         fact: SessionFact,
     },
     /// Cancels the run. The cancellation survives a change of coordinator.
@@ -127,12 +127,13 @@ pub enum Change {
     },
     /// A worker sends a part of a payload that is too large for one entry of the log. The report
     /// that it belongs to comes last and carries the rest.
-    Part(Part),
+    Part(PayloadPart),
 }
 
 /// A part of a payload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Part {
+#[serde(rename = "Part")]
+pub struct PayloadPart {
     /// The report that the payload belongs to.
     pub of: ReportId,
     /// The part's number within the payload, from 0. Parts come in order.
@@ -198,9 +199,9 @@ pub enum Decision {
         /// Whether the session was lost. Then its suite-node reports do not count.
         lost: bool,
     },
-    /// A group is assigned to a process. Refused if the attempt number is not the next one, or if the group has a live
-    /// or sealed (fully reported) attempt. Once specs of the group have skipped themselves, only attempts on the same
-    /// cluster conflict.
+    /// Starts an attempt by assigning a group to a process. Refused if the attempt number is out of sequence, or if the
+    /// group already has a running or sealed attempt. As an exception, a group in which specs called `Skip()` may be
+    /// tried on other clusters, so only an attempt on the same cluster causes a refusal.
     HandOut {
         /// The attempt.
         attempt: AttemptId,
@@ -218,7 +219,7 @@ pub enum Decision {
         /// Why the attempt was lost.
         cause: LossCause,
     },
-    /// An attempt that never started is returned. It does not count as lost.
+    /// Takes back an attempt that was assigned but never started. The attempt does not count as lost.
     Return {
         /// The attempt.
         attempt: AttemptId,
@@ -246,7 +247,7 @@ pub enum Decision {
         /// How the target ended.
         verdict: Verdict,
         /// Why specs were not run, if any were not.
-        cause: Option<Cause>,
+        cause: Option<NotRunCause>,
         /// When this was decided.
         at: Timestamp,
     },
@@ -293,8 +294,9 @@ pub struct Report {
     pub spec: SpecIndex,
     /// The spec's state.
     pub state: SpecState,
-    /// For a `skipped` state: true if the spec called `Skip()`, false if a selected spec did not run. For a failure:
-    /// true if Ginkgo reported it, false if the spec crashed its process.
+    /// Whether the spec itself accounts for its state. For `skipped`: true if the spec called `Skip()`, false if it was
+    /// selected but did not run. For a failure: true if Ginkgo reported the failure, false if the spec crashed its
+    /// process.
     pub explained: bool,
     /// Set if the spec failed while the cluster's API server was unreachable or rejected the credentials. Such a report
     /// is kept, but does not seal the attempt. Also set for a spec that a worker interrupted in order to shut down.
@@ -333,9 +335,9 @@ pub enum Reply {
     Duplicate,
     /// The claim was accepted, with this epoch.
     Claimed(Epoch),
-    /// The report took effect (or had before) and its attempt is sealed.
+    /// The report is recorded, and all reports of its attempt have now arrived.
     Sealed,
-    /// The attempt that was to be lost or returned was already sealed, so nothing changed.
+    /// A `Lose` or `Return` decision had no effect, because all reports of the attempt had already arrived.
     AlreadySealed,
     /// Nothing changed, and repeating the command will not help.
     Refused(Refusal),

@@ -1,15 +1,16 @@
-//! Encodes newer options as environment variables, modes, and names, because [`RunSpec`](crate::run::RunSpec) cannot
-//! get new fields. Stored runs, scripts, and services of earlier releases rely on this encoding.
+//! Compatibility with earlier releases. Adding a field to [`RunSpec`](crate::run::RunSpec) would break the public API,
+//! so newer options are encoded in existing fields: environment variables, the run mode, and target names. Stored runs,
+//! scripts, and older services rely on this encoding.
 
 mod methods;
 
-use crate::outcome::Cause;
+use crate::outcome::NotRunCause;
 use crate::run::{RunMode, SuiteSpec, TargetSpec};
 
 /// Makes discovery ask a suite for `--version`, which releases up to 0.3.0 always did.
 pub const ASK_VERSION_VARIABLE: &str = "MULTIBEAM_ASK_VERSION";
 
-/// Makes the engine treat Kubernetes' suite as `ginkgo` does. Older services do that anyway.
+/// The variable that [`run_as_ginkgo`] sets. Older services always behave as if it were set.
 const AS_GINKGO_VARIABLE: &str = "MULTIBEAM_AS_GINKGO";
 
 /// The mode of a repeated run, which stores each round as a separate target.
@@ -43,7 +44,7 @@ pub fn repeat_mode(rounds: u32) -> RunMode {
 
 /// Whether this is the mode of a repeated run, whose stored targets are [`Round`]s.
 #[must_use]
-pub fn has_rounds(mode: Option<&RunMode>) -> bool {
+pub fn is_repeat_mode(mode: Option<&RunMode>) -> bool {
     mode.is_some_and(|mode| mode.name == REPEAT_MODE)
 }
 
@@ -60,7 +61,7 @@ impl<'a> Round<'a> {
     /// Parses a stored target name such as `east#2`. In a run without rounds, every target is round 1.
     #[must_use]
     pub fn parse(mode: Option<&RunMode>, name: &'a str) -> Self {
-        let parts = name.rsplit_once('#').filter(|_| has_rounds(mode));
+        let parts = name.rsplit_once('#').filter(|_| is_repeat_mode(mode));
         let round =
             parts.and_then(|(target, number)| Some(Self { target, number: number.parse().ok()? }));
         round.unwrap_or(Self { target: name, number: 1 })
@@ -111,12 +112,12 @@ pub mod idle_waits {
     }
 
     /// Turns the option on for a suite.
-    pub fn skip(suite: &mut SuiteSpec) {
+    pub fn enable_skipping(suite: &mut SuiteSpec) {
         suite.env.insert(VARIABLE.to_owned(), "1".to_owned());
     }
 
-    /// Sets the mode of a run that uses the option. Older services do not know the option, but they write a mode's
-    /// warning to `run.json`.
+    /// Marks a run that uses the option as not certifiable by giving it a mode, unless it already has one. This also
+    /// works with older services, which do not know the option but copy every mode's warning to `run.json`.
     pub fn set_run_mode(run: &mut RunSpec) {
         if run.targets.iter().any(|target| are_skipped(&target.suite)) {
             let cannot_certify = Some(NOT_CERTIFIABLE.to_owned());
@@ -125,7 +126,7 @@ pub mod idle_waits {
     }
 }
 
-impl Cause {
+impl NotRunCause {
     /// Parses a cause from its `Display` text. Even if the text is ambiguous, the result displays as the same text.
     #[must_use]
     pub fn of_text(text: &str) -> Self {
@@ -145,8 +146,8 @@ impl Cause {
     }
 }
 
-/// The warning that clusters have no worker. Events and status snapshots cannot get a new variant or field, so it
-/// travels as text, also between releases.
+/// The warning that some clusters have no worker. It is sent as plain warning text, because the event and status types
+/// cannot be extended. Other releases parse the text, so it must not change.
 pub(crate) struct MissingWorkers<'a> {
     pub(crate) clusters: Vec<&'a str>,
 }
@@ -167,6 +168,7 @@ impl<'a> MissingWorkers<'a> {
 // Released names of renamed items, grouped by the module that exports them.
 
 pub(crate) mod command_names {
+    pub use crate::command::PayloadPart as Part;
     pub use crate::command::ReportId as PartOf;
 }
 
@@ -193,6 +195,7 @@ pub(crate) mod plan_names {
 }
 
 pub(crate) mod record_names {
+    pub use crate::record::LedgerRunEntry as RunLine;
     pub use crate::record::{CancellationRecord as Cancelled, CleanupRecord as Cleaned};
 }
 
@@ -202,8 +205,52 @@ pub(crate) mod remark_names {
 
 pub(crate) mod spec_text_names {
     pub use crate::spec_text::matches_query as finds;
+    pub use crate::spec_text::{
+        collapse_white_space as squeeze, lowercase_without_tags as fold,
+        without_ginkgo_suffixes as without_lists,
+    };
 }
 
 pub(crate) mod status_names {
     pub use crate::status::UnsealedAttempt as Unsealed;
+    pub use crate::status::{
+        QueueReason as Queue, RemainingTimeEstimate as Outlook, UnresponsivePeriod as Silence,
+        missing_workers_warning as waiting_for,
+    };
+}
+
+pub(crate) mod root_names {
+    pub use crate::outcome::NotRunCause as Cause;
+}
+
+pub(crate) mod cleanup_names {
+    pub use crate::cleanup::{
+        not_removed_line as not_removed, not_started_line as not_begun, removed_line as removed,
+    };
+}
+
+pub(crate) mod github_names {
+    pub use crate::github::{
+        escape_legacy_commands as no_command, escape_message as data, escape_property as property,
+    };
+}
+
+pub(crate) mod markdown_names {
+    pub use crate::markdown::code_block as block;
+}
+
+pub(crate) mod outcome_names {
+    pub use crate::outcome::NotRunCause as Cause;
+}
+
+pub(crate) mod same_tests_names {
+    pub use crate::same_tests::newest_test_names as same_tests;
+}
+
+pub(crate) mod secrets_names {
+    pub use crate::secrets::ENCRYPTED_PREFIX as ENCRYPTED;
+}
+
+pub(crate) mod timeline_names {
+    pub use crate::timeline::{LostAttemptSpan as Loss, TimelineRecorder as Recorder};
 }

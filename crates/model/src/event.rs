@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub use crate::compat::event_names::*;
 use crate::counted::LedgerCounts;
 use crate::ids::{AttemptId, ClusterId, ProcessId, RunId, SessionId, TargetId};
-use crate::outcome::{Cause, LossCause, ProcessEnd, SpecState, Verdict};
+use crate::outcome::{LossCause, NotRunCause, ProcessEnd, SpecState, Verdict};
 use crate::plan::InitialForecast;
 use crate::remark::SpecWait;
 use crate::time::Timestamp;
@@ -46,7 +46,7 @@ pub enum EventKind {
         targets: Vec<String>,
         /// The names of the run's clusters, by [`ClusterId`].
         clusters: Vec<String>,
-        /// Which clusters serve which target.
+        /// For each target, the clusters that may run its specs.
         serves: Vec<Vec<ClusterId>>,
         /// When the run was submitted or last resumed. This is earlier than the event if one coordinator took over from
         /// another.
@@ -102,8 +102,8 @@ pub enum EventKind {
         /// The target.
         target: TargetId,
     },
-    /// A worker has missed some heartbeats. It may be dead, or its specs may still run, so they are not
-    /// assigned to others before its lease is over.
+    /// A worker has missed some heartbeats. Its specs may still be running, so they are not reassigned until the
+    /// worker's lease expires.
     WorkerSilent {
         /// The worker's id.
         worker: String,
@@ -184,11 +184,12 @@ pub enum EventKind {
         /// The phase.
         phase: Phase,
     },
-    /// Process 1 of a session started its share of the serial specs, alone on its cluster.
+    /// Ginkgo's process 1 started the serial specs that were assigned to its session. Nothing else runs on the cluster
+    /// meanwhile.
     SerialShare {
         /// The session.
         session: SessionId,
-        /// How long the share should take.
+        /// The expected total duration of these serial specs.
         expected: Duration,
     },
     /// A session is over.
@@ -310,7 +311,7 @@ pub enum EventKind {
         /// How the target ended.
         verdict: Verdict,
         /// Why specs were not run, if any were not.
-        cause: Option<Cause>,
+        cause: Option<NotRunCause>,
     },
     /// The run is over.
     RunEnded {
@@ -329,7 +330,7 @@ pub enum Phase {
     Parallel,
     /// Process 1 waits for the others to finish.
     Draining,
-    /// Process 1 runs its serial share, alone on the cluster.
+    /// Process 1 runs the session's serial specs, while nothing else runs on the cluster.
     Serial,
     /// All specs are done.
     Done,
@@ -338,9 +339,9 @@ pub enum Phase {
 /// Work that is left: the sum of the expected run times of its specs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Work {
-    /// Specs that several processes may share.
+    /// The total for specs that may run in parallel.
     pub parallel: Duration,
-    /// Specs that run alone on their cluster.
+    /// The total for specs that must run alone on their cluster.
     pub serial: Duration,
 }
 

@@ -65,8 +65,8 @@ number! {
     ProcessNumber(u32)
 }
 number! {
-    /// An execution group of a target. The first ones are the parallel groups, numbered as
-    /// Ginkgo's `/counter` numbers them; the serial groups follow in suite order.
+    /// A target's unit of scheduling: a single spec or an Ordered container. Parallel groups have the lowest ids, which
+    /// match the indices that Ginkgo's `/counter` endpoint hands out. Serial groups follow in suite order.
     GroupId(u32)
 }
 number! {
@@ -74,7 +74,8 @@ number! {
     SpecIndex(u32)
 }
 number! {
-    /// The number of an active coordinator of a ledger. A higher epoch fences off all lower ones.
+    /// A counter that increases whenever a coordinator becomes the active one. The ledger refuses decisions from older
+    /// epochs.
     Epoch(u64)
 }
 
@@ -111,8 +112,7 @@ impl fmt::Display for ProcessId {
     }
 }
 
-/// One execution of one group. Numbers count from 1 and are never reused, even if an attempt was returned before it
-/// started.
+/// One execution of one group. Attempt numbers start at 1 and are never reused, even if the attempt never started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct AttemptId {
     /// The target whose group it is.

@@ -1,9 +1,8 @@
 //! The inventory of a worker's suite processes, which lets a new coordinator adopt the running ones.
 //!
-//! A worker derives each process's state from the orders sent to the process and the events received from it
-//! ([`ProcessInventory`]), and sends the whole inventory at once. The inventory supersedes all earlier events, whether
-//! or not a previous coordinator handled them, so nothing is lost. Nothing counts twice either, because the ledger
-//! detects duplicates.
+//! A worker tracks each process's state from the orders sent to the process and the events received from it
+//! ([`ProcessInventory`]). A new coordinator receives the whole inventory in one message, so it does not matter which
+//! events its predecessor had handled. If it records something a second time, the ledger ignores the duplicate.
 //!
 //! A group is a single spec or an Ordered container, and an attempt is one execution of a group.
 
@@ -32,14 +31,16 @@ pub struct ListedProcess {
     pub serial: Vec<AttemptId>,
     /// Whether the process was told that there are no more groups.
     pub released: bool,
-    /// For process 1: whether it was told that the others have ended.
+    /// For Ginkgo's process 1: whether it was told that the other processes have ended, so that it may run serial
+    /// specs.
     pub others_ended: bool,
     /// How the process is being stopped, if it is.
     pub stop: Option<StopMode>,
-    /// Whether the process skips every group, because a spec was reported as not run or its before-suite did not pass.
+    /// Whether Ginkgo would skip any further group in this process. That is the case once the process has reported a
+    /// spec as not run, or if its before-suite did not pass.
     pub skips: bool,
-    /// The events that a new coordinator needs, in order: shared before-suite results, suite nodes that did not pass,
-    /// and the ends of attempts, the suite, and the process.
+    /// The past events that a new coordinator needs, oldest first: before-suite results, suite nodes that did not pass,
+    /// and the events that ended an attempt, the suite, or the process.
     pub news: Vec<ProcessEvent>,
 }
 
@@ -110,7 +111,8 @@ impl ProcessInventory {
     }
 
     /// Updates a process with one of its events.
-    pub fn note_news(
+    #[doc(hidden)]
+    pub fn note_event(
         &mut self,
         run: &RunId,
         process: ProcessId,
@@ -139,7 +141,7 @@ impl Entry {
     fn apply_order(&mut self, order: &ProcessOrder) {
         let state = &mut self.state;
         match order {
-            // A later event tells whether the group was taken back.
+            // `TakeBack` only asks for a queued group to be returned. If that succeeds, a `GivenBack` event follows.
             ProcessOrder::Start(_) | ProcessOrder::TakeBack { .. } => {}
             ProcessOrder::HandOut { attempt } => {
                 state.queued = Some(*attempt);
@@ -154,6 +156,8 @@ impl Entry {
         }
     }
 
+    /// Updates the process's state. Events that a new coordinator needs are also appended to `news`. The match arms for
+    /// all other events return early.
     fn apply_event(&mut self, event: &ProcessEvent, now: Moment) {
         match event {
             ProcessEvent::Up => return,
@@ -250,23 +254,28 @@ mod tests {
         let attempt = |group| AttemptId { target: TargetId(0), group: GroupId(group), number: 1 };
         let mut inventory = ProcessInventory::default();
         let at = |secs: u64| Moment(secs * 1_000_000);
-        inventory.note_news(&run, process, &ProcessEvent::WantsGroup, at(0));
+        inventory.note_event(&run, process, &ProcessEvent::WantsGroup, at(0));
         assert_eq!(inventory.processes(at(0)), [], "nobody has started it");
 
         inventory.note_order(&run, process, &start());
-        inventory.note_news(&run, process, &ProcessEvent::Up, at(1));
-        inventory.note_news(&run, process, &ProcessEvent::WantsGroup, at(2));
+        inventory.note_event(&run, process, &ProcessEvent::Up, at(1));
+        inventory.note_event(&run, process, &ProcessEvent::WantsGroup, at(2));
         inventory.note_order(&run, process, &ProcessOrder::HandOut { attempt: attempt(3) });
         let state = inventory.processes(at(3)).remove(0).1;
         assert_eq!((state.asked, state.wants, state.queued), (true, false, Some(attempt(3))));
 
-        inventory.note_news(&run, process, &ProcessEvent::Started { attempt: attempt(3) }, at(4));
-        inventory.note_news(&run, process, &ProcessEvent::WantsGroup, at(4));
+        inventory.note_event(&run, process, &ProcessEvent::Started { attempt: attempt(3) }, at(4));
+        inventory.note_event(&run, process, &ProcessEvent::WantsGroup, at(4));
         inventory.note_order(&run, process, &ProcessOrder::HandOut { attempt: attempt(5) });
         inventory.note_order(&run, process, &ProcessOrder::TakeBack { attempt: attempt(5) });
         let state = inventory.processes(at(4)).remove(0).1;
         assert_eq!((state.wants, state.queued), (false, Some(attempt(5))), "it may have begun");
-        inventory.note_news(&run, process, &ProcessEvent::GivenBack { attempt: attempt(5) }, at(4));
+        inventory.note_event(
+            &run,
+            process,
+            &ProcessEvent::GivenBack { attempt: attempt(5) },
+            at(4),
+        );
         let done = ProcessEvent::SpecDone {
             attempt: attempt(3),
             spec: SpecIndex(0),
@@ -274,26 +283,26 @@ mod tests {
             run_time_us: 1,
             message: String::new(),
         };
-        inventory.note_news(&run, process, &done, at(7));
+        inventory.note_event(&run, process, &done, at(7));
         let state = inventory.processes(at(9)).remove(0).1;
         let secs = Duration::from_secs;
         let running = ListedAttempt { attempt: attempt(3), elapsed: secs(5), quiet: secs(2) };
         assert_eq!((state.wants, state.queued, state.running), (true, None, vec![running]));
 
         let sealed = ProcessEvent::Sealed { attempt: attempt(3), failed: false };
-        inventory.note_news(&run, process, &sealed, at(10));
+        inventory.note_event(&run, process, &sealed, at(10));
         inventory.note_order(&run, process, &ProcessOrder::NoMoreGroups);
         let attempts = vec![attempt(7), attempt(8)];
         inventory.note_order(&run, process, &ProcessOrder::SerialPhase { attempts });
-        inventory.note_news(&run, process, &ProcessEvent::Started { attempt: attempt(7) }, at(11));
+        inventory.note_event(&run, process, &ProcessEvent::Started { attempt: attempt(7) }, at(11));
         inventory.note_order(&run, process, &ProcessOrder::Stop(StopMode::Interrupt));
-        inventory.note_news(&run, process, &ProcessEvent::NotRun { attempt: attempt(7) }, at(12));
+        inventory.note_event(&run, process, &ProcessEvent::NotRun { attempt: attempt(7) }, at(12));
         let ended = ProcessEvent::Ended {
             end: ProcessEnd::Exit(1),
             complete: true,
             last_output: String::new(),
         };
-        inventory.note_news(&run, process, &ended, at(13));
+        inventory.note_event(&run, process, &ended, at(13));
         let state = inventory.processes(at(14)).remove(0).1;
         assert!(state.released && state.others_ended && state.skips && state.has_ended());
         assert_eq!((state.running.len(), state.serial), (0, vec![attempt(8)]));

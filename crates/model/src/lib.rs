@@ -18,7 +18,7 @@ pub mod ids;
 pub mod incident;
 pub mod inventory;
 #[doc(hidden)]
-pub mod known;
+pub mod known_failures;
 pub mod link;
 pub mod load;
 pub mod markdown;
@@ -48,8 +48,10 @@ pub use ids::{
     AttemptId, ClusterId, Epoch, GroupId, ProcessId, ProcessNumber, RunId, SessionId, SpecIndex,
     TargetId, WorkerId,
 };
-pub use outcome::{Cause, LossCause, SpecState};
+pub use outcome::{LossCause, NotRunCause, SpecState};
 pub use time::{Moment, Timestamp};
+
+pub use crate::compat::root_names::*;
 
 /// The names of [`measurement`] before 0.3.0.
 pub mod lesson {

@@ -14,12 +14,12 @@ use crate::time::Moment;
 pub enum WorkerMessage {
     /// The first message on every stream.
     Hello(Hello),
-    /// "I am alive."
+    /// A periodic sign of life, which renews the worker's lease.
     Heartbeat {
-        /// The worker's own clock (`CLOCK_BOOTTIME`) when it sent this. The acknowledgement returns it, and
-        /// the worker's lease counts from then.
+        /// The worker's clock (`CLOCK_BOOTTIME`) at the time of sending. The acknowledgement echoes this time, and the
+        /// renewed lease starts from it.
         sent_at: Moment,
-        /// The worker shuts down, and none of its suite processes is alive.
+        /// Whether the worker is shutting down and all its suite processes have exited.
         leaves: bool,
     },
     /// The worker has finished the discovery of a target.
@@ -56,8 +56,8 @@ pub enum WorkerMessage {
         /// One line per object removed.
         removed: Vec<String>,
     },
-    /// The inventory of this worker's processes. It is sent once per epoch (a coordinator's term), after the first
-    /// [`CoordinatorMessage::Welcome`], and supersedes all earlier process events.
+    /// The state of all suite processes of this worker. Sent once per epoch (a coordinator's term), after the first
+    /// [`CoordinatorMessage::Welcome`]. It supersedes all earlier process events.
     Inventory {
         /// The epoch.
         epoch: Epoch,
@@ -82,7 +82,8 @@ pub struct Hello {
     pub epoch: Epoch,
     /// The host that the worker runs on, for messages.
     pub host: String,
-    /// Suite processes that the worker still runs, by run. After a broken stream, both sides compare them.
+    /// The suite processes that are still running. After a reconnect, the coordinator compares them with its own
+    /// records.
     pub processes: Vec<(RunId, ProcessId)>,
     /// The newest order format that the worker understands: [`ORDER_FORMAT`] of its version.
     pub format: u32,
@@ -111,7 +112,7 @@ pub struct ClusterIdentity {
 /// Why a worker cannot serve a target.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PrepareError {
-    /// Whether the user's input is wrong. Otherwise the environment is.
+    /// True if the cause is invalid user input, false if it is a problem of the environment.
     pub input: bool,
     /// The problem and how to fix it.
     pub message: String,
@@ -148,13 +149,14 @@ pub enum CoordinatorMessage {
         /// The order.
         order: ProcessOrder,
     },
-    /// A result, such as that of the before-suite, that this worker's processes of a session need.
+    /// A result, such as that of the before-suite, that all processes of a session (one Ginkgo run on one cluster)
+    /// share.
     Fact {
         /// The run.
         run: RunId,
         /// The session.
         session: SessionId,
-        /// The fact.
+        /// The shared result.
         fact: SessionFact,
     },
     /// Delete the resources that a killed process left in the cluster.
@@ -184,7 +186,7 @@ pub struct Prepare {
     pub suite: SuiteSpec,
     /// The seed of every process.
     pub seed: i64,
-    /// Whether programmatic focus is refused.
+    /// Whether this is a certification run, which refuses suites with programmatic focus (`FIt`, `FDescribe`).
     pub certified: bool,
     /// Limits that the worker has to enforce.
     pub limits: Limits,

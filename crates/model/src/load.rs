@@ -21,11 +21,11 @@ pub struct Load {
     pub processes: u32,
     /// The cluster's free capacity for specs, if known.
     pub room: Option<Capacity>,
-    /// The API server's latency above its best latency.
+    /// How much the API server's current latency exceeds the lowest latency measured.
     pub api_delay: Duration,
     /// How long the pods that are starting have waited so far.
     pub pod_wait: Duration,
-    /// The wall time of work on the worker's host, as a percentage of its CPU time.
+    /// CPU contention on the worker's host: wall time as a percentage of CPU time, so 100 means no contention.
     pub host_slowdown: u32,
 }
 
@@ -57,7 +57,7 @@ impl Load {
     };
 }
 
-/// Identifies the machine that has all nodes of a cluster, as with kind. Several clusters can share one.
+/// Identifies the machine on which all nodes of a cluster run, as with kind. Several clusters can share a machine.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct HostId(pub String);

@@ -1,5 +1,7 @@
 //! Quotes untrusted text in Markdown, so that none of it is interpreted.
 
+pub use crate::compat::markdown_names::*;
+
 /// Text as a code span: on one line, and between more backticks than it contains.
 #[must_use]
 pub fn code(text: &str) -> String {
@@ -16,7 +18,7 @@ pub fn code(text: &str) -> String {
 
 /// Text as a code block of several lines. `language` selects the highlighting: `text`, `yaml`, or `console`.
 #[must_use]
-pub fn block(language: &str, text: &str) -> String {
+pub fn code_block(language: &str, text: &str) -> String {
     let fence = "`".repeat(longest_backtick_run(text).max(2) + 1);
     format!("{fence}{language}\n{}\n{fence}\n", text.trim_end_matches('\n'))
 }
@@ -42,6 +44,6 @@ mod tests {
         assert_eq!(code("`"), "`` ` ``");
         assert_eq!(code(" "), "` `");
         assert_eq!(cell("a | b"), "`a \\| b`");
-        assert_eq!(block("text", "a\n```\nb\n"), "````text\na\n```\nb\n````\n");
+        assert_eq!(code_block("text", "a\n```\nb\n"), "````text\na\n```\nb\n````\n");
     }
 }

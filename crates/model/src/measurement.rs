@@ -11,8 +11,8 @@ use crate::time::Timestamp;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Lesson")]
 pub struct Measurement {
-    /// Where the durations come from, such as `20261129-141422-a1b2/v1.36`. A spec counts once for each
-    /// source.
+    /// The run and target that were measured, such as `20261129-141422-a1b2/v1.36`. The history keeps one duration per
+    /// spec and source.
     pub source: String,
     /// When the target ended. The newest measurements are kept.
     pub at: Timestamp,

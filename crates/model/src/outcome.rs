@@ -1,9 +1,10 @@
-//! How specs, attempts, targets, and runs end. All outcomes are distinguished, instead of calling everything
-//! "failed".
+//! The possible outcomes of specs, suite processes, targets, and runs.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+
+pub use crate::compat::outcome_names::*;
 
 /// The name in reports for a suite process that failed outside of its specs and suite nodes.
 pub const SUITE_PROCESS: &str = "suite process";
@@ -117,10 +118,10 @@ pub enum LossCause {
     ProcessDied {
         /// How the process ended.
         end: ProcessEnd,
-        /// The last lines the process wrote outside of captured specs; bounded.
+        /// The last few lines that the process wrote, apart from output that Ginkgo captured for a spec.
         last_output: String,
     },
-    /// The attempt's worker was silent for longer than the lease and its margin.
+    /// The attempt's worker sent no heartbeat for longer than its lease plus a safety margin.
     WorkerLost {
         /// The worker.
         worker: String,
@@ -179,7 +180,8 @@ impl fmt::Display for LossCause {
 /// Why specs were not run. A later variant takes precedence over an earlier one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Cause {
+#[serde(rename = "Cause")]
+pub enum NotRunCause {
     /// A spec failed and the run file says `failFast`.
     FailFast,
     /// The suite asked for the end of the run with `AbortSuite()`.
@@ -194,7 +196,7 @@ pub enum Cause {
     Cancelled,
 }
 
-impl fmt::Display for Cause {
+impl fmt::Display for NotRunCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::FailFast => f.write_str("a spec failed and failFast is set"),
@@ -207,7 +209,8 @@ impl fmt::Display for Cause {
     }
 }
 
-/// How a target or a whole run ended. A run has the greatest verdict of its targets.
+/// How a target or a whole run ended. Variants are ordered from best to worst, and a run has the worst verdict of its
+/// targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {

@@ -20,7 +20,7 @@ pub struct TargetPlan {
 /// One execution group, with what the scheduler has to know about it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupPlan {
-    /// The group's id; for a parallel group also its `/counter` index.
+    /// The group's id. For a parallel group, this is also the index that Ginkgo's `/counter` endpoint hands out.
     pub id: GroupId,
     /// Whether the group needs its cluster to itself.
     pub serial: bool,
@@ -29,8 +29,8 @@ pub struct GroupPlan {
     pub reports: u32,
     /// How long the group is expected to take.
     pub expected: Duration,
-    /// Serial groups with the same number contain specs with the same text. Each cluster's share of the serial specs is
-    /// selected by text, so these groups have to be in the same share.
+    /// A number shared by serial groups that contain specs with identical text. Such groups must run on the same
+    /// cluster, because each cluster selects its serial specs by text and cannot tell them apart.
     pub twin: Option<u32>,
     /// Whether this parallel group must not run on Ginkgo's process 1, because one of its specs has the same text as a
     /// serial spec. Process 1 skips other clusters' serial specs by text, and would skip the parallel spec too.
@@ -38,8 +38,8 @@ pub struct GroupPlan {
     /// How long one spec of the group may run before it counts as hung: the longest `specTimeout` among its
     /// selected specs. The time starts again after each report. `None` for no limit.
     pub limit: Option<Duration>,
-    /// The indices, ascending, of the limits in [`Concurrency::by_tag`](crate::run::Concurrency::by_tag) that apply to
-    /// any selected spec of the group, followed by the numbers of Multibeam's built-in limits.
+    /// The concurrency limits that apply to any selected spec of the group, in ascending order. Each value is either an
+    /// index into [`Concurrency::by_tag`](crate::run::Concurrency::by_tag) or the discriminant of a `BuiltInLimit`.
     #[serde(default, rename = "crowds")]
     pub tag_limits: Vec<u32>,
 }
@@ -59,16 +59,16 @@ pub struct PlannedGroup {
 pub struct InitialForecast {
     /// How long the target takes if every spec takes as long as expected.
     pub expected: Duration,
-    /// The low estimate: one run in ten ends earlier. It is capped at the duration without suite start-up and teardown.
-    /// It is zero if and only if the plan [is a guess](Self::is_guess).
+    /// The low estimate: the 10th percentile of simulated runs, but at most the duration without suite start-up and
+    /// teardown. Zero is reserved to mark a forecast that [is a guess](Self::is_guess).
     pub low: Duration,
-    /// The high estimate: one simulated run in ten ends later. It is `expected` if a run is too large or too short
-    /// for many simulations.
+    /// The high estimate: the 90th percentile of simulated runs. It equals `expected` if the run is too large or too
+    /// short to be worth simulating many times.
     pub high: Duration,
 }
 
 impl InitialForecast {
-    /// Whether most of the durations behind the plan are guesses. Its times then mean nothing.
+    /// Whether most spec durations had to be guessed, which makes the forecast meaningless.
     #[must_use]
     pub fn is_guess(&self) -> bool {
         self.low.is_zero()
@@ -89,8 +89,8 @@ impl InitialForecast {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u32)]
 pub enum BuiltInLimit {
-    /// The group is not a conformance test, so its load is unknown. With `processes: auto`, such groups are limited by
-    /// count rather than by weight.
+    /// The group is not a conformance test, so the load that it puts on a cluster is unknown. With `processes: auto`,
+    /// the number of such groups that run at once is limited.
     UnknownLoad = u32::MAX - 2,
     /// The group binds pods directly to a node, and the kubelet of a full node rejects such pods. The group runs alone
     /// if nodes are small.
@@ -117,7 +117,8 @@ impl GroupPlan {
 
     /// Whether the group needs exclusive use of its cluster, because it is serial or disruptive.
     #[must_use]
-    pub fn takes_cluster(&self) -> bool {
+    #[doc(hidden)]
+    pub fn needs_exclusive_cluster(&self) -> bool {
         self.serial || self.has_limit(BuiltInLimit::Disruptive)
     }
 }

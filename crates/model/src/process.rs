@@ -12,9 +12,9 @@ use crate::outcome::{LossCause, ProcessEnd, SpecState};
 /// An event of a suite process, as reported by its worker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProcessEvent {
-    /// The process has built its spec tree and connected to the server.
+    /// The process has built its spec tree and connected to the worker's Ginkgo parallel server.
     Up,
-    /// The ledger has stored a [`SessionFact`] that the process reported.
+    /// The ledger has stored a suite setup result that the process reported.
     Fact(SessionFact),
     /// The process needs another group, because it is idle or running its last assigned one.
     WantsGroup,
@@ -59,8 +59,8 @@ pub enum ProcessEvent {
         /// Why the attempt was lost.
         cause: LossCause,
     },
-    /// A selected spec was reported as not run, because of an interrupt or the suite's timeout. The group is
-    /// returned.
+    /// A selected spec was reported as not run, because of an interrupt or the suite's timeout. The group goes back to
+    /// the scheduler.
     NotRun {
         /// The attempt.
         attempt: AttemptId,
@@ -83,14 +83,15 @@ pub enum ProcessEvent {
     Ended {
         /// How the process ended.
         end: ProcessEnd,
-        /// Whether the process had posted `/suite-did-end`. Only then did it end by itself.
+        /// Whether the process finished its suite normally, which it signals by posting `/suite-did-end`.
         complete: bool,
-        /// The last lines the process wrote outside of captured specs; bounded.
+        /// The last few lines that the process wrote, apart from output that Ginkgo captured for a spec.
         last_output: String,
     },
 }
 
-/// A fact that all processes of a session, present and future, must agree on.
+/// A result of the suite's setup on process 1. All other processes of the session need it, including those started
+/// later.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SessionFact {
     /// Process 1 has run the ReportBeforeSuite nodes.
@@ -149,12 +150,12 @@ impl ProcessOrder {
     }
 }
 
-/// How a process is stopped. A later variant replaces an earlier one.
+/// How a process is stopped, from gentlest to most forceful. A more forceful order overrides a gentler one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "StopHow")]
 pub enum StopMode {
-    /// Let the process finish the running group, and return the groups that have not started. This is for a process 1
-    /// in its serial phase whose share will be redistributed.
+    /// Let the process finish the running group, and take back the groups that have not started. Used to redistribute
+    /// the serial groups of process 1.
     Recall,
     /// Interrupt the running spec through Ginkgo, so that its clean-up runs.
     Interrupt,
@@ -174,12 +175,12 @@ pub struct StartProcess {
     pub total: u32,
     /// The serial groups that process 1 runs; empty for others.
     pub serial_share: Vec<GroupId>,
-    /// Facts about the session that are already known.
+    /// The suite setup results that the session already has.
     pub facts: Vec<SessionFact>,
 }
 
 impl StartProcess {
-    /// The smallest `total` that makes Ginkgo use a server. With 1 it runs on its own.
+    /// The smallest `total` that makes Ginkgo use a parallel server. With a total of 1, Ginkgo runs all specs itself.
     pub const MIN_TOTAL: u32 = 2;
 
     /// The `parallel.total` for process `number` in a session that starts with `processes` processes.

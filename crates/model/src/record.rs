@@ -20,7 +20,7 @@ use crate::ids::{
     WorkerId,
 };
 use crate::link::SessionFact;
-use crate::outcome::{Cause, LossCause, SpecState, Verdict};
+use crate::outcome::{LossCause, NotRunCause, SpecState, Verdict};
 use crate::time::Timestamp;
 
 pub use reports::Reports;
@@ -68,7 +68,7 @@ pub struct RunRecord {
 pub struct PartsRecord {
     /// Parts whose report has not arrived yet, in order.
     pub open: BTreeMap<ReportId, Vec<u64>>,
-    /// Parts that precede a report's own bytes, by the log index of the report.
+    /// For each report that has arrived, keyed by its log index: the earlier parts of its payload.
     pub joined: BTreeMap<u64, Vec<u64>>,
 }
 
@@ -122,7 +122,7 @@ pub struct TargetEnd {
     /// How the target ended.
     pub verdict: Verdict,
     /// Why specs were not run, if any were not.
-    pub cause: Option<Cause>,
+    pub cause: Option<NotRunCause>,
     /// When the target ended.
     pub at: Timestamp,
 }
@@ -145,7 +145,7 @@ pub struct AttemptRecord {
     pub process: ProcessId,
     /// The worker of that process.
     pub worker: WorkerId,
-    /// The epoch of the coordinator that assigned the attempt.
+    /// The epoch (term number) of the coordinator that assigned the attempt.
     pub epoch: Epoch,
     /// The log index of its assignment. A process runs its attempts in this order.
     pub handed_out: u64,
@@ -164,7 +164,7 @@ pub struct AttemptRecord {
 pub enum AttemptState {
     /// The attempt was assigned, and its end is not known.
     Live,
-    /// All the attempt's reports are here and count.
+    /// All reports of the attempt have arrived, and they count as results.
     Sealed,
     /// The attempt was lost.
     Lost(LossCause),
@@ -181,7 +181,7 @@ pub struct ReportRecord {
     pub spec: SpecIndex,
     /// The spec's state.
     pub state: SpecState,
-    /// For a `skipped` state, whether the spec skipped itself. For a failure, whether Ginkgo reported it: otherwise the
+    /// For a `skipped` state: true if the spec called `Skip()`. For a failure: true if Ginkgo reported it, false if the
     /// spec crashed its process.
     pub explained: bool,
     /// Whether the spec failed while the cluster's API server was unreachable or rejected the credentials.
@@ -199,9 +199,9 @@ pub struct SessionRecord {
     pub target: TargetId,
     /// The session's cluster.
     pub cluster: ClusterId,
-    /// Whether the session was lost; `None` while it is open.
+    /// `None` while the session is open, `Some(true)` if it was lost, and `Some(false)` if it closed normally.
     pub closed: Option<bool>,
-    /// Facts that the session's processes must agree on, in the order in which they arrived.
+    /// The suite setup results that the session's processes share, in order of arrival.
     pub facts: Vec<SessionFact>,
     /// Every process that was ordered to start in the session.
     pub processes: BTreeMap<ProcessId, ProcessRecord>,
@@ -218,7 +218,7 @@ pub struct ProcessRecord {
     pub total: u32,
     /// The serial groups that the process runs. Only Ginkgo's process 1 has any.
     pub share: Vec<GroupId>,
-    /// Whether the process completed its suite; `None` if its end is not known.
+    /// `None` until the process is known to have exited. Afterwards, whether it completed its suite.
     pub ended: Option<bool>,
 }
 
@@ -233,9 +233,10 @@ pub struct NodeRecord {
     pub len: u64,
 }
 
-/// One line of the list of runs.
+/// One entry in the list of runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RunLine {
+#[serde(rename = "RunLine")]
+pub struct LedgerRunEntry {
     /// The run's id.
     pub run: RunId,
     /// When the run was created.
@@ -251,11 +252,12 @@ pub struct RunLine {
 // === impl RunRecord ===
 
 impl RunRecord {
-    /// The run's line in the list of runs.
+    /// The run's entry in the list of runs.
     #[must_use]
-    pub fn line(&self) -> RunLine {
+    #[doc(hidden)]
+    pub fn list_entry(&self) -> LedgerRunEntry {
         let ends = self.targets.values().filter_map(|target| target.end.as_ref());
-        RunLine {
+        LedgerRunEntry {
             run: self.run.clone(),
             created: self.created,
             ended: self.ended,
@@ -277,13 +279,14 @@ impl RunRecord {
     }
 
     /// All live attempts. A new coordinator has to find out how they end.
-    pub fn live(&self) -> impl Iterator<Item = (AttemptId, &AttemptRecord)> {
+    #[doc(hidden)]
+    pub fn live_attempts(&self) -> impl Iterator<Item = (AttemptId, &AttemptRecord)> {
         self.attempts().filter(|(_, attempt)| attempt.state == AttemptState::Live)
     }
 
-    /// The live attempts that cannot have started, because they have no report and their process has not finished an
-    /// earlier one. A process runs one group at a time, in assignment order. It continues only when the report of the
-    /// group's last spec is in the ledger, or when its cluster was lost.
+    /// The live attempts that are still waiting behind an earlier attempt of the same process. A process runs its
+    /// attempts one at a time, in assignment order. An attempt occupies its process until all its reports are in the
+    /// ledger, or until a report says that the cluster was lost.
     #[must_use]
     pub fn queued(&self) -> BTreeSet<AttemptId> {
         let mut first_assignment: BTreeMap<ProcessId, u64> = BTreeMap::new();
@@ -291,7 +294,7 @@ impl RunRecord {
             let lost = attempt.received.values().any(|report| report.cluster_lost);
             attempt.received.len() as u64 != u64::from(attempt.reports) && !lost
         };
-        for (_, attempt) in self.live().filter(|(_, attempt)| occupies_process(attempt)) {
+        for (_, attempt) in self.live_attempts().filter(|(_, attempt)| occupies_process(attempt)) {
             let first_assignment =
                 first_assignment.entry(attempt.process).or_insert(attempt.handed_out);
             *first_assignment = attempt.handed_out.min(*first_assignment);
@@ -302,7 +305,7 @@ impl RunRecord {
                 && first_assignment
                     .is_some_and(|first_assignment| *first_assignment < attempt.handed_out)
         };
-        self.live().filter(|(_, attempt)| is_queued(attempt)).map(|(id, _)| id).collect()
+        self.live_attempts().filter(|(_, attempt)| is_queued(attempt)).map(|(id, _)| id).collect()
     }
 
     /// All attempts, by target, group, and number.
@@ -334,8 +337,8 @@ impl AttemptRecord {
         self.received.values().filter(|report| report.is_self_skip()).count()
     }
 
-    /// Whether the attempt was sealed and then [reopened](crate::reopen). No other returned attempt has all its
-    /// reports, unless its cluster was lost.
+    /// Whether the attempt completed and was then [reopened](crate::reopen) to retry its self-skipped specs. Such an
+    /// attempt is recognized by being `Returned` although it has all its reports and did not lose its cluster.
     #[doc(hidden)]
     #[must_use]
     pub fn is_reopened(&self) -> bool {
@@ -349,9 +352,11 @@ impl AttemptRecord {
 // === impl SessionRecord ===
 
 impl SessionRecord {
-    /// The suite-node reports that count toward the verdict, each with its process and ordinal. In a lost session, only
-    /// the reports of failed processes ([`SuiteNode::END`]) count, even if another session replaces it.
-    pub fn counting_nodes(&self) -> impl Iterator<Item = (ProcessId, u32, &NodeRecord)> {
+    /// The suite-node reports that count toward the verdict, each with its process and ordinal. Provisional reports,
+    /// which result from a worker's shutdown, never count. In a lost session, only the reports of failed processes
+    /// ([`SuiteNode::END`]) count.
+    #[doc(hidden)]
+    pub fn suite_nodes_for_verdict(&self) -> impl Iterator<Item = (ProcessId, u32, &NodeRecord)> {
         let lost = self.closed == Some(true);
         let nodes = self.nodes.iter().flat_map(|(process, nodes)| {
             nodes.iter().map(|(ordinal, node)| (*process, *ordinal, node))
@@ -361,10 +366,10 @@ impl SessionRecord {
         })
     }
 
-    /// Whether any of [`Self::counting_nodes`] failed.
+    /// Whether any of [`Self::suite_nodes_for_verdict`] failed.
     #[must_use]
     pub fn has_failed_node(&self) -> bool {
-        self.counting_nodes().any(|(_, _, node)| node.state.is_failure())
+        self.suite_nodes_for_verdict().any(|(_, _, node)| node.state.is_failure())
     }
 }
 
@@ -389,7 +394,8 @@ impl GroupRecord {
         self.attempts.iter().rfind(|attempt| attempt.state == AttemptState::Live)
     }
 
-    /// The newest sealed attempt, if any. There are several only if specs have skipped themselves.
+    /// The newest attempt that is sealed (fully reported), if any. A group has several only if self-skipped specs were
+    /// retried.
     #[must_use]
     pub fn sealed(&self) -> Option<&AttemptRecord> {
         self.attempts.iter().rfind(|attempt| attempt.state == AttemptState::Sealed)
@@ -405,7 +411,8 @@ impl GroupRecord {
 
     /// The newest attempt that may have started. Returned attempts are ignored.
     #[must_use]
-    pub fn last_begun(&self) -> Option<&AttemptRecord> {
+    #[doc(hidden)]
+    pub fn last_started_attempt(&self) -> Option<&AttemptRecord> {
         self.attempts.iter().rev().find(|attempt| attempt.state != AttemptState::Returned)
     }
 }

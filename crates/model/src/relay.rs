@@ -39,14 +39,15 @@ impl<T> Outbox<T> {
     }
 }
 
-/// The number of the last message that was received.
+/// Detects duplicate messages by remembering the highest number received.
 #[derive(Debug, Default)]
 pub struct Inbox {
     last: u64,
 }
 
 impl Inbox {
-    /// Whether a message is new. A repeated one was received before the last stream broke.
+    /// Records the receipt of message `number`. Returns false for a duplicate, which the sender resent after a
+    /// reconnect.
     pub fn accept(&mut self, number: u64) -> bool {
         let is_new = number > self.last;
         self.last = self.last.max(number);

@@ -29,16 +29,16 @@ pub enum Remark {
     WaitingIfLate(SpecWait),
 }
 
-/// A notice from a worker to its coordinator. Coordinators before 0.6 know only remarks.
+/// A notice from a worker to its coordinator. Coordinators before 0.6 understand only the `Remark` variant.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum WorkerNotice {
-    /// For the watchers.
+    /// A message for the users who watch the run.
     Remark(Remark),
-    /// For the watchers: a note about a spec, naming a cluster problem that load does not explain.
+    /// Tells the users who watch the run that a spec is affected by a cluster problem other than overload.
     Cause { cause: Remark },
-    /// For the scheduler.
+    /// Tells the scheduler about the state of a cluster.
     Finding { cluster: String, finding: ClusterFinding },
 }
 
@@ -50,11 +50,13 @@ pub enum ClusterFinding {
     /// All the cluster's nodes are on this host.
     Host(HostId),
     /// The cluster health probe ran all its checks, and they passed.
-    Works,
+    #[serde(rename = "works")]
+    Healthy,
     /// A probe found this problem.
     Broken(String),
     /// This worker of the cluster is shutting down, and has interrupted its processes.
-    Leaving(WorkerId),
+    #[serde(rename = "leaving")]
+    WorkerShuttingDown(WorkerId),
 }
 
 /// Describes what a running spec is waiting for.

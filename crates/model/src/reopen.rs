@@ -1,15 +1,15 @@
 //! The ledger entry with which coordinators of version 0.6 retry a group of self-skipped specs on another cluster.
 //!
-//! Like an attachment, it is a separate kind of log entry, not a [`Command`](crate::command::Command). Later
-//! coordinators do not write it. The reopened attempt still counts as a result.
+//! This is a separate kind of Raft log entry, not a [`Command`](crate::command::Command). Coordinators after 0.6 no
+//! longer write it. The results of the earlier, reopened attempt still count.
 
 use serde::{Deserialize, Serialize};
 
 use crate::command::DecodeError;
 use crate::ids::{AttemptId, Epoch, RunId};
 
-/// The first byte of an encoded [`ReopenEntry`]. It shares the sequence of format numbers with commands and
-/// attachments.
+/// The format number, which is the first byte of an encoded [`ReopenEntry`]. No other kind of log entry uses this
+/// number.
 pub const REOPEN_FORMAT: u8 = 5;
 
 /// A coordinator's decision to run a group again although its attempt has completed.
@@ -24,7 +24,7 @@ pub struct ReopenEntry {
 }
 
 impl ReopenEntry {
-    /// The bytes that the ledger's log and the wire carry: the format, then postcard.
+    /// Encodes the entry for the Raft log and the network: the format number, followed by the postcard encoding.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_extend(self, vec![REOPEN_FORMAT])

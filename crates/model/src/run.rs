@@ -11,14 +11,14 @@ use serde::{Deserialize, Serialize};
 pub struct RunSpec {
     /// The run's display name.
     pub name: String,
-    /// Whether the results are meant for certification. Then skips and programmatic focus are refused, and flake
-    /// attempts get a warning.
+    /// Whether the results are meant for certification. Such a run refuses skip patterns and programmatic focus, and
+    /// warns about flake attempts.
     pub certified: bool,
-    /// The mode that selects its specs; `None` if the run file selects them.
+    /// The preset that selects the run's specs; `None` if the run file selects them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<RunMode>,
-    /// The run whose failures this one repeats, if it does. Such a run can never certify, and its results are
-    /// never merged.
+    /// For a rerun of failed specs, the original run. A rerun cannot be used for certification, and its results are
+    /// never merged with the original ones.
     pub rerun_of: Option<String>,
     /// Whether the first failed spec of a target ends that target.
     pub fail_fast: bool,
@@ -41,7 +41,7 @@ pub struct RunSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PodSpec {
-    /// The image with the suite. If it has no tag, the release of the cluster is added.
+    /// The image that contains the suite. An untagged image is tagged with the cluster's Kubernetes release.
     pub image: String,
     /// The path of the suite's binary in the image.
     pub suite: String,
@@ -62,8 +62,8 @@ pub struct PodSpec {
     /// A file on the user's host with registry credentials. The pods get it as a Secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub docker_config: Option<String>,
-    /// The Kubernetes releases that the run sets for its clusters. Other clusters get the suite of the release that
-    /// they run.
+    /// Explicit Kubernetes releases for the suite image, by cluster name. A cluster without an entry gets the suite
+    /// that matches its own version.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub releases: BTreeMap<String, String>,
 }
@@ -122,8 +122,8 @@ pub struct TargetSpec {
     pub labels: BTreeMap<String, String>,
     /// The suite the target runs.
     pub suite: SuiteSpec,
-    /// The SHA-256 of the suite's binary, in lower-case hex: workers with a different one are refused. If
-    /// there is none, the suite is the one that most workers have.
+    /// The SHA-256 of the suite's binary, in lower-case hex. Workers with a different binary are refused. If unset, the
+    /// binary that the majority of workers have is required.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suite_digest: Option<String>,
     /// The target's interchangeable clusters, as indices into [`RunSpec::clusters`].
@@ -142,9 +142,9 @@ pub struct SuiteSpec {
     pub env: BTreeMap<String, String>,
     /// The working directory; `None` for the binary's directory.
     pub working_dir: Option<String>,
-    /// Go regular expressions, joined by `|`; if there are none, the suite's own default applies.
+    /// Ginkgo's `--focus` patterns, which are joined with `|`. If empty, the suite's own default applies.
     pub focus: Vec<String>,
-    /// Go regular expressions, joined by `|`; if there are none, the suite's own default applies.
+    /// Ginkgo's `--skip` patterns, which are joined with `|`. If empty, the suite's own default applies.
     pub skip: Vec<String>,
     /// Ginkgo's label filter.
     pub label_filter: Option<String>,
@@ -187,7 +187,7 @@ pub struct ClusterSpec {
     pub kubeconfig: Option<String>,
     /// The kubeconfig's context; `None` for its current one.
     pub context: Option<String>,
-    /// How many workers an embedded run starts for it.
+    /// How many local workers are started for the cluster, unless the run is submitted to a service.
     pub workers: u32,
     /// How many suite processes each worker offers, or [`AUTO`](crate::load::AUTO).
     pub processes: u32,

@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use crate::spec_text::{TestKey, fold, tag_set, without_lists};
+pub use crate::compat::same_tests_names::*;
+use crate::spec_text::{TestKey, lowercase_without_tags, tag_set, without_ginkgo_suffixes};
 
 /// Tags for the environment and the maturity of a test. They change between releases: `[k8s.io] x
 /// [LinuxOnly]` may become `[sig-node] x [Conformance]`.
@@ -17,11 +18,11 @@ const STATUS_TAG_PREFIXES: [&str; 5] =
 /// Maps each spec text in `lists` to the newest text of the same test. Each list has the specs of one suite, or the
 /// specs that one target ran. The newest list comes last.
 ///
-/// Texts with the same [`TestKey`] name the same test. So do texts that differ only in their tags, such as
-/// the `[Conformance]` of a promoted test, if that is unambiguous. Two texts in one list are always two
-/// tests, and so are `[Driver: nfs] x` and `[Driver: local] x`.
+/// Texts name the same test if they have the same [`TestKey`], or if they differ only in their tags and the match is
+/// unambiguous. For example, a promoted test gains `[Conformance]`. Two texts of the same list are never merged.
+/// Neither are variants such as `[Driver: nfs] x` and `[Driver: local] x`.
 #[must_use]
-pub fn same_tests<'a, L>(lists: impl IntoIterator<Item = L>) -> BTreeMap<&'a str, &'a str>
+pub fn newest_test_names<'a, L>(lists: impl IntoIterator<Item = L>) -> BTreeMap<&'a str, &'a str>
 where
     L: IntoIterator<Item = &'a str>,
 {
@@ -48,7 +49,7 @@ where
 
 /// A test with all its names.
 struct Test<'a> {
-    /// The newest comes last.
+    /// The test's names, oldest first.
     texts: Vec<&'a str>,
     /// The indices of the lists that contain the test.
     lists: Vec<usize>,
@@ -92,27 +93,28 @@ fn merge_by_key<'a, K: Ord>(
 /// `[Driver: nfs]` and `[Testpattern: Dynamic PV (ext4)]`, which distinguish tests that are generated from
 /// one text.
 fn without_changing_tags(text: &str) -> String {
-    let mut key = fold(text);
-    for tag in tag_set(without_lists(text)).iter().filter(|tag| is_variant(tag)) {
+    let mut key = lowercase_without_tags(text);
+    for tag in tag_set(without_ginkgo_suffixes(text)).iter().filter(|tag| is_variant(tag)) {
         key.push('\n');
         key.push_str(tag);
     }
     key
 }
 
+/// Whether a tag, such as `Driver: nfs`, identifies one variant of a parameterized test.
 fn is_variant(tag: &str) -> bool {
     tag.contains(": ")
 }
 
-/// Whether no tag replaced another one, apart from status tags: `[Feature:A] x` and `[Feature:B] x` are two
-/// tests.
+/// Whether the tests differ only by added or removed tags, ignoring status tags. A replaced tag indicates different
+/// tests, as in `[Feature:A] x` and `[Feature:B] x`.
 fn no_tag_replaced(tests: &[Test<'_>]) -> bool {
     let is_stable = |tag: &Cow<'_, str>| {
         !STATUS_TAGS.contains(&tag.as_ref())
             && !STATUS_TAG_PREFIXES.iter().any(|prefix| tag.starts_with(prefix))
     };
     let stable_tags = |test: &Test<'_>| -> Vec<String> {
-        let tags = tag_set(without_lists(test.newest())).into_iter();
+        let tags = tag_set(without_ginkgo_suffixes(test.newest())).into_iter();
         tags.filter(is_stable).map(Cow::into_owned).collect()
     };
     let mut sets: Vec<Vec<String>> = tests.iter().map(stable_tags).collect();
@@ -124,9 +126,9 @@ fn no_tag_replaced(tests: &[Test<'_>]) -> bool {
 mod tests {
     use super::*;
 
-    /// The different names of each test that has several.
+    /// The pairs of old and newest name for all renamed tests.
     fn renamed<'a>(lists: &[&[&'a str]]) -> Vec<(&'a str, &'a str)> {
-        let same = same_tests(lists.iter().map(|list| list.iter().copied()));
+        let same = newest_test_names(lists.iter().map(|list| list.iter().copied()));
         assert!(lists.iter().flat_map(|list| list.iter()).all(|text| same.contains_key(text)));
         same.into_iter().filter(|(text, newest)| text != newest).collect()
     }

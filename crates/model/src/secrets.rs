@@ -14,6 +14,7 @@ use std::borrow::Cow;
 
 pub use self::forms::json_forms;
 pub use self::redactor::Redactor;
+pub use crate::compat::secrets_names::*;
 use crate::run::SuiteSpec;
 
 /// Helpers for the other crates of Multibeam. They may change in any release.
@@ -29,7 +30,7 @@ pub mod internal {
 pub const REDACTED: &str = "[redacted]";
 
 /// The prefix of a secret that is stored encrypted.
-pub const ENCRYPTED: &str = "multibeam-encrypted:";
+pub const ENCRYPTED_PREFIX: &str = "multibeam-encrypted:";
 
 /// Substrings of names whose values are secrets.
 const SECRET_SUBSTRINGS: [&str; 12] = [
@@ -65,7 +66,7 @@ const SECRET_WORDS: [&str; 14] = [
     "credentials",
 ];
 
-/// Last words of names whose values only say where a secret is, or of what kind.
+/// A name that ends in one of these words, such as `TOKEN_FILE`, describes a secret but does not hold it.
 const NON_SECRET_SUFFIXES: [&str; 11] = [
     "file",
     "path",
@@ -148,8 +149,10 @@ fn split_name_into_words(name: &str) -> Vec<String> {
     spaced.split_whitespace().map(str::to_owned).collect()
 }
 
+/// Whether a value looks like a secret regardless of its name: a URL with credentials, a key, a token, or text with an
+/// embedded secret setting.
 fn has_secret_form(value: &str) -> bool {
-    let has_login = value.split("://").skip(1).any(|rest| {
+    let has_url_credentials = value.split("://").skip(1).any(|rest| {
         let authority = rest.split(['?', '#', ' ']).next().unwrap_or_default();
         // A password can contain a slash, so `user:pa/ss@host` must be told from `host:80/path@x`: in the latter, the
         // colon is followed by a port number.
@@ -168,14 +171,14 @@ fn has_secret_form(value: &str) -> bool {
         !value.is_empty() && (name == "sig" || has_secret_name(name, value))
     };
     // MySQL's `user:password@tcp(host)/database`.
-    let has_bare_login = ["@tcp(", "@unix(", "@/"]
+    let has_mysql_credentials = ["@tcp(", "@unix(", "@/"]
         .iter()
         .any(|host| value.split_once(host).is_some_and(|(login, _)| login.contains(':')));
-    has_login
-        || has_bare_login
+    has_url_credentials
+        || has_mysql_credentials
         || is_base64(value)
         || WEBHOOKS.iter().any(|part| value.contains(part))
-        || value.starts_with(ENCRYPTED)
+        || value.starts_with(ENCRYPTED_PREFIX)
         || value.contains("PRIVATE KEY-----")
         || settings.any(is_secret_setting)
         || value.split([' ', '=', ',', '"']).any(is_token)
@@ -183,13 +186,16 @@ fn has_secret_form(value: &str) -> bool {
 
 /// Whether a word is the token of a known service, or long and random.
 fn is_token(word: &str) -> bool {
-    let is_plain = word.chars().all(|c| c.is_ascii_alphanumeric() || "+_-.~".contains(c));
-    let is_known = TOKEN_PREFIXES.iter().any(|prefix| word.starts_with(prefix));
-    is_plain
-        && ((is_known && word.len() >= 16) || (has_mixed_case_and_digits(word) && word.len() >= 32))
+    let has_only_token_chars =
+        word.chars().all(|c| c.is_ascii_alphanumeric() || "+_-.~".contains(c));
+    let has_known_prefix = TOKEN_PREFIXES.iter().any(|prefix| word.starts_with(prefix));
+    has_only_token_chars
+        && ((has_known_prefix && word.len() >= 16)
+            || (has_mixed_case_and_digits(word) && word.len() >= 32))
 }
 
-/// Whether a value is random bytes in Base64. It can have slashes, but unlike a path it has many capitals.
+/// Whether a value looks like random bytes in Base64. Both Base64 and file paths can contain slashes, so the share of
+/// capital letters is used to tell them apart.
 fn is_base64(value: &str) -> bool {
     let letters = value.trim_end_matches('=');
     let capitals = letters.bytes().filter(u8::is_ascii_uppercase).count();
@@ -214,7 +220,8 @@ fn replace_secrets_in_arguments(
     let mut pending_flag: Option<String> = None;
     for arg in args {
         let previous_flag = pending_flag.take();
-        // A password can start with a dash. Real flags are in lower case, or contain `=`.
+        // An argument that starts with a dash may still be the previous flag's secret value. It is treated as a value
+        // if it looks like a token, or if it follows a flag with a secret name and does not look like a flag itself.
         let is_flag = arg.starts_with('-')
             && !previous_flag.as_ref().is_some_and(|name| {
                 let is_unlike_flag = !arg.starts_with("--")
@@ -254,8 +261,9 @@ pub fn mask_line(line: &str) -> Cow<'_, str> {
         let name = name.rsplit([' ', '"', '\'', '[', '{', ',']).next().unwrap_or_default();
         let value = line[at + 1..].trim_start();
         // Entries of lists and maps are judged by their own keys, and a variable reference is not a secret.
-        let is_plain = !value.trim_start_matches(['"', '\'']).starts_with(['[', '{', '$']);
-        (is_plain && is_secret(name.trim_start_matches('-'), value.trim_end())).then_some(value)
+        let is_literal_scalar = !value.trim_start_matches(['"', '\'']).starts_with(['[', '{', '$']);
+        (is_literal_scalar && is_secret(name.trim_start_matches('-'), value.trim_end()))
+            .then_some(value)
     });
     secret.map_or(line.into(), |value| {
         let stars = "*".repeat(value.chars().count());

@@ -5,8 +5,10 @@ use std::sync::OnceLock;
 
 use serde::{Deserialize, Serialize};
 
-use crate::same_tests::same_tests;
-use crate::spec_text::{TestKey, fold, matches_query, squeeze, without_lists};
+use crate::same_tests::newest_test_names;
+use crate::spec_text::{
+    TestKey, collapse_white_space, lowercase_without_tags, matches_query, without_ginkgo_suffixes,
+};
 
 /// Markers that Ginkgo adds to a spec's name in logs and JUnit files: its state, and the node that failed.
 const GINKGO_MARKERS: [&str; 17] = [
@@ -41,7 +43,7 @@ pub struct SpecId {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NameSource {
     /// A user, who may give only part of the name.
-    Person,
+    User,
     /// A tool, whose names are complete, but may come from another release and may lack the labels.
     Tool,
 }
@@ -50,7 +52,7 @@ pub enum NameSource {
 #[derive(Debug, Default)]
 pub struct SpecList {
     specs: Vec<SpecId>,
-    /// The text of each spec, with white space collapsed by `squeeze`.
+    /// The text of each spec, with white space collapsed.
     texts: Vec<String>,
     /// For each spec of an Ordered container, the position of the container's first spec.
     containers: BTreeMap<usize, usize>,
@@ -80,14 +82,14 @@ impl SpecId {
         let labels = format!(" [{}]", self.labels.join(", "));
         let suffix =
             if self.labels.is_empty() { Some(suffix) } else { suffix.strip_prefix(&labels) };
-        suffix.is_some_and(|suffix| without_lists(suffix).is_empty())
+        suffix.is_some_and(|suffix| without_ginkgo_suffixes(suffix).is_empty())
     }
 }
 
 impl FromIterator<SpecId> for SpecList {
     fn from_iter<I: IntoIterator<Item = SpecId>>(specs: I) -> Self {
         let specs: Vec<SpecId> = specs.into_iter().collect();
-        let texts = specs.iter().map(|spec| squeeze(&spec.text)).collect();
+        let texts = specs.iter().map(|spec| collapse_white_space(&spec.text)).collect();
         Self { specs, texts, ..Self::default() }
     }
 }
@@ -110,8 +112,8 @@ impl SpecList {
         self.containers.extend(members.iter().map(|member| (*member, members[0])));
     }
 
-    /// These specs, plus all that must run with them. No filter separates specs with the same text, and a spec of an
-    /// Ordered container needs the others.
+    /// The given specs, plus all specs that must run with them: specs with identical text, which Ginkgo's filters
+    /// cannot tell apart, and the other specs of the same Ordered container.
     #[must_use]
     pub fn with_inseparable_specs(
         &self,
@@ -137,47 +139,49 @@ impl SpecList {
         }
     }
 
-    /// The positions of the specs that a name refers to. Only the closest kind of match counts, so a full name never
-    /// matches a spec that merely contains it.
+    /// The positions of the specs that a name refers to. Tries an exact match, then a match with reordered tags, and
+    /// finally a partial match (for users) or a match across releases (for tools). The first step that finds any spec
+    /// decides.
     #[must_use]
     pub fn resolve(&self, query: &str, source: NameSource) -> Vec<usize> {
-        let name = squeeze(query);
-        let bare = squeeze(
-            &GINKGO_MARKERS.iter().fold(name.clone(), |name, mark| name.replace(mark, " ")),
+        let name = collapse_white_space(query);
+        let without_markers = collapse_white_space(
+            &GINKGO_MARKERS.iter().fold(name.clone(), |name, marker| name.replace(marker, " ")),
         );
-        let bare = if bare.is_empty() { &name } else { &bare };
-        let matches = self.match_exact(&name, source).or_else(|| self.match_exact(bare, source));
+        let without_markers = if without_markers.is_empty() { &name } else { &without_markers };
         let matches =
-            matches.or_else(|| self.match_reordered_tags(bare)).or_else(|| match source {
-                NameSource::Person => self.match_partial(bare),
-                NameSource::Tool => self.match_other_release(bare),
-            });
+            self.match_exact(&name, source).or_else(|| self.match_exact(without_markers, source));
+        let matches = matches.or_else(|| self.match_reordered_tags(without_markers)).or_else(
+            || match source {
+                NameSource::User => self.match_partial(without_markers),
+                NameSource::Tool => self.match_other_release(without_markers),
+            },
+        );
         matches.unwrap_or_default()
     }
 
     /// The specs that a name from a user refers to.
     #[must_use]
     pub fn find_by_name(&self, query: &str) -> BTreeSet<SpecId> {
-        self.resolve(query, NameSource::Person)
+        self.resolve(query, NameSource::User)
             .into_iter()
             .map(|index| self.specs[index].clone())
             .collect()
     }
 
     fn match_exact(&self, name: &str, source: NameSource) -> Option<Vec<usize>> {
-        let is_text = |index: usize| self.texts[index] == name;
-        let is_printed = |index: usize| {
+        let equals_text = |index: usize| self.texts[index] == name;
+        let equals_text_with_labels = |index: usize| {
             name.strip_prefix(&self.texts[index])
                 .is_some_and(|rest| self.specs[index].matches_suffix(rest))
         };
         match source {
-            NameSource::Tool => {
-                self.non_empty_positions(|index| is_text(index) || is_printed(index))
-            }
-            NameSource::Person => self
-                .non_empty_positions(|index| is_text(index) && is_printed(index))
-                .or_else(|| self.non_empty_positions(is_text))
-                .or_else(|| self.non_empty_positions(is_printed)),
+            NameSource::Tool => self
+                .non_empty_positions(|index| equals_text(index) || equals_text_with_labels(index)),
+            NameSource::User => self
+                .non_empty_positions(|index| equals_text(index) && equals_text_with_labels(index))
+                .or_else(|| self.non_empty_positions(equals_text))
+                .or_else(|| self.non_empty_positions(equals_text_with_labels)),
         }
     }
 
@@ -188,27 +192,30 @@ impl SpecList {
         self.non_empty_positions(|index| keys[index] == key)
     }
 
-    /// Matches specs whose text contains `part`. `fold` strips tags and lowercases a text.
+    /// Matches specs whose text contains `part`.
     fn match_partial(&self, part: &str) -> Option<Vec<usize>> {
-        let folded = fold(part);
-        if folded.is_empty() {
+        let untagged = lowercase_without_tags(part);
+        if untagged.is_empty() {
             return self.non_empty_positions(|index| matches_query(part, &self.texts[index]));
         }
-        // A query with a spec's first words and trailing tags is the full name of a removed spec, so it must not match
-        // a longer name.
-        let is_longer = |text: &str| {
+        // A query that ends in a tag and matches the start of a spec is probably the full name of a spec that no longer
+        // exists. For example, `keeps an item [Conformance]` must not match `keeps an item for ever [Conformance]`.
+        let extends_full_name = |text: &str| {
             part.ends_with(']')
-                && fold(text).strip_prefix(&folded).is_some_and(|rest| !rest.is_empty())
+                && lowercase_without_tags(text)
+                    .strip_prefix(&untagged)
+                    .is_some_and(|rest| !rest.is_empty())
         };
         self.non_empty_positions(|index| self.texts[index].contains(part)).or_else(|| {
             self.non_empty_positions(|index| {
-                matches_query(part, &self.texts[index]) && !is_longer(&self.texts[index])
+                matches_query(part, &self.texts[index]) && !extends_full_name(&self.texts[index])
             })
         })
     }
 
     fn match_other_release(&self, name: &str) -> Option<Vec<usize>> {
-        let names = same_tests([vec![name], self.texts.iter().map(String::as_str).collect()]);
+        let names =
+            newest_test_names([vec![name], self.texts.iter().map(String::as_str).collect()]);
         self.non_empty_positions(|index| self.texts[index] == names[name])
     }
 
@@ -253,7 +260,7 @@ mod tests {
             ("sends [post]", &[4], &[4]),
             ("[It]", &[], &[]),
         ] {
-            assert_eq!(list().resolve(query, NameSource::Person), by_person, "{query}");
+            assert_eq!(list().resolve(query, NameSource::User), by_person, "{query}");
             assert_eq!(list().resolve(query, NameSource::Tool), by_tool, "{query}");
         }
     }

@@ -9,9 +9,9 @@ use std::ops::Range;
 
 pub use crate::compat::spec_text_names::*;
 
-/// Identifies a test: two texts with equal keys are the same test. The key consists of the text without tags,
-/// and of the set of its tags. So the order, position, and repetition of tags do not matter, and neither do
-/// white space and [the lists that Ginkgo adds](without_lists).
+/// Identifies a test: two texts with equal keys are the same test. The key consists of the text without tags, and of
+/// the set of its tags. The order, position, and repetition of tags do not matter, and neither do white space and [the
+/// suffixes that Ginkgo adds](without_ginkgo_suffixes).
 ///
 /// It is not meant to be shown to users.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -20,8 +20,8 @@ pub struct TestKey(String);
 /// The text without tags, in lower case and with single spaces. It stays the same when the tags of a test change, but
 /// is not unique within a suite.
 #[must_use]
-pub fn fold(text: &str) -> String {
-    strip_tags(without_lists(text)).to_lowercase()
+pub fn lowercase_without_tags(text: &str) -> String {
+    strip_tags(without_ginkgo_suffixes(text)).to_lowercase()
 }
 
 /// Whether a spec of Kubernetes' suite restarts or stops components that other specs use.
@@ -32,10 +32,10 @@ pub fn is_disruptive(text: &str) -> bool {
 
 /// Collapses white space to single spaces, and keeps the tags. The timing history uses this as a spec's key.
 #[must_use]
-pub fn squeeze(text: &str) -> String {
-    let mut squeezed = String::with_capacity(text.len());
-    push_words(&mut squeezed, text);
-    squeezed
+pub fn collapse_white_space(text: &str) -> String {
+    let mut collapsed = String::with_capacity(text.len());
+    push_words(&mut collapsed, text);
+    collapsed
 }
 
 /// The first tag that names a SIG, such as `sig-node`, or an empty string.
@@ -49,20 +49,18 @@ pub fn tags(text: &str) -> impl Iterator<Item = &str> {
     tag_ranges(text).map(|range| text[range.start + 1..range.end - 1].trim())
 }
 
-/// Whether the text contains `query`, or the same words and tags in another order, because releases order tags
-/// differently.
+/// Whether `text` contains `query`. The position and order of tags are ignored, because they differ between releases.
 #[must_use]
 pub fn matches_query(query: &str, text: &str) -> bool {
     let has_tags = || tags(query).all(|query| tags(text).any(|tag| tag == query));
     text.contains(query)
-        || has_tags() && strip_tags(text).contains(&strip_tags(without_lists(query)))
+        || has_tags() && strip_tags(text).contains(&strip_tags(without_ginkgo_suffixes(query)))
 }
 
-/// The text without the lists that Ginkgo adds to it in JUnit files and logs: labels (`[sig-node,
-/// Conformance]`), version constraints (`[>= 1.2.0, < 2.0.0]`), and those of components (`[kubelet:
-/// [>=1.35]]`).
+/// The text without the lists that Ginkgo appends in JUnit files and logs: labels (`[sig-node, Conformance]`), version
+/// constraints (`[>= 1.2.0, < 2.0.0]`), and component version constraints (`[kubelet: [>=1.35]]`).
 #[must_use]
-pub fn without_lists(text: &str) -> &str {
+pub fn without_ginkgo_suffixes(text: &str) -> &str {
     let mut rest = text.trim_end();
     // There is at most one list of each of the three kinds.
     for _ in 0..3 {
@@ -80,10 +78,10 @@ impl TestKey {
     /// The key of a spec's text.
     #[must_use]
     pub fn of(text: &str) -> Self {
-        let text = without_lists(text);
+        let text = without_ginkgo_suffixes(text);
         let mut key = strip_tags(text);
         for tag in tag_set(text) {
-            // The text contains no line break at this point.
+            // A line break is a safe separator, because `strip_tags` has collapsed all white space.
             key.push('\n');
             key.push_str(&tag);
         }
@@ -128,7 +126,11 @@ pub(crate) fn tag_set(text: &str) -> Vec<Cow<'_, str>> {
 
 fn with_single_spaces(text: &str) -> Cow<'_, str> {
     let is_word = |word: &str| !word.is_empty() && !word.contains(char::is_whitespace);
-    if text.split(' ').all(is_word) { Cow::Borrowed(text) } else { Cow::Owned(squeeze(text)) }
+    if text.split(' ').all(is_word) {
+        Cow::Borrowed(text)
+    } else {
+        Cow::Owned(collapse_white_space(text))
+    }
 }
 
 /// The positions of the tags, including their brackets.
@@ -190,15 +192,17 @@ fn split_trailing_brackets(text: &str) -> Option<(&str, &str)> {
 
 /// Whether a list holds version constraints, such as `>= 1.2.0, < 2.0.0` or `kubelet: [>=1.35], containerd: [~2.0]`.
 fn is_constraint(list: &str) -> bool {
-    let compares = |text: &str| text.starts_with(['<', '>', '=', '!', '~', '^']);
-    let component = |(_, constraints): (&str, &str)| compares(constraints);
-    compares(list) || list.ends_with(']') && list.split_once(": [").is_some_and(component)
+    let starts_with_operator = |text: &str| text.starts_with(['<', '>', '=', '!', '~', '^']);
+    let is_component_constraint =
+        |(_, constraints): (&str, &str)| starts_with_operator(constraints);
+    starts_with_operator(list)
+        || list.ends_with(']') && list.split_once(": [").is_some_and(is_component_constraint)
 }
 
 /// Whether `list` holds labels, such as `sig-node, Conformance`. Kubernetes repeats its labels as tags, so at least one
 /// label must be a tag of `preceding_text`.
 fn is_labels(list: &str, preceding_text: &str) -> bool {
-    // The labels of the outermost container come first.
+    // Only the first few labels are checked. They come from the outermost containers.
     let labels = || list.split(", ").take(8);
     labels().count() > 1 && tags(preceding_text).any(|tag| labels().any(|label| label == tag))
 }
@@ -210,16 +214,22 @@ mod tests {
     #[test]
     fn tags_case_and_white_space_are_folded() {
         let old = "[sig-node] Probing should  be restarted [NodeConformance] [Conformance]";
-        assert_eq!(fold(old), "probing should be restarted");
-        assert_eq!(fold(old), fold("[sig-node] Probing should be Restarted [Conformance]"));
-        assert_ne!(fold(old), fold("[sig-node] Probing should not be restarted [Conformance]"));
-        assert_eq!(fold("a ] b [c"), "a ] b [c");
+        assert_eq!(lowercase_without_tags(old), "probing should be restarted");
+        assert_eq!(
+            lowercase_without_tags(old),
+            lowercase_without_tags("[sig-node] Probing should be Restarted [Conformance]")
+        );
+        assert_ne!(
+            lowercase_without_tags(old),
+            lowercase_without_tags("[sig-node] Probing should not be restarted [Conformance]")
+        );
+        assert_eq!(lowercase_without_tags("a ] b [c"), "a ] b [c");
     }
 
     #[test]
     fn white_space_is_squeezed_and_tags_stay() {
-        assert_eq!(squeeze("  [sig-a]  x\ty\n[Slow] "), "[sig-a] x y [Slow]");
-        assert_eq!(squeeze(" \t "), "");
+        assert_eq!(collapse_white_space("  [sig-a]  x\ty\n[Slow] "), "[sig-a] x y [Slow]");
+        assert_eq!(collapse_white_space(" \t "), "");
     }
 
     #[test]
@@ -259,12 +269,12 @@ mod tests {
             " [containerd: [~1.7 <2], kubelet: [>=1.35]]",
             " [owner:me, Conformance] [>=1.0] [kubelet: [>=1.35]] ",
         ] {
-            assert_eq!(without_lists(&format!("{text}{lists}")), text, "{lists}");
+            assert_eq!(without_ginkgo_suffixes(&format!("{text}{lists}")), text, "{lists}");
         }
         for text in
             ["reads modes [rw, ro]", "reads args[0]", "reads [[0]]", "[Slow]", "x [Slow]", "]"]
         {
-            assert_eq!(without_lists(text), text);
+            assert_eq!(without_ginkgo_suffixes(text), text);
         }
     }
 

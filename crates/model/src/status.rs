@@ -13,12 +13,12 @@ pub use crate::compat::status_names::*;
 pub use crate::counted::Failure;
 use crate::event::{Phase, Work};
 use crate::ids::{AttemptId, ClusterId, ProcessId, SessionId, TargetId};
-use crate::outcome::{Cause, SpecState, Verdict};
+use crate::outcome::{NotRunCause, SpecState, Verdict};
 use crate::plan::InitialForecast;
 use crate::remark::SpecWait;
 use crate::time::Timestamp;
 
-pub use apply::waiting_for;
+pub use apply::missing_workers_warning;
 
 /// A run at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ pub struct RunStatus {
     pub updated: Timestamp,
     /// Why the run is queued, if it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub queued: Option<Queue>,
+    pub queued: Option<QueueReason>,
     /// The run's targets.
     pub targets: Vec<TargetStatus>,
     /// The run's clusters.
@@ -77,7 +77,8 @@ impl RunStatus {
 
     /// Describes what a process's spec is waiting for; empty if unknown.
     #[must_use]
-    pub fn note_of(&self, process: ProcessId) -> &str {
+    #[doc(hidden)]
+    pub fn wait_reason(&self, process: ProcessId) -> &str {
         self.waiting.iter().find(|wait| wait.process == process).map_or("", |wait| &wait.note)
     }
 }
@@ -85,7 +86,8 @@ impl RunStatus {
 /// The reason why a run is queued.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Queue {
+#[serde(rename = "Queue")]
+pub struct QueueReason {
     /// The run that is ahead in the queue.
     pub behind: String,
     /// The cluster that both runs need.
@@ -122,7 +124,7 @@ pub struct TargetStatus {
     pub planned: Option<InitialForecast>,
     /// The latest estimate of the remaining time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub outlook: Option<Outlook>,
+    pub outlook: Option<RemainingTimeEstimate>,
     /// The remaining work, including running specs.
     #[serde(default)]
     pub left: Work,
@@ -137,7 +139,7 @@ pub struct TargetStatus {
     /// How the target ended, if it has.
     pub verdict: Option<Verdict>,
     /// Why specs were not run, if any were not.
-    pub cause: Option<Cause>,
+    pub cause: Option<NotRunCause>,
     /// Workers that cannot serve the target.
     #[serde(default)]
     pub refused: Vec<RefusedWorker>,
@@ -163,7 +165,8 @@ pub struct RefusedWorker {
 // === impl TargetStatus ===
 
 impl TargetStatus {
-    /// Whether a fifth of the specs have finished. Until then, no remaining time is estimated from guessed durations.
+    /// Whether at least a fifth of the specs have finished. If the spec durations are only guesses, no remaining time
+    /// is estimated before that point.
     #[doc(hidden)]
     #[must_use]
     pub fn has_enough_samples(&self) -> bool {
@@ -184,7 +187,8 @@ impl RefusedWorker {
 /// An estimate of the remaining time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Outlook {
+#[serde(rename = "Outlook")]
+pub struct RemainingTimeEstimate {
     /// When the forecast was made.
     pub at: Timestamp,
     /// The remaining time as of `at`.
@@ -211,24 +215,25 @@ pub struct UnsealedAttempt {
 pub struct ClusterStatus {
     /// The cluster's name.
     pub name: String,
-    /// The cluster's workers and their slots.
+    /// For each worker id, the number of suite processes that the worker can run.
     pub workers: BTreeMap<String, u32>,
     /// Workers that have missed heartbeats, or have not reconnected after a coordinator failover.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub silent: BTreeMap<String, Silence>,
+    pub silent: BTreeMap<String, UnresponsivePeriod>,
     /// Whether the cluster's API server does not answer.
     pub unready: bool,
     /// Why the API server is unready, if a worker has reported it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub detail: String,
-    /// Why the cluster is no longer used, if it is not.
+    /// Why the run stopped using the cluster; `None` while the cluster is in use.
     pub given_up: Option<String>,
 }
 
 /// The period in which a worker is unresponsive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Silence {
+#[serde(rename = "Silence")]
+pub struct UnresponsivePeriod {
     /// When the worker was last heard from.
     pub since: Timestamp,
     /// When the worker is given up, and its specs are run elsewhere.

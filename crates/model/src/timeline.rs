@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::compat::timeline_names::*;
 use crate::event::{Event, EventKind};
 use crate::ids::{AttemptId, ClusterId};
 use crate::time::Timestamp;
@@ -23,12 +24,12 @@ pub struct Timeline {
     /// The schedule that was forecast at the start of the run.
     pub planned: Vec<PlannedSpan>,
     /// The times of lost attempts, by their names in `run.json`.
-    pub lost_attempts: BTreeMap<String, Loss>,
+    pub lost_attempts: BTreeMap<String, LostAttemptSpan>,
     /// Problems with clusters and workers.
     pub troubles: Vec<Trouble>,
 }
 
-/// Where and when a group was expected to run.
+/// Where and when a group (a spec or an Ordered container) was expected to run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PlannedSpan {
@@ -48,7 +49,8 @@ pub struct PlannedSpan {
 
 /// The time span of a lost attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Loss {
+#[serde(rename = "Loss")]
+pub struct LostAttemptSpan {
     /// When the attempt started. Equal to `to` if unknown.
     pub from: Timestamp,
     /// When the attempt was given up.
@@ -64,7 +66,7 @@ pub struct Trouble {
     pub kind: TroubleKind,
     /// When the problem was noticed.
     pub from: Timestamp,
-    /// When the API server was ready again, if it was.
+    /// When an outage ended. `None` for an ongoing outage, and for other kinds of problem.
     pub to: Option<Timestamp>,
     /// Details for users.
     pub detail: String,
@@ -84,7 +86,7 @@ pub enum TroubleKind {
 
 /// Builds a timeline from the events of a run.
 #[derive(Debug, Default)]
-pub struct Recorder {
+pub struct TimelineRecorder {
     timeline: Timeline,
     clusters: Vec<String>,
     /// The start time of each attempt that is still in progress.
@@ -101,7 +103,7 @@ impl Timeline {
             self.planned = later.planned;
         }
         self.lost_attempts.extend(later.lost_attempts);
-        // An outage may have ended since.
+        // If both timelines have the same problem, keep the later entry, which may have an end time.
         let is_same =
             |a: &Trouble, b: &Trouble| (a.from, a.kind, &a.cluster) == (b.from, b.kind, &b.cluster);
         self.troubles.retain(|existing| !later.troubles.iter().any(|new| is_same(new, existing)));
@@ -109,9 +111,9 @@ impl Timeline {
     }
 }
 
-// === impl Recorder ===
+// === impl TimelineRecorder ===
 
-impl Recorder {
+impl TimelineRecorder {
     /// The timeline so far, without the planned schedule.
     #[must_use]
     pub fn timeline(&self) -> &Timeline {
@@ -134,7 +136,9 @@ impl Recorder {
             }
             EventKind::AttemptLost { attempt, .. } => {
                 let from = self.start_times.remove(attempt).unwrap_or(at);
-                self.timeline.lost_attempts.insert(attempt.to_string(), Loss { from, to: at });
+                self.timeline
+                    .lost_attempts
+                    .insert(attempt.to_string(), LostAttemptSpan { from, to: at });
             }
             EventKind::ClusterReady { cluster, ready, detail } => match self
                 .ongoing_outage(*cluster)
@@ -191,8 +195,10 @@ mod tests {
 
     #[test]
     fn an_outage_lasts_until_its_own_cluster_is_ready_and_is_kept_once() {
-        let mut recorder =
-            Recorder { clusters: vec!["a".into(), "b".into()], ..Recorder::default() };
+        let mut recorder = TimelineRecorder {
+            clusters: vec!["a".into(), "b".into()],
+            ..TimelineRecorder::default()
+        };
         let mut stored = Timeline::default();
         let readiness_changes =
             [(0, true), (0, false), (0, false), (1, true), (0, true), (0, false)];
@@ -210,7 +216,7 @@ mod tests {
         assert_eq!(times, [(1, Some(4)), (5, None)]);
 
         // After a resume, the new coordinator does not know the earlier events.
-        let mut next = Recorder::default();
+        let mut next = TimelineRecorder::default();
         let attempt = AttemptId { target: TargetId(0), group: GroupId(1), number: 1 };
         let (spec, cause) = (String::new(), LossCause::Killed);
         next.apply(&Event {
@@ -219,6 +225,9 @@ mod tests {
         });
         stored.add(next.timeline().clone());
         assert_eq!(stored.troubles.len(), 2);
-        assert_eq!(stored.lost_attempts["t0g1#1"], Loss { from: Timestamp(9), to: Timestamp(9) });
+        assert_eq!(
+            stored.lost_attempts["t0g1#1"],
+            LostAttemptSpan { from: Timestamp(9), to: Timestamp(9) }
+        );
     }
 }

@@ -1,22 +1,22 @@
 //! HTML blocks for messages, code, and logs.
 
 use maud::{Markup, html};
-use multibeam_text::{count, size};
+use multibeam_text::{count, format_byte_size};
 
-use crate::text::visible;
+use crate::text::escape_unprintable;
 
 /// A preformatted block with the full text, such as a failure message.
 #[must_use]
-pub fn code(caption: &str, text: &str) -> Markup {
-    block(caption, &html! { (visible(text)) })
+pub fn code_block(caption: &str, text: &str) -> Markup {
+    block(caption, &html! { (escape_unprintable(text)) })
 }
 
 /// A log block that shows at most `max_bytes`, favouring the end over the start. `full_log_hint` says where the full
 /// log is: `"all of it is in v1.36/e2e.log, from line 120"`.
 #[must_use]
-pub fn log(caption: &str, text: &str, max_bytes: usize, full_log_hint: &str) -> Markup {
+pub fn log_block(caption: &str, text: &str, max_bytes: usize, full_log_hint: &str) -> Markup {
     let Some((from, to)) = omitted_range(text, max_bytes) else {
-        return code(caption, text);
+        return code_block(caption, text);
     };
     let omitted = &text[from..to];
     let lines = match omitted.matches('\n').count() {
@@ -24,15 +24,15 @@ pub fn log(caption: &str, text: &str, max_bytes: usize, full_log_hint: &str) -> 
         n => format!(" ({})", count(n, "line")),
     };
     let text = html! {
-        (visible(&text[..from]))
-        span.cut { (size(omitted.len() as u64)) (lines) " left out; " (visible(full_log_hint)) }
-        (visible(&text[to..]))
+        (escape_unprintable(&text[..from]))
+        span.cut { (format_byte_size(omitted.len() as u64)) (lines) " left out; " (escape_unprintable(full_log_hint)) }
+        (escape_unprintable(&text[to..]))
     };
     block(caption, &text)
 }
 
 fn block(caption: &str, text: &Markup) -> Markup {
-    let caption = visible(caption);
+    let caption = escape_unprintable(caption);
     html! {
         figure.block {
             figcaption { (caption) }
@@ -59,9 +59,9 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn a_cut_says_what_is_missing_and_where_it_is() {
+    fn a_truncated_log_says_how_much_is_omitted_and_where_to_find_it() {
         let text: String = (0..3_000).map(|line| format!("line {line}\n")).collect();
-        let log = log("Log", &text, 900, "all of it is in e2e.log").into_string();
+        let log = log_block("Log", &text, 900, "all of it is in e2e.log").into_string();
         assert!(log.contains("line 0\n") && log.contains("line 2999\n"), "{log}");
         assert!(log.contains("28 kB (2903 lines) left out; all of it is in e2e.log"), "{log}");
         assert!(log.len() < 1_300);
@@ -69,7 +69,7 @@ mod tests {
 
     #[test]
     fn a_single_long_line_is_cut_as_well() {
-        let log = log("Log", &"é".repeat(1 << 20), 1_001, "see e2e.log").into_string();
+        let log = log_block("Log", &"é".repeat(1 << 20), 1_001, "see e2e.log").into_string();
         assert!(log.contains("2.0 MB left out; see e2e.log") && log.len() < 1_300, "{log}");
     }
 

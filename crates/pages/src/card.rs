@@ -3,26 +3,27 @@
 use maud::{Markup, html};
 
 use crate::state::State;
-use crate::text::visible;
+use crate::text::escape_unprintable;
 
 /// A card for one list item, such as a group of failures. Its anchor is `#id`.
 #[must_use]
 pub fn card(id: &str, state: State, heading: &str, content: &Markup) -> Markup {
     html! {
         article class={ "card " (state.class()) } id=(id) aria-labelledby={ (id) "-heading" } tabindex="-1" {
-            h3 id={ (id) "-heading" } { (visible(heading)) }
+            h3 id={ (id) "-heading" } { (escape_unprintable(heading)) }
             (content)
         }
     }
 }
 
-/// A list of names and values: `facts(&[("Fails in", html! { "calico" })])`. Entries with an empty value are omitted.
+/// A list of names and values: `definition_list(&[("Fails in", html! { "calico" })])`. Entries with an empty value are
+/// omitted.
 #[must_use]
-pub fn facts(facts: &[(&str, Markup)]) -> Markup {
+pub fn definition_list(entries: &[(&str, Markup)]) -> Markup {
     html! {
         dl.facts {
-            @for (name, value) in facts.iter().filter(|(_, value)| !value.0.is_empty()) {
-                dt { (visible(name)) }
+            @for (name, value) in entries.iter().filter(|(_, value)| !value.0.is_empty()) {
+                dt { (escape_unprintable(name)) }
                 dd { (value) }
             }
         }
@@ -31,6 +32,6 @@ pub fn facts(facts: &[(&str, Markup)]) -> Markup {
 
 /// Content that opens when its summary is clicked.
 #[must_use]
-pub fn more(summary: &str, content: &Markup) -> Markup {
-    html! { details { summary { (visible(summary)) } (content) } }
+pub fn collapsible(summary: &str, content: &Markup) -> Markup {
+    html! { details { summary { (escape_unprintable(summary)) } (content) } }
 }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use maud::{Markup, html};
 
 use crate::state::{State, badge};
-use crate::text::visible;
+use crate::text::escape_unprintable;
 
 /// One of the numbers at the top of a page.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,22 +20,22 @@ pub struct Figure<'a> {
 
 /// A row of key figures.
 #[must_use]
-pub fn figures(figures: &[Figure<'_>]) -> Markup {
+pub fn key_figures(figures: &[Figure<'_>]) -> Markup {
     html! {
         dl.figures {
             @for figure in figures {
                 div class=[figure.state.map(State::class)] {
-                    dt { (visible(figure.name)) }
-                    dd { (visible(&figure.value)) }
+                    dt { (escape_unprintable(figure.name)) }
+                    dd { (escape_unprintable(&figure.value)) }
                 }
             }
         }
     }
 }
 
-/// A stacked bar with a legend: `shares(&[(State::Passed, 412), (State::Failed, 3)])`.
+/// A stacked bar with a legend: `stacked_bar(&[(State::Passed, 412), (State::Failed, 3)])`.
 #[must_use]
-pub fn shares(parts: &[(State, usize)]) -> Markup {
+pub fn stacked_bar(parts: &[(State, usize)]) -> Markup {
     let parts: Vec<_> = parts.iter().filter(|(_, count)| *count > 0).collect();
     let total: usize = parts.iter().map(|(_, count)| count).sum();
     let mut offset = 0;
@@ -47,7 +47,7 @@ pub fn shares(parts: &[(State, usize)]) -> Markup {
                     ({ offset += count; "" })
                 }
             }
-            @for (state, count) in &parts { (badge(*state, &format!("{count} {}", state.word()))) " " }
+            @for (state, count) in &parts { (badge(*state, &format!("{count} {}", state.label()))) " " }
         }
     }
 }
@@ -88,10 +88,10 @@ pub fn sparkline(label: &str, values: &[Option<f64>]) -> Markup {
     }
     let width = values.len().saturating_sub(1).max(1);
     html! {
-        svg.sparkline role="img" aria-label=(visible(label)) preserveAspectRatio="none"
+        svg.sparkline role="img" aria-label=(escape_unprintable(label)) preserveAspectRatio="none"
             viewBox={ "0 0 " (width) " " (HEIGHT) }
         {
-            title { (visible(label)) }
+            title { (escape_unprintable(label)) }
             path d=(path) {}
         }
     }

@@ -5,13 +5,14 @@ use maud::{Markup, html};
 /// The script that makes the input visible, and filters the rows.
 pub(crate) const SCRIPT: &str = include_str!("script/filter.js");
 
-/// A search input that shows only the rows containing all of its words. A word prefixed with `-` excludes rows. `rows`
-/// is a CSS selector. The query is kept in the URL as `?id=text`.
+/// A search box. Only the rows that contain all typed words stay visible, and a word prefixed with `-` excludes rows.
+/// `rows` is a CSS selector. The query is kept in the URL as `?id=text`.
 ///
-/// A row's whole text is searched, or only its `data-find` elements if it has any. A `data-group` element is hidden
-/// when all of its rows are, and the attribute's value is searched as part of each row.
+/// If a row has `data-find` elements, only their text is searched. Rows can be wrapped in an element with a
+/// `data-group` attribute, whose value counts as part of each row's text. That element is hidden when none of its rows
+/// match.
 #[must_use]
-pub fn filter(id: &str, label: &str, rows: &str) -> Markup {
+pub fn filter_input(id: &str, label: &str, rows: &str) -> Markup {
     html! {
         div.filter role="search" aria-label=(label) data-rows=(rows) hidden[true] {
             label for=(id) { (label) }

@@ -5,16 +5,16 @@
 //!
 //! | component | purpose |
 //! |---|---|
-//! | [`table()`], [`cell`] | rows with a caption, and a matrix of states |
-//! | [`State`], [`badge`], [`verdict`] | an outcome, as a symbol and a label |
-//! | [`card`], [`facts`], [`more`] | one item with its details |
-//! | [`code`], [`log`] | messages and logs, truncated if too long |
-//! | [`figures`], [`shares`], [`bar`], [`sparkline`] | numbers |
-//! | [`filter`] | an input that shows only the rows that contain its words |
+//! | [`table()`], [`state_cell`] | rows with a caption, and a matrix of states |
+//! | [`State`], [`badge`], [`verdict_banner`] | an outcome, as a symbol and a label |
+//! | [`card`], [`definition_list`], [`collapsible`] | one item with its details |
+//! | [`code_block`], [`log_block`] | messages and logs, truncated if too long |
+//! | [`key_figures`], [`stacked_bar`], [`bar`], [`sparkline`] | numbers |
+//! | [`filter_input`] | a search box that hides the rows that do not match |
 //! | [`Timeline`] | what ran when, on which process |
 //!
 //! A page automatically includes the scripts of its components. Components escape the text that they are given. In
-//! custom markup, wrap untrusted text in [`visible`].
+//! custom markup, wrap untrusted text in [`escape_unprintable`].
 //!
 //! This crate has no I/O and no clock. The same content gives the same bytes.
 
@@ -30,15 +30,15 @@ mod table;
 mod text;
 mod timeline;
 
-pub use block::{code, log};
-pub use card::{card, facts, more};
-pub use figures::{Figure, bar, figures, shares, sparkline};
-pub use filter::filter;
+pub use block::{code_block, log_block};
+pub use card::{card, collapsible, definition_list};
+pub use figures::{Figure, bar, key_figures, sparkline, stacked_bar};
+pub use filter::filter_input;
 pub use maud::{Markup, PreEscaped, Render, html};
 pub use page::{Page, with_menu};
-pub use state::{State, badge, verdict};
-pub use table::{Column, cell, table};
-pub use text::{precise_duration, short_duration, visible};
-pub use timeline::{Bar, Kind, Lane, Mark, Row, Timeline};
+pub use state::{State, badge, verdict_banner};
+pub use table::{Column, state_cell, table};
+pub use text::{escape_unprintable, precise_duration, short_duration};
+pub use timeline::{Bar, BarKind, IncidentMark, Lane, Row, Timeline};
 
 pub use crate::compat::root_names::*;

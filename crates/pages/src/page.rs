@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest as _, Sha256};
 
-use crate::text::visible;
+use crate::text::escape_unprintable;
 use crate::{filter, palette, timeline};
 
 const STYLE: &str = concat!(
@@ -14,8 +14,8 @@ const STYLE: &str = concat!(
     include_str!("style/timeline.css")
 );
 
-/// For each component with a script: the opening tag that identifies the component, and the script. Untrusted text
-/// cannot match such a tag, because quotes in text are escaped.
+/// Pairs of a component's opening tag and its script. A script is included if the page contains the tag. Untrusted text
+/// cannot imitate a tag, because quotes in text are escaped.
 const SCRIPTS: [(&str, &str); 2] =
     [("<div class=\"filter\"", filter::SCRIPT), ("<div class=\"timeline\"", timeline::SCRIPT)];
 
@@ -38,7 +38,7 @@ pub struct Page {
     style: String,
     script: Option<&'static str>,
     is_wide: bool,
-    is_served: bool,
+    allows_server_requests: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -52,20 +52,20 @@ impl Page {
     /// An empty page. The title is also its heading.
     pub fn new(title: &str) -> Self {
         Self {
-            title: visible(title).into_owned(),
+            title: escape_unprintable(title).into_owned(),
             heading: None,
             introduction: html! {},
             sections: Vec::new(),
             style: palette::css() + STYLE,
             script: None,
             is_wide: false,
-            is_served: false,
+            allows_server_requests: false,
         }
     }
 
     /// Sets a heading that differs from the page title.
     pub fn heading(mut self, heading: &str) -> Self {
-        self.heading = Some(visible(heading).into_owned());
+        self.heading = Some(escape_unprintable(heading).into_owned());
         self
     }
 
@@ -78,7 +78,7 @@ impl Page {
     /// Adds a section, with a link in the navigation. An empty section is skipped.
     pub fn section(mut self, id: &str, heading: &str, content: Markup) -> Self {
         if !content.0.is_empty() {
-            let heading = visible(heading).into_owned();
+            let heading = escape_unprintable(heading).into_owned();
             self.sections.push(Section { id: id.to_owned(), heading, content });
         }
         self
@@ -91,8 +91,9 @@ impl Page {
     }
 
     /// Lets scripts and forms send requests to the server that the page comes from.
-    pub fn served(mut self) -> Self {
-        self.is_served = true;
+    #[doc(hidden)]
+    pub fn allow_server_requests(mut self) -> Self {
+        self.allows_server_requests = true;
         self
     }
 
@@ -120,7 +121,7 @@ impl Page {
             html lang="en" {
                 head {
                     meta charset="utf-8";
-                    meta http-equiv="Content-Security-Policy" content=(content_security_policy(&self.style, &scripts, self.is_served));
+                    meta http-equiv="Content-Security-Policy" content=(content_security_policy(&self.style, &scripts, self.allows_server_requests));
                     meta name="viewport" content="width=device-width, initial-scale=1";
                     meta name="color-scheme" content="light dark";
                     meta name="referrer" content="no-referrer";
@@ -176,11 +177,13 @@ pub fn with_menu(page: &str, links: &[(&str, String)]) -> String {
     page.replacen("<header>", &format!("<header>{}", menu.0), 1)
 }
 
-/// Builds a policy that allows only the given style and scripts. A page that `is_served` may also send requests to its
-/// own server.
-fn content_security_policy(style: &str, scripts: &[&str], is_served: bool) -> String {
-    let requests =
-        if is_served { "connect-src 'self'; form-action 'self'" } else { "form-action 'none'" };
+/// Builds a policy that allows only the given style and scripts and, optionally, requests to the page's own server.
+fn content_security_policy(style: &str, scripts: &[&str], allows_server_requests: bool) -> String {
+    let requests = if allows_server_requests {
+        "connect-src 'self'; form-action 'self'"
+    } else {
+        "form-action 'none'"
+    };
     let scripts = match scripts {
         [] => "'none'".to_owned(),
         all => all.iter().map(|script| digest(script)).collect::<Vec<_>>().join(" "),

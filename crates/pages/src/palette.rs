@@ -20,7 +20,8 @@ const COLOURS: [Colour; 17] = [
     ("good-panel", "#edf7f0", "#1c2f23"),
     ("warn-panel", "#fcf1dc", "#38301c"),
     ("link-panel", "#e8f0fa", "#1e2c3f"),
-    // Fill colours for charts.
+    // Fill colours for charts: `calm` for passed specs, `plan` for planned or running specs, `alone` for serial or
+    // flaky specs, and `faint` for skipped specs and set-up.
     ("calm", "#6a9c80", "#5a9574"),
     ("plan", "#4a82c9", "#6a9fe0"),
     ("alone", "#c07a1c", "#d2943f"),

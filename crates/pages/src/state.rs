@@ -2,7 +2,7 @@
 
 use maud::{Markup, Render, html};
 
-use crate::text::visible;
+use crate::text::escape_unprintable;
 
 /// The outcome of a spec, target, or run. In markup, `(State::Failed)` renders a labelled badge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,7 +40,8 @@ impl State {
 
     /// The human-readable label.
     #[must_use]
-    pub fn word(self) -> &'static str {
+    #[doc(hidden)]
+    pub fn label(self) -> &'static str {
         match self {
             Self::Missing => "no result",
             other => other.class(),
@@ -66,18 +67,18 @@ impl State {
 
 impl Render for State {
     fn render(&self) -> Markup {
-        badge(*self, self.word())
+        badge(*self, self.label())
     }
 }
 
 /// A badge with a custom label, which must name the state: `badge(State::Failed, "3 failed")`.
 #[must_use]
 pub fn badge(state: State, label: &str) -> Markup {
-    html! { span class={ "badge " (state.class()) } { (visible(label)) } }
+    html! { span class={ "badge " (state.class()) } { (escape_unprintable(label)) } }
 }
 
-/// A page's main result, in large type: `verdict(State::Passed, "This run can be certified.")`.
+/// A page's main result, in large type: `verdict_banner(State::Passed, "This run can be certified.")`.
 #[must_use]
-pub fn verdict(state: State, label: &str) -> Markup {
-    html! { p class={ "verdict " (state.class()) } { (visible(label)) } }
+pub fn verdict_banner(state: State, label: &str) -> Markup {
+    html! { p class={ "verdict " (state.class()) } { (escape_unprintable(label)) } }
 }

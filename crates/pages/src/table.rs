@@ -1,9 +1,9 @@
-//! Tables, which scroll by themselves when they are wider or higher than the window.
+//! HTML tables. A table that is larger than the window gets its own scroll bars.
 
 use maud::{Markup, html};
 
 use crate::state::State;
-use crate::text::visible;
+use crate::text::escape_unprintable;
 
 /// The heading of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -12,17 +12,17 @@ pub enum Column<'a> {
     Text(&'a str),
     /// A column of numbers. Their cells are `td.number`.
     Number(&'a str),
-    /// A narrow column of states, with a rotated heading. Its cells come from [`cell`].
+    /// A narrow column of states, with a rotated heading. Its cells come from [`state_cell`].
     Turned(&'a str),
 }
 
 impl Column<'_> {
     fn heading(&self) -> Markup {
         match self {
-            Self::Text(name) => html! { th scope="col" { (visible(name)) } },
-            Self::Number(name) => html! { th.number scope="col" { (visible(name)) } },
+            Self::Text(name) => html! { th scope="col" { (escape_unprintable(name)) } },
+            Self::Number(name) => html! { th.number scope="col" { (escape_unprintable(name)) } },
             Self::Turned(name) => {
-                html! { th.turned scope="col" { span { (visible(name)) } } }
+                html! { th.turned scope="col" { span { (escape_unprintable(name)) } } }
             }
         }
     }
@@ -32,7 +32,7 @@ impl Column<'_> {
 /// holds a name, and is only as wide as its content.
 #[must_use]
 pub fn table(caption: &str, columns: &[Column<'_>], rows: &Markup) -> Markup {
-    let caption = visible(caption);
+    let caption = escape_unprintable(caption);
     let is_matrix = columns.iter().any(|column| matches!(column, Column::Turned(_)));
     html! {
         div.scroll role="group" aria-label=(caption) tabindex="0" {
@@ -47,12 +47,12 @@ pub fn table(caption: &str, columns: &[Column<'_>], rows: &Markup) -> Markup {
 
 /// A cell with a state's symbol, and its label for screen readers. `link` points to the details.
 #[must_use]
-pub fn cell(state: State, link: Option<&str>) -> Markup {
+pub fn state_cell(state: State, link: Option<&str>) -> Markup {
     html! {
         td class=(state.class()) {
             @match link {
-                Some(link) => a href=(link) { i { (state.word()) } },
-                None => i { (state.word()) },
+                Some(link) => a href=(link) { i { (state.label()) } },
+                None => i { (state.label()) },
             }
         }
     }

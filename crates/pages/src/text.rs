@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+pub use multibeam_text::escape_unprintable;
 use multibeam_text::shorten;
-pub use multibeam_text::visible;
 
 /// The text on one line, shortened to `max_chars`.
 pub(crate) fn single_line(text: &str, max_chars: usize) -> String {
-    visible(&shorten(text, max_chars)).replace(['\n', '\t'], " ")
+    escape_unprintable(&shorten(text, max_chars)).replace(['\n', '\t'], " ")
 }
 
 /// Formats a duration with at most two units: `12s`, `3m05s`, `2h07m`, `3d04h`.

@@ -1,8 +1,8 @@
 //! An SVG timeline chart of a run: a time axis, and a row for each suite process with a bar for each spec.
 //!
-//! A run can have ten thousand bars, so each takes only about thirty bytes, and their labels are deduplicated in a
-//! hidden list. The script shows the label of the bar that the pointer or the arrow keys select. Without the script,
-//! the chart is a static image with links.
+//! A run can have ten thousand bars, so the markup is compact: about thirty bytes per bar, with each distinct label
+//! stored once in a hidden list. A script shows the label of the bar that the pointer or the arrow keys select. Without
+//! scripts, the chart is a static image with links.
 
 mod ticks;
 
@@ -15,7 +15,7 @@ use std::time::Duration;
 use maud::{Markup, PreEscaped, Render, html};
 
 use crate::state::State;
-use crate::text::{short_duration, single_line, visible};
+use crate::text::{escape_unprintable, short_duration, single_line};
 
 /// The script of timelines.
 pub(crate) const SCRIPT: &str = include_str!("script/timeline.js");
@@ -52,7 +52,7 @@ pub struct Lane<'a> {
     /// The processes.
     pub rows: Vec<Row<'a>>,
     /// Incidents that affected the whole cluster. They are drawn behind the bars, and listed below the chart.
-    pub marks: Vec<Mark<'a>>,
+    pub marks: Vec<IncidentMark<'a>>,
 }
 
 /// The activity of one process.
@@ -74,7 +74,7 @@ pub struct Bar<'a> {
     /// The end time.
     pub to: Duration,
     /// How it is drawn.
-    pub kind: Kind,
+    pub kind: BarKind,
     /// Whether the bar is on the critical path.
     pub is_critical: bool,
     /// The label.
@@ -85,7 +85,7 @@ pub struct Bar<'a> {
 
 /// How a bar is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Kind {
+pub enum BarKind {
     /// A spec that ran, with its outcome.
     Spec(State),
     /// A planned spec that runs in parallel with others.
@@ -98,7 +98,7 @@ pub enum Kind {
 
 /// A cluster incident, at a point in time or over a time span.
 #[derive(Clone, Debug)]
-pub struct Mark<'a> {
+pub struct IncidentMark<'a> {
     /// The start time.
     pub from: Duration,
     /// The end time, for a span.
@@ -109,9 +109,10 @@ pub struct Mark<'a> {
     pub text: Cow<'a, str>,
 }
 
-// === impl Kind ===
+// === impl BarKind ===
 
-impl Kind {
+impl BarKind {
+    /// The CSS class. It has one letter, or none for the most common kind, to keep the page small.
     fn class(self) -> &'static str {
         match self {
             Self::Spec(State::Passed) => "",
@@ -130,7 +131,7 @@ impl Kind {
 
     fn label(self) -> &'static str {
         match self {
-            Self::Spec(state) => state.word(),
+            Self::Spec(state) => state.label(),
             Self::Parallel => "parallel",
             Self::Serial => "serial, alone on its cluster",
             Self::Setup => "set-up",
@@ -149,7 +150,7 @@ impl Render for Timeline<'_> {
         html! {
             div.timeline id=(self.id) {
                 (self.legend())
-                div.scroll role="group" aria-label=(visible(self.label)) tabindex="0" {
+                div.scroll role="group" aria-label=(escape_unprintable(self.label)) tabindex="0" {
                     div.chart { (ticks::axis(self.end)) @for lane in &lanes { (lane) } }
                 }
                 output aria-live="polite" {}
@@ -164,7 +165,7 @@ impl Timeline<'_> {
     /// Renders the legend for the kinds of bars in the chart, and the zoom selector.
     fn legend(&self) -> Markup {
         let bars = || self.lanes.iter().flat_map(|lane| &lane.rows).flat_map(|row| &row.bars);
-        let mut kinds: Vec<Kind> = bars().map(|bar| bar.kind).collect();
+        let mut kinds: Vec<BarKind> = bars().map(|bar| bar.kind).collect();
         kinds.sort_unstable();
         kinds.dedup();
         let mut entries: Vec<_> = kinds.iter().map(|kind| (kind.class(), kind.label())).collect();
@@ -214,14 +215,14 @@ impl Timeline<'_> {
         html! {
             ul.marks {
                 @for (lane, mark) in marks {
-                    li { (visible(lane.name)) ", " (mark.time_text()) ": " (visible(&mark.text)) }
+                    li { (escape_unprintable(lane.name)) ", " (mark.time_text()) ": " (escape_unprintable(&mark.text)) }
                 }
             }
         }
     }
 }
 
-impl Mark<'_> {
+impl IncidentMark<'_> {
     fn time_text(&self) -> String {
         match self.to {
             Some(to) => format!("{} to {}", short_duration(self.from), short_duration(to)),
@@ -254,16 +255,16 @@ impl Lane<'_> {
         let height = self.rows.len() * row_height;
         let names: Vec<String> = self.rows.iter().map(|row| single_line(&row.name, 12)).collect();
         html! {
-            p.lane { span { (visible(self.name)) " " span.muted { (visible(&self.note)) } } }
+            p.lane { span { (escape_unprintable(self.name)) " " span.muted { (escape_unprintable(&self.note)) } } }
             div.names.with-plan[self.has_plan()] aria-hidden="true" { (names.join("\n")) }
             svg.rows viewBox={ "0 0 " (width) " " (height) } height=(height) preserveAspectRatio="none"
-                role="group" aria-label=(visible(self.name))
+                role="group" aria-label=(escape_unprintable(self.name))
             {
                 (ticks::lines(end))
                 @for mark in &self.marks { (mark.draw(width)) }
                 @for (index, row) in self.rows.iter().enumerate() {
                     g.bars transform={ "translate(0 " (index * row_height) ")" }
-                        data-name={ (visible(self.name)) ", process " (names[index]) }
+                        data-name={ (escape_unprintable(self.name)) ", process " (names[index]) }
                     { (row.draw(width, labels)) (row.draw_plan(width)) }
                 }
             }
@@ -317,11 +318,13 @@ impl Row<'_> {
     }
 }
 
-/// The distinct labels of all bars (`list`), and each bar's index into them (`order`).
+/// The labels of all bars, encoded for the script.
 #[derive(Debug, Default)]
 struct BarLabels {
     indices: BTreeMap<String, usize>,
+    /// The distinct labels, one per line.
     list: String,
+    /// For each bar in drawing order, the index of its label in `list`, separated by spaces.
     order: String,
 }
 

@@ -3,7 +3,7 @@
 //! The API server records the owner of each field (`managedFields`) before admission. So in any object, a field that no
 //! client owns was added by admission. A replaced value can only be detected by comparing with the request.
 
-use multibeam_text::{list, shorten};
+use multibeam_text::{join_with_and, shorten};
 use serde_json::Value;
 
 use crate::needs::{NEEDS, UnmetNeed};
@@ -32,7 +32,7 @@ const BUILT_IN_FIELDS: [&str; 11] = [
 
 /// A field that admission has added, replaced, or removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Change {
+pub struct AdmissionChange {
     /// Such as `spec.containers[proxy]`.
     pub field: String,
     /// The new value, if it is a scalar. Values of environment variables and annotations are omitted: they may be
@@ -42,11 +42,11 @@ pub struct Change {
 
 /// The fields that admission added to a pod or ConfigMap. The object needs its `managedFields`.
 #[must_use]
-pub fn added_fields(object: &Value) -> Vec<Change> {
+pub fn added_fields(object: &Value) -> Vec<AdmissionChange> {
     let managers = json_items(&object["metadata"]["managedFields"]);
     let owners = Vec::from_iter(managers.iter().map(|manager| &manager["fieldsV1"]));
     let mut changes = Vec::new();
-    // A client that applies an object does not own its defaults.
+    // With server-side apply, defaulted fields have no owner either, so they cannot be told from admission's changes.
     if managers.is_empty() || managers.iter().any(|manager| manager["operation"] == "Apply") {
         return changes;
     }
@@ -68,7 +68,7 @@ pub fn added_fields(object: &Value) -> Vec<Change> {
 
 /// The fields that admission added or replaced between a request and its response.
 #[must_use]
-pub fn changed_fields(request: &Value, response: &Value) -> Vec<Change> {
+pub fn changed_fields(request: &Value, response: &Value) -> Vec<AdmissionChange> {
     let mut changes = added_fields(response);
     collect_replaced("spec", &request["spec"], &response["spec"], &mut changes);
     changes
@@ -77,12 +77,13 @@ pub fn changed_fields(request: &Value, response: &Value) -> Vec<Change> {
 /// The needs (the cluster requirements in [`NEEDS`]) that are violated by admission's changes to an object. `object` is
 /// a description such as `pod web`.
 #[must_use]
-pub fn unmet_needs(object: &str, changes: &[Change]) -> Vec<UnmetNeed> {
+pub fn unmet_needs(object: &str, changes: &[AdmissionChange]) -> Vec<UnmetNeed> {
     let mut remaining = Vec::from_iter(changes);
     let mut violations = Vec::new();
     for need in NEEDS.iter() {
-        let matching =
-            Vec::from_iter(remaining.extract_if(.., |change| need.fields.is_match(&change.field)));
+        let matching = Vec::from_iter(
+            remaining.extract_if(.., |change| need.protected_fields.is_match(&change.field)),
+        );
         if !matching.is_empty() {
             let descriptions = Vec::from_iter(
                 matching.iter().take(MAX_LISTED_CHANGES).map(|change| change.describe()),
@@ -90,15 +91,18 @@ pub fn unmet_needs(object: &str, changes: &[Change]) -> Vec<UnmetNeed> {
             let names =
                 matching.iter().filter_map(|change| change.name()).map(str::to_owned).collect();
             violations.push(UnmetNeed {
-                names,
-                ..UnmetNeed::new(&need.id, &format!("{object} got {}", list(&descriptions)))
+                injected_names: names,
+                ..UnmetNeed::new(
+                    &need.id,
+                    &format!("{object} got {}", join_with_and(&descriptions)),
+                )
             });
         }
     }
     violations
 }
 
-impl Change {
+impl AdmissionChange {
     /// The name of the item, label, or annotation that was added, or the new image.
     #[must_use]
     pub fn name(&self) -> Option<&str> {
@@ -129,9 +133,15 @@ fn item_owners<'a>(owners: &[&'a Value], item: &Value) -> Vec<&'a Value> {
     entries.filter(|(key, _)| selects(key)).map(|(_, entry)| entry).collect()
 }
 
-fn collect_unowned(field: &str, value: &Value, owners: &[&Value], changes: &mut Vec<Change>) {
-    // An entry without children means that the client owns the whole value. `securityContext` and `resources` are
-    // exceptions, because most requests send them empty.
+/// Adds to `changes` each field within `value` that none of the `managedFields` entries in `owners` covers.
+fn collect_unowned(
+    field: &str,
+    value: &Value,
+    owners: &[&Value],
+    changes: &mut Vec<AdmissionChange>,
+) {
+    // An empty `managedFields` entry normally means that the client owns the whole value. For `securityContext` and
+    // `resources`, it usually means that the client sent an empty object, so any content was added later.
     let may_be_empty = field.ends_with(".securityContext") || field.ends_with(".resources");
     if !may_be_empty
         && owners.iter().any(|owner| owner.as_object().is_some_and(|children| children.is_empty()))
@@ -164,7 +174,12 @@ fn collect_unowned(field: &str, value: &Value, owners: &[&Value], changes: &mut 
     }
 }
 
-fn collect_replaced(field: &str, request: &Value, response: &Value, changes: &mut Vec<Change>) {
+fn collect_replaced(
+    field: &str,
+    request: &Value,
+    response: &Value,
+    changes: &mut Vec<AdmissionChange>,
+) {
     match request {
         Value::Null => {}
         Value::Object(fields) => {
@@ -195,7 +210,7 @@ fn item_field(list: &str, item: &Value) -> String {
     format!("{list}[{}]", name.unwrap_or_default())
 }
 
-fn record_change(field: String, value: Option<&Value>, changes: &mut Vec<Change>) {
+fn record_change(field: String, value: Option<&Value>, changes: &mut Vec<AdmissionChange>) {
     if changes.len() >= MAX_CHANGES
         || BUILT_IN_FIELDS.iter().any(|built_in| field.contains(built_in))
     {
@@ -209,5 +224,5 @@ fn record_change(field: String, value: Option<&Value>, changes: &mut Vec<Change>
         }
     };
     let is_private = field.contains(".env") || field.contains(".annotations.");
-    changes.push(Change { value: value.filter(|_| !is_private).map(display), field });
+    changes.push(AdmissionChange { value: value.filter(|_| !is_private).map(display), field });
 }

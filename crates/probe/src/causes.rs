@@ -1,65 +1,67 @@
 //! Traces the failed checks of a cluster probe to their root causes. An [`Observation`] holds a check's outcome (`Open`
-//! while undecided) and its output (`said`). Its [`Path`] names the check, the source and destination nodes, and the
+//! while undecided) and its output (`said`). Its [`CheckPath`] names the check, the source and destination nodes, and the
 //! secondary IP family (`second`), if any.
 
-use crate::fault::Kind;
-use crate::observation::{Check, NO_ANSWER, Observation, Observations, Outcome, Path};
+use crate::fault::FaultKind;
+use crate::observation::{Check, CheckPath, NO_ANSWER, Observation, Observations, Outcome};
 use crate::script::WRONG_ANSWER;
 use crate::state::{ContainerWaitReason, lacks_sandbox_image};
 
 /// The kind of fault that an observation shows by itself; `None` if it shows none.
-pub(crate) fn fault_kind(observations: &Observations, observed: &Observation) -> Option<Kind> {
-    let Path { check, from, to, .. } = &observed.path;
+pub(crate) fn fault_kind(observations: &Observations, observed: &Observation) -> Option<FaultKind> {
+    let CheckPath { check, from, to, .. } = &observed.path;
     let has_outcome =
         |check, outcome| observations.find(check, outcome, |other| other.to == *to).is_some();
     if *check == Check::Start && observed.outcome == Outcome::Open {
-        return has_outcome(Check::Kubelet, Outcome::Failed).then_some(Kind::Kubelet);
+        return has_outcome(Check::Kubelet, Outcome::Failed).then_some(FaultKind::Kubelet);
     } else if observed.outcome != Outcome::Failed {
         return None;
     }
     Some(match check {
-        Check::Create => Kind::Admission,
-        Check::Schedule => Kind::Scheduler,
-        Check::Controller | Check::Endpoints => Kind::Controllers,
+        Check::Create => FaultKind::Admission,
+        Check::Schedule => FaultKind::Scheduler,
+        Check::Controller | Check::Endpoints => FaultKind::Controllers,
         Check::Start => start_fault(&observed.said),
-        Check::Ready => Kind::Readiness,
-        Check::Exec if has_outcome(Check::Logs, Outcome::Failed) => Kind::KubeletAccess,
-        // The kubelet answers, and a busy node takes long to start a process.
+        Check::Ready => FaultKind::Readiness,
+        Check::Exec if has_outcome(Check::Logs, Outcome::Failed) => FaultKind::KubeletAccess,
+        // Logs work, so the kubelet is reachable. An exec that times out may then only mean that the node is busy.
         Check::Exec if observed.said == NO_ANSWER => return None,
-        Check::Exec => Kind::Exec,
-        Check::Logs if has_outcome(Check::Exec, Outcome::Failed) => Kind::KubeletAccess,
-        Check::Logs => Kind::Logs,
-        Check::Proxy => Kind::ApiServerToPod,
-        Check::Tcp if from == to => Kind::SameNode,
-        Check::Tcp => Kind::AcrossNodes,
-        Check::Large => Kind::LargePackets,
-        Check::Udp | Check::ServiceUdp => Kind::Udp,
-        Check::Service => Kind::Services,
-        Check::Hairpin => Kind::Hairpin,
-        Check::NodePort => Kind::NodePorts,
-        Check::ApiService => Kind::ApiService,
-        Check::Dns if has_passed_from(observations, Check::DnsService, from) => Kind::DnsResolver,
-        Check::Dns | Check::DnsNew => Kind::Dns,
-        Check::DnsTcp => Kind::DnsTcp,
-        Check::DnsDomain => Kind::DnsDomain,
+        Check::Exec => FaultKind::Exec,
+        Check::Logs if has_outcome(Check::Exec, Outcome::Failed) => FaultKind::KubeletAccess,
+        Check::Logs => FaultKind::Logs,
+        Check::Proxy => FaultKind::ApiServerToPod,
+        Check::Tcp if from == to => FaultKind::SameNode,
+        Check::Tcp => FaultKind::AcrossNodes,
+        Check::Large => FaultKind::LargePackets,
+        Check::Udp | Check::ServiceUdp => FaultKind::Udp,
+        Check::Service => FaultKind::Services,
+        Check::Hairpin => FaultKind::Hairpin,
+        Check::NodePort => FaultKind::NodePorts,
+        Check::ApiService => FaultKind::ApiService,
+        Check::Dns if has_passed_from(observations, Check::DnsService, from) => {
+            FaultKind::DnsResolver
+        }
+        Check::Dns | Check::DnsNew => FaultKind::Dns,
+        Check::DnsTcp => FaultKind::DnsTcp,
+        Check::DnsDomain => FaultKind::DnsDomain,
         Check::Setup | Check::Kubelet | Check::DnsService | Check::DnsServer | Check::Resolver => {
             return None;
         }
     })
 }
 
-fn start_fault(text: &str) -> Kind {
+fn start_fault(text: &str) -> FaultKind {
     let (reason, message) = text.split_once(':').unwrap_or((text, ""));
     match reason {
-        "NodeNotReady" => Kind::Kubelet,
+        "NodeNotReady" => FaultKind::Kubelet,
         _ if ContainerWaitReason::from_reason(reason).lacks_image()
             || message.contains("pull image") =>
         {
-            Kind::Image
+            FaultKind::Image
         }
-        "FailedCreatePodSandBox" if lacks_sandbox_image(message) => Kind::Image,
-        "FailedCreatePodSandBox" => Kind::PodSandbox,
-        _ => Kind::PodStart,
+        "FailedCreatePodSandBox" if lacks_sandbox_image(message) => FaultKind::Image,
+        "FailedCreatePodSandBox" => FaultKind::PodSandbox,
+        _ => FaultKind::PodStart,
     }
 }
 
@@ -76,54 +78,64 @@ pub(crate) fn root_cause<'a>(
     direct_cause(observations, observed).map_or(observed, |cause| root_cause(observations, cause))
 }
 
-/// A failed check that this check depends on. An undecided one also counts: it may have started later, and then the
-/// root cause is not known yet.
+/// A failed check that the `observed` check depends on. A dependency that is still undecided is returned too, because
+/// it may yet fail, and until then the root cause is unknown.
 fn direct_cause<'a>(
     observations: &'a Observations,
     observed: &Observation,
 ) -> Option<&'a Observation> {
-    let Path { check, from, to, second } = &observed.path;
-    let failed = |check, matches: &dyn Fn(&Path) -> bool| {
-        let matches = |path: &Path| path.second == *second && matches(path);
+    let CheckPath { check, from, to, second: secondary_family } = &observed.path;
+    let find_failure = |check, matches: &dyn Fn(&CheckPath) -> bool| {
+        let matches = |path: &CheckPath| path.second == *secondary_family && matches(path);
         observations
             .find(check, Outcome::Failed, matches)
             .or_else(|| observations.find(check, Outcome::Open, matches))
     };
-    let between = |check, a: &str, b: &str| {
-        failed(check, &|path| (path.from == a && path.to == b) || (path.from == b && path.to == a))
+    let failure_between = |check, a: &str, b: &str| {
+        find_failure(check, &|path| {
+            (path.from == a && path.to == b) || (path.from == b && path.to == a)
+        })
     };
-    let within = |check, node: &str| between(check, node, node);
-    let involving = |check, node: &str| failed(check, &|path| path.from == node || path.to == node);
-    let primary = Path { second: None, ..observed.path.clone() };
-    let primary_failure =
-        second.and_then(|_| observations.find(*check, Outcome::Failed, |path| *path == primary));
+    let failure_within = |check, node: &str| failure_between(check, node, node);
+    let failure_involving =
+        |check, node: &str| find_failure(check, &|path| path.from == node || path.to == node);
+    let primary = CheckPath { second: None, ..observed.path.clone() };
+    let primary_failure = secondary_family
+        .and_then(|_| observations.find(*check, Outcome::Failed, |path| *path == primary));
     primary_failure.or_else(|| match check {
-        Check::Ready => within(Check::Tcp, to),
-        Check::Proxy => {
-            failed(Check::Ready, &|path| path.to == *to).or_else(|| involving(Check::Tcp, to))
+        Check::Ready => failure_within(Check::Tcp, to),
+        Check::Proxy => find_failure(Check::Ready, &|path| path.to == *to)
+            .or_else(|| failure_involving(Check::Tcp, to)),
+        Check::Tcp if from != to => {
+            failure_within(Check::Tcp, from).or_else(|| failure_within(Check::Tcp, to))
         }
-        Check::Tcp if from != to => within(Check::Tcp, from).or_else(|| within(Check::Tcp, to)),
-        Check::Large | Check::Udp | Check::Service => between(Check::Tcp, from, to),
-        Check::ServiceUdp => within(Check::Service, from).or_else(|| within(Check::Udp, from)),
-        Check::Hairpin => within(Check::Service, from),
-        Check::NodePort => between(Check::Tcp, from, to)
-            .or_else(|| within(Check::Service, to))
-            .or_else(|| within(Check::Service, from)),
-        Check::ApiService => within(Check::Service, from)
-            .or_else(|| involving(Check::Tcp, from))
-            .or_else(|| involving(Check::Large, from)),
+        Check::Large | Check::Udp | Check::Service => failure_between(Check::Tcp, from, to),
+        Check::ServiceUdp => {
+            failure_within(Check::Service, from).or_else(|| failure_within(Check::Udp, from))
+        }
+        Check::Hairpin => failure_within(Check::Service, from),
+        Check::NodePort => failure_between(Check::Tcp, from, to)
+            .or_else(|| failure_within(Check::Service, to))
+            .or_else(|| failure_within(Check::Service, from)),
+        Check::ApiService => failure_within(Check::Service, from)
+            .or_else(|| failure_involving(Check::Tcp, from))
+            .or_else(|| failure_involving(Check::Large, from)),
         Check::Dns if observed.said.starts_with(WRONG_ANSWER) => None,
         Check::Dns if has_passed_from(observations, Check::DnsService, from) => None,
         Check::Dns => {
             let route_failure = |node: &str| {
                 if observations.nodes.iter().any(|probed| probed == node) {
-                    between(Check::Tcp, from, node).or_else(|| between(Check::Udp, from, node))
+                    failure_between(Check::Tcp, from, node)
+                        .or_else(|| failure_between(Check::Udp, from, node))
                 } else {
-                    involving(Check::Tcp, from).or_else(|| involving(Check::Udp, from))
+                    failure_involving(Check::Tcp, from)
+                        .or_else(|| failure_involving(Check::Udp, from))
                 }
             };
-            let service =
-                || within(Check::Service, from).or_else(|| within(Check::ServiceUdp, from));
+            let service = || {
+                failure_within(Check::Service, from)
+                    .or_else(|| failure_within(Check::ServiceUdp, from))
+            };
             let is_queried_server = |server: &&Observation| {
                 server.path.check == Check::DnsServer && server.path.from == *from
             };
@@ -143,10 +155,10 @@ fn direct_cause<'a>(
             }
         }
         Check::DnsTcp | Check::DnsNew | Check::DnsDomain => {
-            let is_from_client = |path: &Path| path.from == *from;
+            let is_from_client = |path: &CheckPath| path.from == *from;
             let dns = |outcome| observations.find(Check::Dns, outcome, is_from_client);
-            let is_silent = !observed.said.starts_with(WRONG_ANSWER);
-            let network = || involving(Check::Tcp, from).filter(|_| is_silent);
+            let got_no_answer = !observed.said.starts_with(WRONG_ANSWER);
+            let network = || failure_involving(Check::Tcp, from).filter(|_| got_no_answer);
             dns(Outcome::Failed).or_else(|| dns(Outcome::Open)).or_else(network)
         }
         _ => None,

@@ -36,6 +36,11 @@ impl Mode {
 
 pub(crate) mod root_names {
     pub use crate::diagnose::ProbeDiagnosis as Probed;
-    pub use crate::site::{ProbeTopology as Site, sample_nodes as sample};
+    pub use crate::diagnose::{describe_inconclusive as doubts, describe_skipped as untried};
+    pub use crate::fault::FaultKind as Kind;
+    pub use crate::observation::{CheckPath as Path, IpFamily as Family};
+    pub use crate::topology::{ProbePodRole as Role, newest_agnhost_image as agnhost};
+    pub use crate::topology::{ProbeTopology as Site, sample_nodes as sample};
+    pub use crate::tracker::CheckRound as Round;
     pub use crate::tracker::CheckTracker as Board;
 }

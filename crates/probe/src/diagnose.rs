@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_text::list;
+use multibeam_text::join_with_and;
 use serde::{Deserialize, Serialize};
 
 use crate::causes::{fault_kind, has_passed_from, root_cause};
-use crate::fault::{Fault, Kind};
+use crate::fault::{Fault, FaultKind};
 use crate::messages::{
     FaultLocation, abbreviated_list, advice_for_fault, blamed_node, checked_component,
     describe_affected_specs, describe_consequence, describe_fault,
 };
-use crate::observation::{Check, Family, Observation, Observations, Outcome};
+use crate::observation::{Check, IpFamily, Observation, Observations, Outcome};
 
 /// The result of one probe during a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +21,7 @@ pub struct ProbeDiagnosis {
     pub at: u64,
     /// The proven faults. See [`diagnose`].
     pub faults: Vec<Fault>,
-    /// The skipped and inconclusive checks. See [`doubts`].
+    /// The skipped and inconclusive checks. See [`describe_inconclusive`].
     pub doubts: Vec<String>,
 }
 
@@ -29,13 +29,13 @@ pub struct ProbeDiagnosis {
 #[derive(Default)]
 struct Failures<'a> {
     roots: Vec<&'a Observation>,
-    consequences: BTreeMap<Kind, Vec<&'a Observation>>,
+    consequences: BTreeMap<FaultKind, Vec<&'a Observation>>,
 }
 
 /// The proven faults, worst first. A failure that only results from another is reported as part of its cause.
 #[must_use]
 pub fn diagnose(observations: &Observations) -> Vec<Fault> {
-    let mut by_fault: BTreeMap<(Option<Family>, Kind), Failures<'_>> = BTreeMap::new();
+    let mut by_fault: BTreeMap<(Option<IpFamily>, FaultKind), Failures<'_>> = BTreeMap::new();
     for check in &observations.checks {
         let cause = root_cause(observations, check);
         let (Some(check_kind), Some(cause_kind)) =
@@ -58,28 +58,34 @@ pub fn diagnose(observations: &Observations) -> Vec<Fault> {
         .collect()
 }
 
+/// Builds the description of a fault for users: its symptom, evidence, consequences, affected specs, and advice.
 fn build_fault(
     observations: &Observations,
-    kind: Kind,
-    secondary_family: Option<Family>,
+    kind: FaultKind,
+    secondary_family: Option<IpFamily>,
     mut failures: Failures<'_>,
 ) -> Fault {
     let location = FaultLocation::new(observations, &failures.roots);
     // These consequences are obvious from their cause, so they are not listed.
-    let is_implied = |consequence: Kind| {
+    let is_implied = |consequence: FaultKind| {
         matches!(
             consequence,
-            Kind::LargePackets | Kind::Udp | Kind::Hairpin | Kind::DnsTcp | Kind::DnsDomain
+            FaultKind::LargePackets
+                | FaultKind::Udp
+                | FaultKind::Hairpin
+                | FaultKind::DnsTcp
+                | FaultKind::DnsDomain
         )
     };
     failures.consequences.retain(|consequence, _| {
-        !is_implied(*consequence) && (kind, *consequence) != (Kind::DnsResolver, Kind::Dns)
+        !is_implied(*consequence)
+            && (kind, *consequence) != (FaultKind::DnsResolver, FaultKind::Dns)
     });
-    let consequence_kinds: Vec<Kind> = failures.consequences.keys().copied().collect();
+    let consequence_kinds: Vec<FaultKind> = failures.consequences.keys().copied().collect();
     let consequences = failures.consequences.iter().map(|(kind, failures)| {
         describe_consequence(*kind, &FaultLocation::new(observations, failures))
     });
-    let is_minor = secondary_family.is_some() || kind == Kind::Hairpin;
+    let is_minor = secondary_family.is_some() || kind == FaultKind::Hairpin;
     let specs = match kind.affected_specs() {
         _ if is_minor => "no conformance spec needs this".to_owned(),
         Some(affected) => {
@@ -91,9 +97,9 @@ fn build_fault(
                     names.push(*name);
                 }
             }
-            let is_certain = location.nodes.is_empty() || kind == Kind::NodePorts;
+            let is_certain = location.nodes.is_empty() || kind == FaultKind::NodePorts;
             let condition = if is_certain { "" } else { " if their pods are there" };
-            format!("the specs of {} fail{condition}", list(&names))
+            format!("the specs of {} fail{condition}", join_with_and(&names))
         }
         None => describe_affected_specs(kind, &location),
     };
@@ -113,7 +119,11 @@ fn build_fault(
 }
 
 /// The most detailed output (`said`) of the failed checks, with related findings.
-fn describe_evidence(observations: &Observations, kind: Kind, failures: &[&Observation]) -> String {
+fn describe_evidence(
+    observations: &Observations,
+    kind: FaultKind,
+    failures: &[&Observation],
+) -> String {
     let Some(most_detailed) = failures.iter().max_by_key(|failure| failure.said.len()) else {
         return String::new();
     };
@@ -129,25 +139,25 @@ fn describe_evidence(observations: &Observations, kind: Kind, failures: &[&Obser
     let servers = format!("no answer from its server on {}", abbreviated_list(&unresponsive_nodes));
     let mut parts = vec![most_detailed.said.as_str()];
     match kind {
-        Kind::DnsResolver | Kind::DnsDomain => {
+        FaultKind::DnsResolver | FaultKind::DnsDomain => {
             let settings =
                 observations.find(Check::Resolver, Outcome::Passed, |path| path.from == *from);
             parts.extend(settings.map(|resolver| resolver.said.as_str()));
         }
-        Kind::Dns
+        FaultKind::Dns
             if most_detailed.path.check == Check::Dns
                 && has_passed_from(observations, Check::DnsTcp, from) =>
         {
             parts.push("it works over TCP");
         }
-        Kind::Dns
+        FaultKind::Dns
             if most_detailed.path.check == Check::Dns
                 && has_passed_from(observations, Check::DnsServer, from) =>
         {
             parts.push("a DNS server answers at its own address");
         }
-        Kind::Dns if !unresponsive_nodes.is_empty() => parts.push(&servers),
-        Kind::Kubelet if most_detailed.outcome == Outcome::Open => {
+        FaultKind::Dns if !unresponsive_nodes.is_empty() => parts.push(&servers),
+        FaultKind::Kubelet if most_detailed.outcome == Outcome::Open => {
             parts.push("it or its runtime does not answer the API server")
         }
         _ => {}
@@ -157,16 +167,18 @@ fn describe_evidence(observations: &Observations, kind: Kind, failures: &[&Obser
 
 /// Describes the checks that were skipped, or that were inconclusive because the cluster may only be slow.
 #[must_use]
-pub fn doubts(observations: &Observations) -> Vec<String> {
-    [untried(observations), describe_undecided(observations, false)].concat()
+pub fn describe_inconclusive(observations: &Observations) -> Vec<String> {
+    [describe_skipped(observations), describe_undecided(observations, false)].concat()
 }
 
 /// Describes the checks that were skipped, for example for lack of permissions.
 #[must_use]
-pub fn untried(observations: &Observations) -> Vec<String> {
+pub fn describe_skipped(observations: &Observations) -> Vec<String> {
     describe_undecided(observations, true)
 }
 
+/// Describes the checks that neither passed nor point to a fault, with one message per cluster component. `is_skipped`
+/// selects either the skipped checks or the inconclusive ones.
 fn describe_undecided(observations: &Observations, is_skipped: bool) -> Vec<String> {
     let is_explained = |check: &Observation| {
         check.path.check.is_diagnostic_only()
@@ -183,7 +195,7 @@ fn describe_undecided(observations: &Observations, is_skipped: bool) -> Vec<Stri
             causes.entry(checked_component(cause.path.check)).or_default().push(cause);
         }
     }
-    let doubt = |(subject, causes): (&str, Vec<&Observation>)| {
+    let describe_component = |(component, causes): (&str, Vec<&Observation>)| {
         let nodes: BTreeSet<&str> = causes.iter().map(|check| blamed_node(&check.path)).collect();
         let nodes = Vec::from_iter(nodes.into_iter().filter(|node| !node.is_empty()));
         let location = if nodes.is_empty() {
@@ -194,10 +206,10 @@ fn describe_undecided(observations: &Observations, is_skipped: bool) -> Vec<Stri
         let message = causes.iter().map(|check| &check.said).find(|message| !message.is_empty());
         let message = message.map(|message| format!(": {message}")).unwrap_or_default();
         if is_skipped {
-            format!("cannot try {subject}{location}{message}")
+            format!("cannot try {component}{location}{message}")
         } else {
-            format!("cannot tell if {subject}{location} is broken or slow{message}")
+            format!("cannot tell if {component}{location} is broken or slow{message}")
         }
     };
-    causes.into_iter().map(doubt).collect()
+    causes.into_iter().map(describe_component).collect()
 }

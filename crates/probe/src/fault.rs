@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 /// A kind of fault, most severe first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Kind {
+#[serde(rename = "Kind")]
+pub enum FaultKind {
     /// A webhook or policy keeps pods from being created.
     Admission,
     /// Pods get no node.
@@ -61,7 +62,7 @@ pub enum Kind {
 #[serde(rename_all = "camelCase")]
 pub struct Fault {
     /// The kind of the fault.
-    pub kind: Kind,
+    pub kind: FaultKind,
     /// The affected nodes; empty if all probed nodes are affected, or if the fault is not specific to nodes.
     pub nodes: Vec<String>,
     /// A description of the fault, including the nodes.
@@ -71,7 +72,7 @@ pub struct Fault {
     /// The consequences of the fault, such as `DNS from b`.
     pub follows: Vec<String>,
     /// The kinds of the consequences.
-    pub follow_kinds: Vec<Kind>,
+    pub follow_kinds: Vec<FaultKind>,
     /// A description of the conformance specs that the fault breaks.
     pub specs: String,
     /// Troubleshooting advice.
@@ -131,7 +132,7 @@ const POD_NETWORK: SpecCategory = (
 const UDP: SpecCategory =
     ("UDP", &["communication: udp", "different protocols", "pod DNS nameservers"]);
 
-impl Kind {
+impl FaultKind {
     /// The conformance specs that this kind of fault breaks; `None` if they cannot be identified by name.
     pub(crate) fn affected_specs(self) -> Option<&'static [SpecCategory]> {
         Some(match self {
@@ -156,8 +157,14 @@ impl Kind {
 /// Whether the spec with this name needs a part of the network that a probe checks.
 #[must_use]
 pub fn spec_needs_network(spec: &str) -> bool {
-    let kinds = [Kind::AcrossNodes, Kind::ApiServerToPod, Kind::Udp, Kind::NodePorts, Kind::Dns];
-    let specs = kinds.into_iter().filter_map(Kind::affected_specs).flatten();
+    let kinds = [
+        FaultKind::AcrossNodes,
+        FaultKind::ApiServerToPod,
+        FaultKind::Udp,
+        FaultKind::NodePorts,
+        FaultKind::Dns,
+    ];
+    let specs = kinds.into_iter().filter_map(FaultKind::affected_specs).flatten();
     specs.flat_map(|(_, parts)| *parts).any(|part| spec.contains(part))
 }
 
@@ -165,7 +172,8 @@ impl Fault {
     /// Whether the fault or its consequences break the spec with this text. `None` if that depends on whether and where
     /// the spec runs pods.
     #[must_use]
-    pub fn breaks(&self, spec: &str) -> Option<bool> {
+    #[doc(hidden)]
+    pub fn breaks_spec(&self, spec: &str) -> Option<bool> {
         if self.is_minor {
             return Some(false);
         }

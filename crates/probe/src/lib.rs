@@ -1,4 +1,5 @@
-//! The logic of the cluster probe: which checks its pods run, and how their failures are diagnosed.
+//! The logic of the cluster probe, which checks a cluster's health with test pods: which checks the pods run, and how
+//! their failures are diagnosed.
 //!
 //! This crate opens no socket and reads no clock. `multibeam_kubernetes::probe` creates the pods, and reports their
 //! state to a [`CheckTracker`]. The tracker chooses the next checks, and finally yields [`Observations`], which
@@ -9,7 +10,7 @@
 //!
 //! A slow cluster must not be reported as broken. A check fails only if it has never passed, and has failed for a long
 //! time during which the cluster was otherwise responsive. After half that time, the fault is suspected. Any other
-//! check that does not pass is inconclusive, and listed by [`doubts`].
+//! check that does not pass is inconclusive, and listed by [`describe_inconclusive`].
 
 #[doc(hidden)]
 pub mod admission;
@@ -24,23 +25,25 @@ pub mod needs;
 mod observation;
 mod pod;
 mod script;
-mod site;
 #[doc(hidden)]
 pub mod state;
 #[doc(hidden)]
 pub mod suspicion;
+mod topology;
 mod tracker;
 
 #[cfg(test)]
 mod tests;
 
-pub use diagnose::{ProbeDiagnosis, diagnose, doubts, untried};
+pub use diagnose::{ProbeDiagnosis, describe_inconclusive, describe_skipped, diagnose};
 #[doc(hidden)]
 pub use fault::spec_needs_network;
-pub use fault::{Fault, Kind};
+pub use fault::{Fault, FaultKind};
 pub use mode::Mode;
-pub use observation::{Check, Family, Observation, Observations, Outcome, Path};
-pub use site::{Dns, Node, ProbeTopology, Role, Service, agnhost, dns_domain, sample_nodes};
-pub use tracker::{CheckTracker, Round};
+pub use observation::{Check, CheckPath, IpFamily, Observation, Observations, Outcome};
+pub use topology::{
+    Dns, Node, ProbePodRole, ProbeTopology, Service, dns_domain, newest_agnhost_image, sample_nodes,
+};
+pub use tracker::{CheckRound, CheckTracker};
 
 pub use crate::compat::root_names::*;

@@ -50,46 +50,57 @@ pub struct Need {
     /// The name of the need in stored evidence. A name never changes its meaning.
     pub id: String,
     /// The description of the problem if the need is unmet.
-    pub fault: String,
+    #[serde(rename = "fault")]
+    pub fault_description: String,
     /// How to fix the problem.
     pub advice: String,
 
     /// Matches the names of the specs that cannot pass if the need is unmet.
     pub specs: Pattern,
-    /// Matches the message or the wait reason of any other spec that runs into the fault.
+    /// Matches the failure message or wait reason that this fault produces in specs that `specs` does not list.
     pub symptom: Pattern,
     /// Whether the fault can explain any spec that timed out.
-    pub holds_up: bool,
+    #[serde(rename = "holds-up")]
+    pub explains_timeouts: bool,
     /// Matches the names of the specs that cause the fault on purpose.
-    pub unless: Pattern,
-    /// Whether this fault is the root cause of another one with a similar symptom.
-    pub is_root: bool,
+    #[serde(rename = "unless")]
+    pub exempt_specs: Pattern,
+    /// Whether this fault takes precedence over other faults with a similar symptom, because it causes them.
+    #[serde(rename = "is-root")]
+    pub is_root_cause: bool,
     /// Whether a run warns of the fault even if `specs` matches none of its specs.
     pub always_warns: bool,
-    /// Whether the fault is only offered as the cause of a failure, because a slow or unusual cluster may show it and
-    /// still pass. `doctor` gives a note, and a run no warning. Such a need has to name its `specs`.
+    /// Whether the fault is only used to explain failures after the fact, because a slow or unusual cluster may show it
+    /// and still pass. A run does not warn about such a fault, and `doctor` only prints a note. `specs` must be set.
     pub only_explains: bool,
     /// Whether the fault is a cause only for Kubernetes' suite. In other suites, it may be a bug in the software under
     /// test.
     pub kubernetes_only: bool,
 
     /// Matches the fields that admission must not change.
-    pub fields: Pattern,
+    #[serde(rename = "fields")]
+    pub protected_fields: Pattern,
     /// Matches a log line of a spec's failed container that shows the fault.
-    pub output: Pattern,
+    #[serde(rename = "output")]
+    pub log_pattern: Pattern,
     /// When a run trusts the `doctor` check that has this id.
-    pub doctor: Option<DoctorTrust>,
+    #[serde(rename = "doctor")]
+    pub doctor_trust: Option<DoctorTrust>,
     /// Whether a warning of the `doctor` check counts, and not only an error.
-    pub with_warnings: bool,
+    #[serde(rename = "with-warnings")]
+    pub counts_doctor_warnings: bool,
 
     /// The first minor release of Kubernetes whose specs have the need.
-    pub since: u32,
+    #[serde(rename = "since")]
+    pub min_minor_version: u32,
     /// Where the need is checked.
     pub scope: Scope,
     /// Steps that prepare the check, or verify its prerequisites. If one fails, the need stays unchecked.
-    pub given: Vec<Step>,
+    #[serde(rename = "given")]
+    pub setup_steps: Vec<Step>,
     /// Steps that fail if the need is unmet.
-    pub expect: Vec<Step>,
+    #[serde(rename = "expect")]
+    pub check_steps: Vec<Step>,
 }
 
 /// When a run trusts the result of a `doctor` check.
@@ -109,9 +120,9 @@ pub enum Scope {
     /// At the API server.
     #[default]
     Api,
-    /// With the pod on one node. The outcome holds for the cluster.
+    /// In a test pod on a single node, whose outcome stands for the whole cluster.
     OneNode,
-    /// With the pod on each node.
+    /// In a test pod on each node.
     EachNode,
 }
 
@@ -138,15 +149,18 @@ pub struct Pattern {
 #[serde(default)]
 pub struct UnmetNeed {
     /// The [`Need::id`].
-    pub kind: String,
+    #[serde(rename = "kind")]
+    pub need_id: String,
     /// The evidence that the need is unmet.
     pub proof: String,
     /// The affected nodes; empty if the fault is not specific to nodes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<String>,
-    /// Names that the fault added to a spec's objects. A failure matches if its message contains one.
+    /// The names of containers, labels, and the like that admission control injected into a spec's objects. A failure
+    /// is attributed to this need if its message contains one of them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub names: Vec<String>,
+    #[serde(rename = "names")]
+    pub injected_names: Vec<String>,
 }
 
 /// A checkup: the result of checking a cluster against the table of needs.
@@ -160,7 +174,8 @@ pub struct Checkup {
     /// The needs that were not met.
     pub unmet: Vec<UnmetNeed>,
     /// Why other needs could not be checked, by their ids.
-    pub untried: BTreeMap<String, String>,
+    #[serde(rename = "untried")]
+    pub unchecked: BTreeMap<String, String>,
 }
 
 impl Pattern {
@@ -186,7 +201,7 @@ impl Need {
     /// Whether the spec with this name cannot pass without the need.
     #[must_use]
     pub fn is_needed_by(&self, spec: &str) -> bool {
-        !self.only_explains && self.specs.is_match(spec) && !self.unless.is_match(spec)
+        !self.only_explains && self.specs.is_match(spec) && !self.exempt_specs.is_match(spec)
     }
 }
 
@@ -196,13 +211,13 @@ impl UnmetNeed {
     pub fn new(id: &str, proof: &str) -> Self {
         let line = Vec::from_iter(proof.split_whitespace()).join(" ");
         let proof = shorten(&sanitize_line(&line), MAX_PROOF_CHARS).into_owned();
-        Self { kind: id.to_owned(), proof, ..Self::default() }
+        Self { need_id: id.to_owned(), proof, ..Self::default() }
     }
 
     /// The need's row of the table; `None` if only a newer version has it.
     #[must_use]
     pub fn need(&self) -> Option<&'static Need> {
-        NEEDS.iter().find(|need| need.id == self.kind)
+        NEEDS.iter().find(|need| need.id == self.need_id)
     }
 }
 
@@ -210,8 +225,8 @@ fn parse<T: serde::de::DeserializeOwned>(yaml: &str) -> T {
     serde_saphyr::from_str(yaml).expect("a test reads the table")
 }
 
-/// A row with the key `each` stands for one need per entry. The entry's key replaces `$EACH`, and its value has more
-/// keys for the row.
+/// Expands a template row into one row per entry of its `each` map. In each copy, `$EACH` is replaced by the entry's
+/// key, and the entry's value supplies additional fields. Other rows are returned unchanged.
 fn expand(mut row: Value) -> Vec<Value> {
     let Some(Value::Object(each)) = row.as_object_mut().and_then(|row| row.remove("each")) else {
         return vec![row];

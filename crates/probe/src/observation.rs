@@ -17,7 +17,7 @@ pub enum Check {
     Create,
     /// A pod gets a node.
     Schedule,
-    /// The controller that `to` names does its work.
+    /// A controller does its work. [`CheckPath::to`] names the kind of object that it manages.
     Controller,
     /// The Service of a node's pods gets its endpoints.
     Endpoints,
@@ -35,7 +35,7 @@ pub enum Check {
     Proxy,
     /// A pod reaches another one.
     Tcp,
-    /// A pod reaches another one with full packets.
+    /// A pod reaches another one with full-size packets, which reveals MTU problems.
     Large,
     /// A pod reaches another one over UDP.
     Udp,
@@ -45,7 +45,7 @@ pub enum Check {
     ServiceUdp,
     /// A pod reaches itself through a Service.
     Hairpin,
-    /// A pod reaches a node port of the node `to`.
+    /// A pod reaches a node port on the destination node.
     NodePort,
     /// A pod reaches the API server through the Service `kubernetes`.
     ApiService,
@@ -60,7 +60,8 @@ pub enum Check {
     /// A pod queries the cluster's DNS Service directly, bypassing its resolver settings. Only used to explain other
     /// failed checks.
     DnsService,
-    /// A pod queries the DNS server on the node or at the address `to`. Only used to explain other failed checks.
+    /// A pod queries one DNS server, whose node or address is in [`CheckPath::to`]. Only used to explain other failed
+    /// checks.
     DnsServer,
     /// A pod prints its resolver settings. Only used to explain other failed checks.
     Resolver,
@@ -68,7 +69,8 @@ pub enum Check {
 
 /// An IP family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Family {
+#[serde(rename = "Family")]
+pub enum IpFamily {
     /// Version 4.
     IPv4,
     /// Version 6.
@@ -77,7 +79,8 @@ pub enum Family {
 
 /// Identifies a check by its kind, source, destination, and IP family.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Path {
+#[serde(rename = "Path")]
+pub struct CheckPath {
     /// The kind of check.
     pub check: Check,
     /// The node of the pod that runs the check; empty if no pod does.
@@ -88,7 +91,7 @@ pub struct Path {
     pub to: String,
     /// The IP family, if it is the cluster's secondary one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub second: Option<Family>,
+    pub second: Option<IpFamily>,
 }
 
 /// How a check went.
@@ -110,7 +113,7 @@ pub enum Outcome {
 pub struct Observation {
     /// The check and its location.
     #[serde(flatten)]
-    pub path: Path,
+    pub path: CheckPath,
     /// How the check went.
     pub outcome: Outcome,
     /// The check's latest output or error message, on one line.
@@ -134,8 +137,8 @@ impl Check {
         matches!(self, Self::Kubelet | Self::DnsService | Self::DnsServer | Self::Resolver)
     }
 
-    /// Whether the check fails until a cluster component has reacted to a new object, which load delays. Other checks
-    /// either work from the start, or fail with an explicit reason.
+    /// Whether the check can only pass after a cluster component, such as kube-proxy, has reacted to a new object. Load
+    /// can delay such a check. Other checks either work from the start, or fail with an explicit reason.
     pub(crate) fn waits_for_cluster(self) -> bool {
         let is_dns = matches!(
             self,
@@ -146,13 +149,13 @@ impl Check {
     }
 }
 
-impl Family {
+impl IpFamily {
     pub(crate) fn from_ip(address: IpAddr) -> Self {
         if address.is_ipv4() { Self::IPv4 } else { Self::IPv6 }
     }
 }
 
-impl Path {
+impl CheckPath {
     /// A check that is not run from a pod. `to` may be empty.
     #[must_use]
     pub fn at(check: Check, to: &str) -> Self {
@@ -163,8 +166,9 @@ impl Path {
 impl Observations {
     /// The observations of a probe that could not start.
     #[must_use]
-    pub fn none(reason: String) -> Self {
-        let path = Path::at(Check::Setup, "");
+    #[doc(hidden)]
+    pub fn not_started(reason: String) -> Self {
+        let path = CheckPath::at(Check::Setup, "");
         let checks = vec![Observation { path, outcome: Outcome::Skipped, said: reason }];
         Self { nodes: Vec::new(), checks }
     }
@@ -174,7 +178,7 @@ impl Observations {
         &self,
         check: Check,
         outcome: Outcome,
-        matches: impl Fn(&Path) -> bool,
+        matches: impl Fn(&CheckPath) -> bool,
     ) -> Option<&Observation> {
         let mut results = self.checks.iter();
         results.find(|result| {

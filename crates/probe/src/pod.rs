@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use serde_json::Value;
 
-use crate::state::{ContainerWaitReason, SANDBOX_RETRY, is_node_full, json_items, json_str};
+use crate::state::{ContainerWaitReason, SANDBOX_RETRY_REASON, is_node_full, json_items, json_str};
 
 /// How many failed starts make a pod stuck. A single one also happens in healthy clusters.
 const MIN_FAILED_STARTS: u64 = 2;
@@ -34,7 +34,8 @@ pub(crate) fn reason_and_message(status: &Value) -> String {
 /// The events of a pod that have this reason.
 fn events_of<'a>(pod: &Value, events: &'a [Value], reason: &str) -> Vec<&'a Value> {
     let is_about_pod = |event: &&Value| event["involvedObject"]["name"] == pod["metadata"]["name"];
-    // Messages that start with "Error" duplicate other events. The kubelet's pull rate limit is not a fault.
+    // Ignore messages that start with "Error: ", which duplicate other events. Also ignore the kubelet's pull rate
+    // limit ("QPS exceeded"), which is not a fault.
     let is_relevant = |event: &&Value| {
         let message = json_str(&event["message"]);
         !message.starts_with("Error: ") && !message.contains("QPS exceeded")
@@ -90,7 +91,7 @@ impl PodStartState {
             if is_creating_sandbox { "FailedCreatePodSandBox" } else { "Failed" },
         );
         let retries = if is_creating_sandbox {
-            occurrence_count(&events_of(pod, events, SANDBOX_RETRY))
+            occurrence_count(&events_of(pod, events, SANDBOX_RETRY_REASON))
         } else {
             0
         };

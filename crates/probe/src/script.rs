@@ -8,8 +8,8 @@ use crate::observation::NO_ANSWER;
 /// The message prefix for a DNS server that answers, but not with the expected address.
 pub(crate) const WRONG_ANSWER: &str = "wrong answer";
 
-/// The script's helper functions. Each check prints one line: its number, exit status, and output. The large header
-/// fills several packets of any usual size.
+/// The script's helper functions. `t` runs one check, and prints a line with its number, exit status, and output.
+/// `large` adds a header that fills several packets at any usual MTU. `$W` is the timeout in seconds.
 const SHELL_FUNCTIONS: &str = r#"set -f
 t() { n=$1; shift; o=$("$@" 2>&1); s=$?; set -- $o; printf '%s %s %.200s\n' $n $s "$*"; }
 get() { curl -gksS --noproxy '*' -m $W "$@"; }
@@ -36,7 +36,7 @@ pub(crate) enum CommandResult {
 }
 
 impl Command {
-    /// Asks a pod for its name.
+    /// Sends an HTTP request to a probe pod, which must answer with its name.
     pub(crate) fn tcp(to: SocketAddr, pod: String) -> Self {
         Self { line: format!("get 'http://{to}/'"), expected: Some(pod) }
     }
@@ -49,12 +49,12 @@ impl Command {
         Self { line: format!("udp {} {}", to.ip(), to.port()), expected: Some(pod) }
     }
 
-    /// Calls the API server. Any answer will do, also a refusal.
+    /// Calls the API server. Any HTTP response passes, even an error.
     pub(crate) fn call_api_server(to: SocketAddr) -> Self {
         Self { line: format!("get -o /dev/null 'https://{to}/livez'"), expected: None }
     }
 
-    /// Looks up a name, and expects this address. `question` is the name with options of `dig`.
+    /// Looks up a name, and expects this address. `question` is the name, plus any `dig` options.
     pub(crate) fn look_up(question: &str, address: IpAddr) -> Self {
         let record = if address.is_ipv4() { "A" } else { "AAAA" };
         Self { line: format!("ask {question} {record}"), expected: Some(address.to_string()) }

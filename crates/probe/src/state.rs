@@ -5,7 +5,7 @@ use serde_json::Value;
 /// The reason of the event for each new attempt to replace a broken sandbox. If the runtime cannot delete that sandbox,
 /// only this event repeats, and the original failure is reported once.
 #[doc(hidden)]
-pub const SANDBOX_RETRY: &str = "SandboxChanged";
+pub const SANDBOX_RETRY_REASON: &str = "SandboxChanged";
 
 /// Why a container waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use crate::fault::Fault;
 use crate::needs::{Need, UnmetNeed};
 
-/// The maximum factor by which a slow cluster extends the time for which a check has to fail.
-const MAX_STRETCH: u32 = 3;
+/// On a slow cluster, a check must fail for longer before it counts, but at most by this factor.
+const MAX_SLOW_CLUSTER_FACTOR: u32 = 3;
 
 /// The problems that a probe currently suspects, including proven ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,7 +18,8 @@ const MAX_STRETCH: u32 = 3;
 pub struct Suspicions {
     /// When the suspicions were last confirmed or withdrawn, in milliseconds since 1970; `None` if there never were
     /// any.
-    pub at: Option<u64>,
+    #[serde(rename = "at")]
+    pub updated_at: Option<u64>,
     /// Suspected faults of pods, nodes, and the network.
     pub faults: Vec<Suspicion<Fault>>,
     /// Other requirements of specs that are suspected to be unmet.
@@ -41,7 +42,7 @@ pub struct Suspicion<T> {
 /// A problem that one part of the probe can find.
 pub trait Problem: Clone {
     /// The suspicions of this type.
-    fn list(suspicions: &mut Suspicions) -> &mut Vec<Suspicion<Self>>;
+    fn list_in(suspicions: &mut Suspicions) -> &mut Vec<Suspicion<Self>>;
 
     /// Whether the same thing is broken on at least one of the same nodes.
     fn overlaps(&self, other: &Self) -> bool;
@@ -51,7 +52,7 @@ pub trait Problem: Clone {
 }
 
 impl Problem for Fault {
-    fn list(suspicions: &mut Suspicions) -> &mut Vec<Suspicion<Self>> {
+    fn list_in(suspicions: &mut Suspicions) -> &mut Vec<Suspicion<Self>> {
         &mut suspicions.faults
     }
 
@@ -65,16 +66,16 @@ impl Problem for Fault {
 }
 
 impl Problem for UnmetNeed {
-    fn list(suspicions: &mut Suspicions) -> &mut Vec<Suspicion<Self>> {
+    fn list_in(suspicions: &mut Suspicions) -> &mut Vec<Suspicion<Self>> {
         &mut suspicions.unmet
     }
 
     fn overlaps(&self, other: &Self) -> bool {
-        self.kind == other.kind && share_a_node(&self.nodes, &other.nodes)
+        self.need_id == other.need_id && share_a_node(&self.nodes, &other.nodes)
     }
 
     fn has_same_extent(&self, other: &Self) -> bool {
-        self.kind == other.kind && self.nodes == other.nodes
+        self.need_id == other.need_id && self.nodes == other.nodes
     }
 }
 
@@ -86,19 +87,19 @@ fn share_a_node(left: &[String], right: &[String]) -> bool {
 /// How sure a probe is that a check fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Certainty {
-    /// The check has failed for half of the time that proves it.
+    /// The check has been failing for half as long as [`Self::Proven`] requires.
     Suspected,
     /// The check has failed for longer than load can explain.
     Proven,
 }
 
 impl Certainty {
-    /// How long a check must keep failing to reach this certainty. For a check that waits for a cluster component, such
-    /// as kube-proxy, `pod_start` is the start-up time of the probe's first pod: load that delays the kubelet delays
-    /// other components as well.
+    /// How long a check must keep failing to reach this certainty. The time grows with `pod_start`, the start-up time
+    /// of the probe's first pod, because load that delays the kubelet also delays components such as kube-proxy.
     #[must_use]
     pub fn required_failure_time(self, base_threshold: Duration, pod_start: Duration) -> Duration {
-        let time_to_prove = (2 * pod_start).clamp(base_threshold, MAX_STRETCH * base_threshold);
+        let time_to_prove =
+            (2 * pod_start).clamp(base_threshold, MAX_SLOW_CLUSTER_FACTOR * base_threshold);
         match self {
             Self::Suspected => time_to_prove / 2,
             Self::Proven => time_to_prove,
@@ -116,9 +117,9 @@ impl Suspicions {
     /// Replaces the suspicions of one type. Those that continue keep their start time.
     pub fn replace<T: Problem>(&mut self, problems: Vec<T>, now: u64) {
         if !(self.is_empty() && problems.is_empty()) {
-            self.at = Some(now);
+            self.updated_at = Some(now);
         }
-        let list = T::list(self);
+        let list = T::list_in(self);
         let suspicions = problems.into_iter().map(|problem| {
             let earlier = list.iter().find(|earlier| earlier.problem.overlaps(&problem));
             Suspicion { since: earlier.map_or(Some(now), |earlier| earlier.since), problem }
@@ -153,9 +154,9 @@ pub fn describe_spec_blocker<'a>(
     faults: impl IntoIterator<Item = &'a Fault>,
     unmet: impl IntoIterator<Item = &'static Need>,
 ) -> Option<&'a str> {
-    let fault = faults.into_iter().find(|fault| fault.breaks(spec) == Some(true));
+    let fault = faults.into_iter().find(|fault| fault.breaks_spec(spec) == Some(true));
     let need = || unmet.into_iter().find(|need| need.is_needed_by(spec));
-    fault.map(|fault| fault.what.as_str()).or_else(|| Some(need()?.fault.as_str()))
+    fault.map(|fault| fault.what.as_str()).or_else(|| Some(need()?.fault_description.as_str()))
 }
 
 #[cfg(test)]
@@ -167,7 +168,7 @@ mod tests {
         let [early, late] = ["host-ports", "webhooks"].map(|kind| UnmetNeed::new(kind, ""));
         let mut suspicions = Suspicions::default();
         suspicions.replace(Vec::<UnmetNeed>::new(), 5);
-        assert_eq!(suspicions.at, None);
+        assert_eq!(suspicions.updated_at, None);
         suspicions.replace(vec![early.clone()], 10);
         suspicions.replace(vec![early.clone(), late.clone()], 900);
         let mut suspicions: Suspicions =

@@ -1,6 +1,6 @@
 //! Tests of the probe's decisions.
 
 mod admission;
-mod board;
 mod needs;
 mod recorded;
+mod simulated;

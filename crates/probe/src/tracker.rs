@@ -1,6 +1,6 @@
 //! Tracks a cluster probe in progress. The probe runs a client pod and a server pod on some nodes, to check pod
 //! start-up, networking, and DNS. This module records for how long each check has failed, and chooses the next checks.
-//! A [`Path`] identifies a check by its kind, source node, and destination node.
+//! A [`CheckPath`] identifies a check by its kind, source node, and destination node.
 
 mod plan;
 
@@ -13,18 +13,20 @@ use serde_json::Value;
 
 use crate::diagnose::diagnose;
 use crate::fault::Fault;
-use crate::observation::{Check, NO_ANSWER, Observation, Observations, Outcome, Path};
+use crate::observation::{Check, CheckPath, NO_ANSWER, Observation, Observations, Outcome};
 use crate::pod::{PodStartState, readiness_failure_message, reason_and_message};
 use crate::script::{Command, CommandResult, build_script, parse_results};
-use crate::site::{ProbeTopology, Role, Service};
 use crate::state::{json_items, status_condition};
 use crate::suspicion::Certainty;
+use crate::topology::{ProbePodRole, ProbeTopology, Service};
 use plan::Pods;
 
-/// The maximum time that counts between two API server responses. Any excess is attributed to a slow cluster.
+/// The most time that one API server response adds to the probe's clock. A longer gap means that the cluster is slow,
+/// which must not count against failing checks.
 const MAX_TICK: Duration = Duration::from_secs(2);
 
-/// The maximum timeout of a command. The timeout starts at one second, because a new Service takes a moment.
+/// The maximum timeout of a command. Timeouts start at one second and then grow, so that a check of a Service that is
+/// not ready yet is retried quickly.
 const MAX_TIMEOUT_SECS: u64 = 5;
 
 /// The maximum timeout of a command on a node whose client pod is too slow to answer its own request.
@@ -40,13 +42,14 @@ pub struct CheckTracker {
     topology: ProbeTopology,
     /// How long a check has to keep failing to count as failed.
     failure_threshold: Duration,
-    /// The time during which the API server has answered.
+    /// The probe's clock, which advances only while the API server answers. See [`Self::tick`].
     age: Duration,
     /// The value of `age` when pods first ran on a node, or were first found to be stuck.
     pod_start: Option<Duration>,
-    /// The minimum command timeout in seconds, by the index of each node whose client failed to answer its own request.
+    /// Longer command timeouts in seconds, by node index, for client pods that were too slow to answer even a request
+    /// to themselves.
     slow_client_timeouts: BTreeMap<usize, u64>,
-    entries: BTreeMap<Path, Entry>,
+    entries: BTreeMap<CheckPath, Entry>,
     /// The nodes whose pods run, by index.
     running: BTreeMap<usize, Pods>,
     /// The nodes whose pods are known to serve requests.
@@ -59,21 +62,21 @@ struct Entry {
     message: String,
     /// For how long the check has failed.
     failing_for: Duration,
-    /// Whether the check fails right now, so that time counts against it.
+    /// Whether [`CheckTracker::tick`] adds to `failing_for`.
     is_failing: bool,
 }
 
 /// A batch of checks that a client pod runs concurrently.
 #[derive(Debug)]
-pub struct Round {
+pub struct CheckRound {
     node: usize,
-    paths: Vec<Path>,
+    paths: Vec<CheckPath>,
     /// One command for each path, and then the client's request to itself.
     commands: Vec<Command>,
     timeout_secs: u64,
 }
 
-impl Round {
+impl CheckRound {
     /// The script for `sh -c`. Pass its output to [`CheckTracker::record_round_output`].
     #[must_use]
     pub fn script(&self) -> String {
@@ -99,26 +102,34 @@ impl CheckTracker {
     }
 
     /// Notes that a check has worked. No later failure changes that.
-    pub fn pass(&mut self, path: Path) {
+    pub fn pass(&mut self, path: CheckPath) {
         self.set(path, Outcome::Passed, "", false);
     }
 
     /// Notes that a check cannot be tried.
-    pub fn skip(&mut self, path: Path, reason: &str) {
+    pub fn skip(&mut self, path: CheckPath, reason: &str) {
         self.set(path, Outcome::Skipped, reason, false);
     }
 
     /// Notes that a check has not worked yet, and may only be slow.
-    pub fn wait(&mut self, path: Path, message: &str) {
+    #[doc(hidden)]
+    pub fn mark_pending(&mut self, path: CheckPath, message: &str) {
         self.set(path, Outcome::Open, message, false);
     }
 
     /// Notes that a check fails, until further notice. `message` is `None` if it got no answer.
-    pub fn fail(&mut self, path: Path, message: Option<&str>) {
+    pub fn fail(&mut self, path: CheckPath, message: Option<&str>) {
         self.set(path, Outcome::Open, message.unwrap_or(NO_ANSWER), true);
     }
 
-    fn set(&mut self, path: Path, outcome: Outcome, message: &str, is_failing: bool) -> &mut Entry {
+    /// Updates a check's entry, unless the check has already passed. `Outcome::Open` means that it is still undecided.
+    fn set(
+        &mut self,
+        path: CheckPath,
+        outcome: Outcome,
+        message: &str,
+        is_failing: bool,
+    ) -> &mut Entry {
         let new =
             || Entry { outcome, message: String::new(), failing_for: Duration::ZERO, is_failing };
         let entry = self.entries.entry(path).or_insert_with(new);
@@ -140,11 +151,11 @@ impl CheckTracker {
 
     /// The current outcome of a check.
     #[must_use]
-    pub fn outcome(&self, path: &Path) -> Outcome {
+    pub fn outcome(&self, path: &CheckPath) -> Outcome {
         self.outcome_with(path, Certainty::Proven)
     }
 
-    fn outcome_with(&self, path: &Path, certainty: Certainty) -> Outcome {
+    fn outcome_with(&self, path: &CheckPath, certainty: Certainty) -> Outcome {
         let pod_start = self.pod_start.unwrap_or(self.age);
         let pod_start = if path.check.waits_for_cluster() { pod_start } else { Duration::ZERO };
         let needed = certainty.required_failure_time(self.failure_threshold, pod_start);
@@ -157,26 +168,28 @@ impl CheckTracker {
         }
     }
 
-    /// Updates the start and readiness checks from the probe's pods, their events, and the nodes on which they do not
-    /// run yet.
-    pub fn see_pods(&mut self, pods: &Value, events: &Value, nodes: &[Value]) {
+    /// Updates the start and readiness checks from the probe's pods and their events. `nodes` has the Node objects on
+    /// which the pods are not running yet.
+    #[doc(hidden)]
+    pub fn update_from_pods(&mut self, pods: &Value, events: &Value, nodes: &[Value]) {
         for index in 0..self.topology.nodes.len() {
             if let [Some(client), Some(server)] =
-                Role::ALL.map(|role| find_by_name(pods, &role.pod(index)))
+                ProbePodRole::ALL.map(|role| find_by_name(pods, &role.pod(index)))
             {
                 self.update_node(index, [client, server], json_items(&events["items"]), nodes);
             }
         }
     }
 
+    /// Updates one node's start and readiness checks from its client and server pods.
     fn update_node(&mut self, index: usize, pods: [&Value; 2], events: &[Value], nodes: &[Value]) {
         let name = self.topology.nodes[index].name.clone();
-        let path = |check| Path::at(check, &name);
+        let path = |check| CheckPath::at(check, &name);
         let node = nodes.iter().find(|node| node["metadata"]["name"] == name.as_str());
         let not_ready = node
             .map(|node| status_condition(node, "Ready"))
             .filter(|ready| !ready.is_null() && ready["status"] != "True");
-        let stuck = match (pods.map(|pod| PodStartState::from_pod(pod, events)), not_ready) {
+        let stuck_reason = match (pods.map(|pod| PodStartState::from_pod(pod, events)), not_ready) {
             ([PodStartState::Running(_), PodStartState::Running(server)], _) => {
                 self.pass(path(Check::Start));
                 self.mark_running(index, server);
@@ -189,7 +202,7 @@ impl CheckTracker {
                 return match unready.filter_map(|pod| readiness_failure_message(pod, events)).next()
                 {
                     Some(message) => self.fail(path(Check::Ready), Some(&message)),
-                    None => self.wait(path(Check::Ready), ""),
+                    None => self.mark_pending(path(Check::Ready), ""),
                 };
             }
             ([PodStartState::NodeFull(message), _] | [_, PodStartState::NodeFull(message)], _) => {
@@ -208,7 +221,7 @@ impl CheckTracker {
         };
         self.pod_start.get_or_insert(self.age);
         // Count the failure from the start of the probe, not from when the kubelet reported it.
-        self.set(path(Check::Start), Outcome::Open, &stuck, false).failing_for = self.age;
+        self.set(path(Check::Start), Outcome::Open, &stuck_reason, false).failing_for = self.age;
     }
 
     fn mark_running(&mut self, index: usize, server: Vec<IpAddr>) {
@@ -219,28 +232,30 @@ impl CheckTracker {
         self.running.insert(index, Pods { server, has_endpoints: false });
         let node = self.topology.nodes[index].clone();
         for check in [Check::Exec, Check::Logs, Check::Proxy] {
-            self.wait(Path::at(check, &node.name), "");
+            self.mark_pending(CheckPath::at(check, &node.name), "");
         }
         match &node.service {
-            Ok(_) => self.wait(Path::at(Check::Endpoints, &node.name), ""),
-            Err(reason) => self.skip(Path::at(Check::Service, &node.name), reason),
+            Ok(_) => self.mark_pending(CheckPath::at(Check::Endpoints, &node.name), ""),
+            Err(reason) => self.skip(CheckPath::at(Check::Service, &node.name), reason),
         }
     }
 
     /// Updates the scheduling check from a pod list. `name` is the pod that kube-scheduler has to place.
-    pub fn see_scheduling(&mut self, pods: &Value, name: &str) {
+    #[doc(hidden)]
+    pub fn update_scheduling_check(&mut self, pods: &Value, name: &str) {
         let Some(pod) = find_by_name(pods, name) else { return };
-        let path = Path::at(Check::Schedule, "");
+        let path = CheckPath::at(Check::Schedule, "");
         match status_condition(pod, "PodScheduled") {
             _ if pod["spec"]["nodeName"].is_string() => self.pass(path),
             Value::Null => self.fail(path, Some("nothing happens to a new pod")),
             // The scheduler works, and may find capacity later.
-            refusal => self.wait(path, &reason_and_message(refusal)),
+            refusal => self.mark_pending(path, &reason_and_message(refusal)),
         }
     }
 
     /// Updates the endpoint checks from a list of EndpointSlices.
-    pub fn see_endpoints(&mut self, slices: &Value) {
+    #[doc(hidden)]
+    pub fn update_endpoint_checks(&mut self, slices: &Value) {
         for index in Vec::from_iter(self.running.keys().copied()) {
             let node = &self.topology.nodes[index];
             let Ok(service) = &node.service else { continue };
@@ -249,10 +264,10 @@ impl CheckTracker {
             };
             let slices = json_items(&slices["items"]).iter().filter(belongs_to_service);
             let endpoints: usize = slices.map(|slice| json_items(&slice["endpoints"]).len()).sum();
-            let path = Path::at(Check::Endpoints, &node.name);
+            let path = CheckPath::at(Check::Endpoints, &node.name);
             let Some(pods) = self.running.get_mut(&index) else { continue };
             let families = service.addresses.len().min(pods.server.len());
-            pods.has_endpoints |= endpoints >= Role::ALL.len() * families;
+            pods.has_endpoints |= endpoints >= ProbePodRole::ALL.len() * families;
             if pods.has_endpoints {
                 self.pass(path)
             } else {
@@ -269,7 +284,8 @@ impl CheckTracker {
 
     /// The next checks for the client on a node; `None` if there are none at the moment.
     #[must_use]
-    pub fn round(&self, node: usize) -> Option<Round> {
+    #[doc(hidden)]
+    pub fn next_round(&self, node: usize) -> Option<CheckRound> {
         let mut planned = plan::runnable_checks(&self.topology, &self.running, node);
         planned.retain(|(path, _)| matches!(self.outcome(path), Outcome::Open | Outcome::Failed));
         if planned.iter().all(|(path, _)| path.check.is_diagnostic_only()) {
@@ -281,14 +297,15 @@ impl CheckTracker {
         commands.push(plan::self_check(node));
         let min_timeout = self.slow_client_timeouts.get(&node).copied().unwrap_or_default();
         let timeout_secs = (1 + failing / 2).min(MAX_TIMEOUT_SECS).max(min_timeout);
-        Some(Round { node, paths, commands, timeout_secs })
+        Some(CheckRound { node, paths, commands, timeout_secs })
     }
 
     /// Records the output of a round, which ended `elapsed` after the previous one.
     #[doc(hidden)]
-    pub fn record_round_output(&mut self, round: Round, output: &str, elapsed: Duration) {
+    pub fn record_round_output(&mut self, round: CheckRound, output: &str, elapsed: Duration) {
         let mut answers = parse_results(&round.commands, output);
-        // A client that is too slow to answer itself proves nothing about others.
+        // If the client cannot even reach itself in time, it is overloaded, and its failures to reach other pods do not
+        // count.
         let is_responsive = matches!(answers.pop().flatten(), Some(CommandResult::Passed(_)));
         if is_responsive {
             self.serving.insert(self.topology.nodes[round.node].name.clone());
@@ -298,7 +315,7 @@ impl CheckTracker {
         }
         let step = elapsed.min(Duration::from_secs(round.timeout_secs) + MAX_TICK);
         for (path, answer) in round.paths.into_iter().zip(answers) {
-            let is_served = path.check.is_diagnostic_only()
+            let destination_is_up = path.check.is_diagnostic_only()
                 || path.to.is_empty()
                 || self.serving.contains(&path.to);
             match answer {
@@ -306,20 +323,21 @@ impl CheckTracker {
                     self.set(path, Outcome::Open, &message, false).outcome = Outcome::Passed;
                 }
                 Some(CommandResult::Unavailable(message)) => self.skip(path, &message),
-                Some(CommandResult::Failed(message)) if is_responsive && is_served => {
+                Some(CommandResult::Failed(message)) if is_responsive && destination_is_up => {
                     self.set(path, Outcome::Open, &message, false).failing_for += step;
                 }
-                Some(CommandResult::Failed(message)) => self.wait(path, &message),
+                Some(CommandResult::Failed(message)) => self.mark_pending(path, &message),
                 None => {}
             }
         }
     }
 
-    /// Whether more time would change nothing.
+    /// Whether all checks that matter are decided, so that the probe can end.
     #[must_use]
     pub fn is_settled(&self) -> bool {
         let observations = self.observations();
-        let is_down = |node: &str| self.outcome(&Path::at(Check::Kubelet, node)) == Outcome::Failed;
+        let is_down =
+            |node: &str| self.outcome(&CheckPath::at(Check::Kubelet, node)) == Outcome::Failed;
         !observations.checks.iter().any(|Observation { path, outcome, .. }| {
             let is_explained = path.check == Check::Start && is_down(&path.to);
             *outcome == Outcome::Open && !path.check.is_diagnostic_only() && !is_explained
@@ -342,14 +360,14 @@ impl CheckTracker {
     }
 
     fn observations_with(&self, certainty: Certainty) -> Observations {
-        let mut paths: BTreeSet<Path> = self.entries.keys().cloned().collect();
+        let mut paths: BTreeSet<CheckPath> = self.entries.keys().cloned().collect();
         for (index, node) in self.topology.nodes.iter().enumerate() {
-            if self.outcome(&Path::at(Check::Exec, &node.name)) == Outcome::Passed {
+            if self.outcome(&CheckPath::at(Check::Exec, &node.name)) == Outcome::Passed {
                 let planned = plan::runnable_checks(&self.topology, &self.running, index);
                 paths.extend(planned.into_iter().map(|(path, _)| path));
             }
         }
-        let observe = |path: Path| Observation {
+        let observe = |path: CheckPath| Observation {
             outcome: self.outcome_with(&path, certainty),
             said: self.entries.get(&path).map(|entry| entry.message.clone()).unwrap_or_default(),
             path,

@@ -29,15 +29,15 @@ const CENTRAL_HEADER: HeaderLayout = HeaderLayout { size: 46, length_offsets: &[
 /// in messages. Returns false if the file is not an archive.
 ///
 /// # Errors
-/// When it is damaged, refused, or too large.
-pub fn archive_files(
+/// If the archive is damaged, has an unsafe entry, or is too large.
+pub fn visit_archive_files(
     file: File,
     display_path: &str,
     visit_file: &mut dyn FnMut(&str, &mut dyn Read),
 ) -> Result<bool, InputError> {
     let mut magic = [0; 4];
     if file.read_exact_at(&mut magic, 0).is_err() || !ZIP_SIGNATURES.contains(&&magic) {
-        return input::archive_files(BufReader::new(file), display_path, visit_file);
+        return input::visit_archive_files(BufReader::new(file), display_path, visit_file);
     }
     let path = || display_path.to_owned();
     let corrupt_error = |source| InputError::Archive { path: path(), source };
@@ -48,7 +48,7 @@ pub fn archive_files(
     let mut zip =
         ZipArchive::new(BufReader::new(&file)).map_err(|error| corrupt_error(error.into()))?;
     let (count, mut bytes) = (zip.len(), 0_u64);
-    let mut end_of_index = zip.central_directory_start();
+    let mut central_directory_end = zip.central_directory_start();
     for index in 0..count {
         let entry = zip.by_index(index).map_err(|error| corrupt_error(error.into()))?;
         bytes = bytes.saturating_add(entry.size());
@@ -62,14 +62,17 @@ pub fn archive_files(
             let entry = shorten(entry.name(), 120).into_owned();
             return Err(InputError::Entry { path: path(), entry, fault: EntryFault::Path });
         };
-        let (listed, next) =
+        let (central_name, header_end) =
             name_at(&file, entry.central_header_start(), CENTRAL_HEADER).map_err(corrupt_error)?;
-        end_of_index = end_of_index.max(next);
-        if listed != name_at(&file, entry.header_start(), LOCAL_HEADER).map_err(corrupt_error)?.0 {
+        central_directory_end = central_directory_end.max(header_end);
+        if central_name
+            != name_at(&file, entry.header_start(), LOCAL_HEADER).map_err(corrupt_error)?.0
+        {
             return Err(corrupt_error(io::Error::other("a file has another name in its index")));
         }
         if entry.is_file() {
-            // One byte more, so that the end is reached, where the checksum is compared.
+            // Allow one byte more than the declared size. The zip reader verifies the checksum only when a read hits
+            // the end of the entry, and the extra byte also exposes an oversized entry.
             let max_bytes = entry.size() + 1;
             let mut content = entry.take(max_bytes);
             visit_file(&name, &mut content);
@@ -81,14 +84,14 @@ pub fn archive_files(
             }
         }
     }
-    if file.read_exact_at(&mut magic, end_of_index).is_ok() && magic == *b"PK\x01\x02" {
+    if file.read_exact_at(&mut magic, central_directory_end).is_ok() && magic == *b"PK\x01\x02" {
         return Err(corrupt_error(io::Error::other("its index has more files than it says")));
     }
     Ok(true)
 }
 
-/// The name in the zip header at an offset, and the end of that header. No checksum covers names, but each is stored
-/// twice, so the copies can be compared.
+/// Returns the file name in the zip header at `start`, and the offset at which that header ends. No checksum covers
+/// names, so the caller compares the names in the local and central headers to detect corruption.
 fn name_at(file: &File, start: u64, header: HeaderLayout) -> io::Result<(Vec<u8>, u64)> {
     let mut fixed = vec![0; header.size.into()];
     file.read_exact_at(&mut fixed, start)?;

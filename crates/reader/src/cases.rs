@@ -1,41 +1,43 @@
-//! Converts the cases in result files to tests: normalizes names, merges retries, and marks failures that only repeat
-//! another one.
+//! Converts the cases in result files to tests: normalizes names, merges retries, and marks derived failures, such as a
+//! Go test that failed only because its subtest did.
 
 use std::collections::BTreeMap;
 use std::mem::replace;
 
-use multibeam_conformance::junit::{is_spec, required_name};
+use multibeam_conformance::junit::{conformance_name, is_spec};
 use multibeam_ginkgo::report::SuiteHeader;
 use multibeam_model::Timestamp;
-use multibeam_model::spec_text::{TestKey, without_lists};
+use multibeam_model::spec_text::{TestKey, without_ginkgo_suffixes};
 
 use crate::end::ReportedRunStatus;
 use crate::error::{FileError, Warning};
 use crate::limits::{MAX_RUN_CASES, MAX_TOTAL_CASE_BYTES};
-use crate::model::{Role, Test};
+use crate::model::{Test, TestRole};
 use crate::outcome::Outcome;
-use crate::roster::Roster;
+use crate::roster::SpecRoster;
 
-/// How many cases may lie between the end of a subtest and the end of its parent.
+/// How many recent cases [`FileResults::fill_missing_messages`] searches for the subtests of a parent test.
 const MAX_LOOKBACK: usize = 1000;
 
 /// The results in one file, as far as it could be read.
 #[derive(Debug, Default)]
 pub(crate) struct FileResults {
-    /// Each case with its retry scope: a number that identifies its suite and class.
+    /// Each case, with a number that identifies its suite and class. Cases with the same name and number are attempts
+    /// of one test. Cases with `None` are never merged.
     cases: Vec<(Test, Option<usize>)>,
-    /// The run's number of cases and their bytes so far, for the limits.
+    /// The number of cases in the whole run so far, and the bytes of their names and messages. Both are checked against
+    /// limits.
     pub(crate) case_count_and_bytes: (usize, usize),
     pub(crate) started: Option<Timestamp>,
     pub(crate) reported_status: ReportedRunStatus,
-    /// See [`TargetRun::may_hide_specs`](crate::TargetRun::may_hide_specs).
+    /// Whether Ginkgo may have omitted specs; see [`TargetRun::may_hide_specs`](crate::TargetRun::may_hide_specs).
     pub(crate) may_hide_specs: bool,
     /// The suites in a JSON report of Ginkgo.
     pub(crate) suites: Vec<SuiteHeader>,
     /// The first spec whose state or type is not recognised.
     pub(crate) unknown_spec: Option<String>,
     /// The list of specs in the file.
-    pub(crate) roster: Roster,
+    pub(crate) roster: SpecRoster,
     pub(crate) warnings: Vec<Warning>,
 }
 
@@ -89,8 +91,9 @@ impl FileResults {
         cases.dedup_by(|(next, scope), (kept, kept_scope)| {
             let is_retry = scope.is_some() && scope == kept_scope && next.name == kept.name;
             if is_retry {
-                // Suite nodes run in each process, so a pass is not a further attempt.
-                if kept.role == Role::Test
+                // A test that failed and then passed is flaky. This does not apply to suite nodes such as
+                // `BeforeSuite`, which appear once per process and are not retried.
+                if kept.role == TestRole::Test
                     && kept.has_failed()
                     && next.outcome.failed() == Some(false)
                 {
@@ -106,7 +109,8 @@ impl FileResults {
     }
 }
 
-/// Whether a case is one of Ginkgo's. Ginkgo 1 writes no `[It]`.
+/// Whether a JUnit case was written by Ginkgo. Ginkgo 1 adds no `[It]` prefix, so a `[sig-` name or a class that ends
+/// in " suite" counts too.
 pub(crate) fn is_ginkgo_case(class: &str, name: &str) -> bool {
     let end = class.as_bytes().last_chunk::<6>();
     name.starts_with("[It] ")
@@ -117,21 +121,22 @@ pub(crate) fn is_ginkgo_case(class: &str, name: &str) -> bool {
 /// Creates a test from a case's class and name.
 pub(crate) fn test_from_case(class: &str, name: &str, outcome: Outcome) -> Test {
     let role = match (class, name) {
-        // Steps of kubetest, kubetest2, and OpenShift jobs. OpenShift does not say which step runs the tests.
-        ("e2e.go" | "kubetest2", "Test" | "Node Tests") | ("step graph", _) => Role::Runner,
-        ("e2e.go" | "kubetest2", _) => Role::Setup,
+        // Steps of CI jobs. `Runner` is the step that runs the tests. OpenShift's "step graph" does not identify that
+        // step, so all of its steps get this role.
+        ("e2e.go" | "kubetest2", "Test" | "Node Tests") | ("step graph", _) => TestRole::Runner,
+        ("e2e.go" | "kubetest2", _) => TestRole::Setup,
         // Ginkgo 1 writes no brackets.
-        (_, "BeforeSuite" | "AfterSuite") => Role::Setup,
-        _ if is_spec(name) => Role::Test,
-        _ => Role::Setup,
+        (_, "BeforeSuite" | "AfterSuite") => TestRole::Setup,
+        _ if is_spec(name) => TestRole::Test,
+        _ => TestRole::Setup,
     };
-    let case_name = required_name(name);
+    let case_name = conformance_name(name);
     // A Ginkgo spec's class is only the suite description. Omit it, so that names match those from JSON reports.
-    if role != Role::Test || class.is_empty() || is_ginkgo_case(class, name) {
-        return Test::new(without_lists(&case_name).to_owned(), role, outcome);
+    if role != TestRole::Test || class.is_empty() || is_ginkgo_case(class, name) {
+        return Test::new(without_ginkgo_suffixes(&case_name).to_owned(), role, outcome);
     }
-    let name = [class, ".", without_lists(&case_name)].concat();
-    Test { own_name_offset: class.len() + 1, ..Test::new(name, role, outcome) }
+    let name = [class, ".", without_ginkgo_suffixes(&case_name)].concat();
+    Test { unqualified_name_offset: class.len() + 1, ..Test::new(name, role, outcome) }
 }
 
 /// Merges a target's tests from Ginkgo JSON reports with those from all other files.
@@ -162,31 +167,32 @@ pub(crate) fn merge_tests(from_reports: Vec<Test>, mut tests: Vec<Test>) -> Vec<
 
 fn keep_worse(kept: &mut Test, next: &mut Test) {
     let lacks_result = kept.lacks_result || next.lacks_result;
-    if next.outcome.rank() > kept.outcome.rank() {
-        *kept = replace(next, Test::new(String::new(), Role::Test, Outcome::Skipped));
+    if next.outcome.severity() > kept.outcome.severity() {
+        *kept = replace(next, Test::new(String::new(), TestRole::Test, Outcome::Skipped));
     }
     kept.lacks_result = lacks_result;
 }
 
-/// Marks parents and runner steps that only failed or flaked because another test did. `tests` must be sorted by name.
+/// Gives the role [`TestRole::Repeat`] to parent tests and runner steps that failed or flaked only because another test
+/// did. `tests` must be sorted by name.
 fn mark_derived_failures(tests: &mut [Test]) {
-    let failed_or_flaked = |test: &&Test| test.outcome.rank() >= Outcome::Flaked.rank();
-    let mut repeats = Vec::new();
+    let failed_or_flaked = |test: &&Test| test.outcome.severity() >= Outcome::Flaked.severity();
+    let mut derived_indices = Vec::new();
     for test in tests.iter().filter(failed_or_flaked) {
         let ancestors = test.ancestors();
         let ancestors =
             ancestors.filter_map(|name| tests.binary_search_by(|test| (*test.name).cmp(name)).ok());
-        let rank = test.outcome.rank();
-        repeats.extend(ancestors.filter(|index| {
-            failed_or_flaked(&&tests[*index]) && tests[*index].outcome.rank() <= rank
+        let severity = test.outcome.severity();
+        derived_indices.extend(ancestors.filter(|index| {
+            failed_or_flaked(&&tests[*index]) && tests[*index].outcome.severity() <= severity
         }));
     }
-    if tests.iter().any(|test| test.role == Role::Test && test.has_failed()) {
-        let is_repeat =
-            |index: &usize| tests[*index].role == Role::Runner && tests[*index].has_failed();
-        repeats.extend((0..tests.len()).filter(is_repeat));
+    if tests.iter().any(|test| test.role == TestRole::Test && test.has_failed()) {
+        let is_failed_runner =
+            |index: &usize| tests[*index].role == TestRole::Runner && tests[*index].has_failed();
+        derived_indices.extend((0..tests.len()).filter(is_failed_runner));
     }
-    for index in repeats {
-        tests[index].role = Role::Repeat;
+    for index in derived_indices {
+        tests[index].role = TestRole::Repeat;
     }
 }

@@ -7,17 +7,17 @@ use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, Read};
 use std::path::{Path, PathBuf};
 
-use multibeam_results::layout::{RUN_JSON, is_plain_name};
-use multibeam_results::plugins::{PLUGIN_JSON, PLUGINS, RESULTS};
+use multibeam_results::layout::{RUN_JSON, is_single_path_component};
+use multibeam_results::plugins::{PLUGIN_JSON, PLUGIN_RESULTS_DIR, PLUGINS};
 use serde::de::DeserializeOwned;
 use sha2::{Digest as _, Sha256};
 
 pub use crate::error::CHECKSUMS_FILE;
 use crate::error::{FileError, ReadError};
-use crate::files::read_small;
+use crate::files::read_file_with_limit;
 use crate::limits::MAX_SUMMARY_BYTES;
 
-/// The file with a copy of the recorded outcome of the `ginkgo` command that started the run.
+/// The file that records how the `ginkgo` command ended, if such a command started the run.
 pub const COMMAND_JOB_FILE: &str = "command.job";
 
 /// The marker file for a run that ended with an error after its results were written.
@@ -36,17 +36,17 @@ impl Checksums {
     /// Reads the checksums of the run in a directory.
     ///
     /// # Errors
-    /// When the list is damaged.
+    /// If the checksums file cannot be read or parsed.
     pub fn read(run_dir: &Path) -> Result<Self, ReadError> {
         let path = run_dir.join(CHECKSUMS_FILE);
-        let bytes = match path.is_file().then(|| read_small(&path, MAX_SUMMARY_BYTES)) {
+        let bytes = match path.is_file().then(|| read_file_with_limit(&path, MAX_SUMMARY_BYTES)) {
             // Resuming a run deletes the file, which may have happened since the check above.
             Some(Err(_)) if !path.exists() => Vec::new(),
             bytes => bytes.transpose()?.unwrap_or_default(),
         };
         let entry = |line: &str| {
             let (sum, name) = line.split_once("  ")?;
-            name.split('/').all(is_plain_name).then(|| (name.to_owned(), sum.to_owned()))
+            name.split('/').all(is_single_path_component).then(|| (name.to_owned(), sum.to_owned()))
         };
         let files = String::from_utf8_lossy(&bytes).lines().map(entry).collect::<Option<_>>();
         let files = files.ok_or_else(|| ReadError::file(&path, FileError::Checksum))?;
@@ -92,8 +92,8 @@ impl fmt::Display for Checksums {
     }
 }
 
-/// Whether a directory's checksums list a `run.json`. This identifies a run that has lost that file, and would
-/// otherwise be mistaken for another tool's results.
+/// Whether a directory's checksums list a `run.json`. If so, the directory is a Multibeam run even if its `run.json` is
+/// missing, and must not be mistaken for another tool's results.
 #[must_use]
 pub fn checksums_list_run_json(directory: &Path) -> bool {
     Checksums::read(directory).is_ok_and(|checksums| checksums.files.contains_key(RUN_JSON))
@@ -112,17 +112,18 @@ pub(crate) fn read_verified_json<T: DeserializeOwned>(
             Ok(None)
         };
     }
-    let bytes = read_small(&path, MAX_SUMMARY_BYTES)?;
+    let bytes = read_file_with_limit(&path, MAX_SUMMARY_BYTES)?;
     checksums.compare(name, &bytes[..])?;
     serde_json::from_slice(&bytes).map_err(|error| ReadError::file(&path, error))
 }
 
-/// Whether losing this file could silently make a run pass, or change its tests.
+/// Whether a file must not be missing: without it, a failed run could appear to have passed, or tests could vanish from
+/// the results.
 #[must_use]
 pub fn is_essential_file(name: &str) -> bool {
     let mut in_plugin = name.split('/').skip_while(|part| *part != PLUGINS).skip(2);
     [RUN_JSON, COMMAND_JOB_FILE, ERROR_MARKER_FILE].contains(&name)
-        || in_plugin.next().is_some_and(|part| [PLUGIN_JSON, RESULTS].contains(&part))
+        || in_plugin.next().is_some_and(|part| [PLUGIN_JSON, PLUGIN_RESULTS_DIR].contains(&part))
 }
 
 /// The SHA-256 of a stream in hex.

@@ -6,22 +6,22 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use multibeam_conformance::log::{Component, Log};
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_model::Timestamp;
 use multibeam_results::layout::JUNIT;
 use serde_json::value::RawValue;
 
-use crate::archive::archive_files;
+use crate::archive::visit_archive_files;
 use crate::cases::{FileResults, merge_tests};
-use crate::end::{End, Reason, ReportedRunStatus};
+use crate::end::{IncompleteReason, ReportedRunStatus, TargetRunStatus};
 use crate::error::{FileError, ReadError, Warning};
 use crate::files::{file_name_lossy, is_ignored_entry};
 use crate::formats::{self, Format, ginkgo, go, junit, prow};
 use crate::layout::is_generic_dir;
-use crate::model::{Role, Run, TargetRun, Test};
-use crate::roster::Roster;
+use crate::model::{Run, TargetRun, Test, TestRole};
+use crate::roster::SpecRoster;
 
 /// Called for each spec in a Ginkgo JSON report, with the report's directory as in [`TargetRun::directories`].
 pub type SpecObserver<'a> = &'a mut dyn FnMut(&str, &SpecSummary, &RawValue);
@@ -35,7 +35,7 @@ pub(crate) struct ResultCollector<'a, 'o> {
     directories: BTreeMap<String, DirectoryResults>,
     /// The number of cases and their bytes so far, for the limits.
     case_count_and_bytes: (usize, usize),
-    /// The total size of the spec lists ([`Roster`]s) so far, for the limits.
+    /// The total size of the spec lists ([`SpecRoster`]s) so far, for the limits.
     roster_bytes: usize,
     warnings: Vec<Warning>,
 }
@@ -47,8 +47,9 @@ struct DirectoryResults {
     ginkgo_tests: Vec<Test>,
     /// The tests in files other than Ginkgo's reports.
     tests: Vec<Test>,
-    /// The specs in Ginkgo's reports, and the specs in other files. The two spell names differently.
-    rosters: [Roster; 2],
+    /// The lists of spec names from `[Ginkgo's JSON reports, all other files]`. They are kept apart because the formats
+    /// spell names differently.
+    rosters: [SpecRoster; 2],
     has_results: bool,
     suites: Vec<SuiteHeader>,
     may_hide_specs: bool,
@@ -101,7 +102,7 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
         }
         let open = || File::open(root).map_err(ReadError::io(root));
         let is_archive =
-            archive_files(open()?, &root.display().to_string(), &mut |path, input| {
+            visit_archive_files(open()?, &root.display().to_string(), &mut |path, input| {
                 let (relative_dir, name) = path.rsplit_once('/').unwrap_or(("", path));
                 if formats::may_be_results(name) && !path.split('/').any(is_ignored_entry) {
                     self.read_file(relative_dir, &root.join(path), false, input);
@@ -129,6 +130,8 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
         self.directories.entry(relative_dir.to_owned()).or_default().errors.push(error);
     }
 
+    /// Detects a file's format, parses it, and adds its results to those of its directory. Results read before an error
+    /// are kept.
     fn try_read_file(
         &mut self,
         relative_dir: &str,
@@ -139,7 +142,8 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
         let (format, input) =
             formats::detect_and_decode(&file_name_lossy(path), is_named_by_user, input)?;
         match format {
-            // Sonobuoy leaves this for a plugin that failed. Not every plugin runs tests.
+            // Sonobuoy writes `errors/.../error.json` for a plugin that failed. That is only a warning, because the
+            // plugin may not be one that runs tests.
             Format::Unrelated
                 if path.ends_with("error.json") && relative_dir.contains("/errors") =>
             {
@@ -187,7 +191,7 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
             (Vec::new(), file_tests)
         };
         self.roster_bytes = content.roster.bytes;
-        let mut rosters: [Roster; 2] = Default::default();
+        let mut rosters: [SpecRoster; 2] = Default::default();
         rosters[usize::from(format != Format::Ginkgo)] = content.roster;
         directory.add(DirectoryResults {
             rosters,
@@ -207,8 +211,8 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
         result
     }
 
-    /// Builds the run. If it has a single target, `target` names it. With `may_be_running`, it need not have results
-    /// yet.
+    /// Builds the run. `target` is the name to use if there is only one target. Finding no results is an error, unless
+    /// `may_be_running` is set and nothing shows that the run has ended.
     pub(crate) fn finish(
         self,
         name: String,
@@ -262,7 +266,7 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
             if has_unsupported_format {
                 results.reported_status = results
                     .reported_status
-                    .worst(ReportedRunStatus::Incomplete(Reason::OtherFormat));
+                    .worst(ReportedRunStatus::Incomplete(IncompleteReason::OtherFormat));
             }
             results.fill_target(&path, &mut target, &mut run);
             run.started = run.started.max(target.started);
@@ -272,8 +276,9 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
     }
 }
 
-/// The directories of each target, and their combined results. The key is their path without generic components such as
-/// `artifacts`, or the path of their Prow build.
+/// Groups directories into targets, and combines their results. Directories belong together if they are in the same
+/// Prow build, or if their paths are equal after dropping generic components such as `artifacts`. That common path is
+/// the key.
 fn group_by_target(
     directories: BTreeMap<String, DirectoryResults>,
     is_one_target: bool,
@@ -282,7 +287,8 @@ fn group_by_target(
     let builds = Vec::from_iter(builds.map(|(path, _)| path.clone()));
     let mut groups: BTreeMap<String, (Vec<String>, DirectoryResults)> = BTreeMap::new();
     for (path, mut directory) in directories {
-        // A Ginkgo report has everything that the JUnit file beside it has, so errors in that file do not matter.
+        // Ginkgo's JSON report has all the data of the JUnit file beside it, so an unreadable JUnit file does not
+        // matter.
         if !directory.ginkgo_tests.is_empty() {
             directory.errors.retain(
                 |error| !matches!(error, ReadError::File { path, .. } if path.ends_with(JUNIT)),
@@ -334,7 +340,8 @@ impl DirectoryResults {
             let version = |component| {
                 Some(&log.versions.iter().find(|line| line.component == component)?.version)
             };
-            let release = version(Component::ApiServer).and_then(|version| Minor::parse(version));
+            let release =
+                version(Component::ApiServer).and_then(|version| MinorRelease::parse(version));
             target.labels.extend(release.map(|minor| ("kubernetes".to_owned(), minor.to_string())));
             target.version = version(Component::Suite).cloned();
             if log.summary.as_ref().is_some_and(|summary| !summary.succeeded) {
@@ -345,15 +352,15 @@ impl DirectoryResults {
             status = status.worst(build.apply_to(path, target, run));
         }
         if !self.errors.is_empty() {
-            status = ReportedRunStatus::Incomplete(Reason::Unreadable);
+            status = ReportedRunStatus::Incomplete(IncompleteReason::Unreadable);
         }
         run.errors.extend(self.errors);
         let [ginkgo_roster, other_roster] = self.rosters;
         target.roster = if self.ginkgo_tests.is_empty() { other_roster } else { ginkgo_roster };
         target.tests = merge_tests(self.ginkgo_tests, self.tests);
-        target.end = End::of(
+        target.end = TargetRunStatus::from_outcomes(
             status,
-            target.tests.iter().map(|test| (&test.outcome, test.role == Role::Test)),
+            target.tests.iter().map(|test| (&test.outcome, test.role == TestRole::Test)),
         );
     }
 }

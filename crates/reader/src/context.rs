@@ -8,7 +8,7 @@ use multibeam_results::context::{
     CLUSTER_FACT_PREFIX, CONTEXT_JSON, CONTEXT_JSON_FORMAT, SHARD_DIRECTORY_PREFIX, TargetContext,
 };
 
-use crate::files::{file_name_lossy, read_small};
+use crate::files::{file_name_lossy, read_file_with_limit};
 use crate::limits::MAX_CONTEXT_BYTES;
 use crate::model::TargetRun;
 
@@ -28,15 +28,16 @@ pub fn read_contexts(directory: &Path) -> Vec<TargetContext> {
 pub(crate) fn add_contexts_from_dir(target: &mut TargetRun, directory: &Path) {
     let mut merged = TargetContext::default();
     for context in read_contexts(directory) {
-        merged.add_cluster(context.cluster);
+        merged.add_cluster(context.cluster_facts);
         merged.skips = context.skips;
     }
     add_context(target, merged);
 }
 
-/// Adds a context to the results of its target.
+/// Copies a context into its target's results: the properties of the clusters ("facts"), and the reasons for skipped
+/// specs.
 pub fn add_context(target: &mut TargetRun, context: TargetContext) {
-    for (fact, values) in context.cluster {
+    for (fact, values) in context.cluster_facts {
         let values: Vec<String> = values.into_iter().collect();
         target.facts.insert(format!("{CLUSTER_FACT_PREFIX}{fact}"), values.join("\n"));
     }
@@ -46,6 +47,6 @@ pub fn add_context(target: &mut TargetRun, context: TargetContext) {
 fn read(path: &Path) -> Option<TargetContext> {
     path.symlink_metadata().ok().filter(fs::Metadata::is_file)?;
     let context: TargetContext =
-        serde_json::from_slice(&read_small(path, MAX_CONTEXT_BYTES).ok()?).ok()?;
+        serde_json::from_slice(&read_file_with_limit(path, MAX_CONTEXT_BYTES).ok()?).ok()?;
     (context.format == CONTEXT_JSON_FORMAT).then_some(context)
 }

@@ -9,24 +9,24 @@ use crate::outcome::Outcome;
 
 /// How a run of a target ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum End {
+pub enum TargetRunStatus {
     /// The run is still in progress.
     #[default]
     Running,
     /// The run reports success, and nothing in it failed.
     Passed,
-    /// Tests passed and nothing failed, but the result files cannot tell whether tests are missing.
+    /// Tests passed and nothing failed, but the files report no overall status, so tests could be missing.
     NoFailure,
     /// A test, a suite node, or a step failed.
     Failed,
     /// Some results are missing or unreliable. The available results still count.
-    Incomplete(Reason),
+    Incomplete(IncompleteReason),
 }
 
 /// Why a run is incomplete.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Reason {
+pub enum IncompleteReason {
     /// One of the run's files is damaged.
     Unreadable,
     /// Some results are in an unsupported format.
@@ -39,9 +39,9 @@ pub enum Reason {
     NothingRan,
     /// The run reports a failure that no test caused, with an optional reason.
     OutsideOfTests(Option<String>),
-    /// Multibeam did not run everything, and says why.
+    /// Multibeam did not run all selected specs, for the given reason.
     NotAllRan(String),
-    /// It cannot be determined whether this is the newest run.
+    /// The target has several runs, and their order is unknown, so these results may not be the newest.
     UnknownOrder,
 }
 
@@ -58,14 +58,14 @@ pub enum ReportedRunStatus {
     /// It has not ended.
     Running,
     /// It is incomplete.
-    Incomplete(Reason),
+    Incomplete(IncompleteReason),
 }
 
-// === impl End ===
+// === impl TargetRunStatus ===
 
-impl End {
+impl TargetRunStatus {
     /// Determines how a run ended. Each outcome is paired with `true` for a test, or `false` for a suite node.
-    pub fn of<'a>(
+    pub fn from_outcomes<'a>(
         status: ReportedRunStatus,
         outcomes: impl IntoIterator<Item = (&'a Outcome, bool)>,
     ) -> Self {
@@ -78,8 +78,8 @@ impl End {
             ReportedRunStatus::Running => Self::Running,
             ReportedRunStatus::Incomplete(reason) => Self::Incomplete(reason),
             _ if has_failed => Self::Failed,
-            _ if !has_run => Self::Incomplete(Reason::NothingRan),
-            ReportedRunStatus::Failed => Self::Incomplete(Reason::OutsideOfTests(None)),
+            _ if !has_run => Self::Incomplete(IncompleteReason::NothingRan),
+            ReportedRunStatus::Failed => Self::Incomplete(IncompleteReason::OutsideOfTests(None)),
             ReportedRunStatus::Passed => Self::Passed,
             ReportedRunStatus::Nothing => Self::NoFailure,
         }
@@ -106,7 +106,7 @@ impl ReportedRunStatus {
         if reasons.is_empty() {
             return Self::Failed;
         }
-        Self::Incomplete(Reason::OutsideOfTests(Some(reasons.to_owned())))
+        Self::Incomplete(IncompleteReason::OutsideOfTests(Some(reasons.to_owned())))
     }
 
     /// Combines the statuses of two files by taking the worse one.
@@ -116,7 +116,7 @@ impl ReportedRunStatus {
             Self::Nothing => 0,
             Self::Passed => 1,
             Self::Failed => 2,
-            Self::Incomplete(Reason::Unreadable) => 5,
+            Self::Incomplete(IncompleteReason::Unreadable) => 5,
             Self::Incomplete(_) => 3,
             Self::Running => 4,
         };
@@ -124,9 +124,9 @@ impl ReportedRunStatus {
     }
 }
 
-// === impl Reason ===
+// === impl IncompleteReason ===
 
-impl fmt::Display for Reason {
+impl fmt::Display for IncompleteReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unreadable => f.write_str("its results cannot be read"),

@@ -37,7 +37,7 @@ pub enum ReadError {
     /// A run id prefix is ambiguous.
     #[error("several run ids start with {start}: {}", runs.join(", "))]
     SeveralRuns { start: String, runs: Vec<String> },
-    /// A run has not written its files.
+    /// A run's `run.json` cannot be opened, usually because the run has not written its result files yet.
     #[error("{}", path.display())]
     NoSummary { path: PathBuf, source: io::Error },
     /// A run has only its plan, `expected.json`, and no results.
@@ -48,7 +48,7 @@ pub enum ReadError {
     #[doc(hidden)]
     #[error("in {}", path.display())]
     InArchive { path: PathBuf, source: Box<Self> },
-    /// The results of a target of Multibeam cannot be read.
+    /// The results of one target in a Multibeam run cannot be read.
     #[error("{run}/{target}")]
     Target { run: String, target: String, source: Box<Self> },
 }
@@ -101,12 +101,12 @@ pub enum FileError {
     /// One of the [`limits`](crate::limits) is exceeded.
     #[error("expected at most {most} {what}")]
     Limit { most: u64, what: &'static str },
-    /// It was changed after its run had ended.
+    /// The file does not match the checksum that was recorded when its run ended.
     #[error(
         "it is damaged, by the checksums of its run (hint: if you have changed it yourself, delete {CHECKSUMS_FILE})"
     )]
     Checksum,
-    /// It was removed after its run had ended.
+    /// The file is in its run's list of checksums, but no longer exists.
     #[error("it is missing (hint: if you have removed it yourself, delete {CHECKSUMS_FILE})")]
     Missing,
 }
@@ -140,13 +140,13 @@ pub enum Warning {
     /// A file is an unsupported JSON report.
     #[error("{} is left out: expected JUnit, found the JSON of {tool}", path.display())]
     Json { path: PathBuf, tool: &'static str },
-    /// A link looks like a run or its results.
+    /// A symbolic link was skipped, although its name suggests a run or results.
     #[error("{} is left out: links are not followed", path.display())]
     Link { path: PathBuf },
-    /// A directory lies deeper than [`MAX_SEARCH_DEPTH`](crate::limits::DEPTH).
+    /// A directory lies deeper than [`MAX_SEARCH_DEPTH`](crate::limits::MAX_SEARCH_DEPTH).
     #[error("{} is left out: it is nested too deeply", path.display())]
     Depth { path: PathBuf },
-    /// A file lies beside the directories of runs, and in none of them.
+    /// A result file is next to run directories instead of inside one, so it belongs to no run.
     #[error("{} is left out: it belongs to none of the runs beside it", path.display())]
     Stray { path: PathBuf },
     /// A directory looks like a run or a target, but has no file with tests.

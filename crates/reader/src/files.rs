@@ -6,7 +6,7 @@ use std::time::UNIX_EPOCH;
 
 use multibeam_files::read_at_most;
 use multibeam_model::Timestamp;
-use multibeam_results::triage::CONFIRM_DIRECTORY;
+use multibeam_results::triage::ISOLATED_RETRY_DIRECTORY;
 
 use crate::error::{FileError, ReadError, Warning};
 use crate::formats::may_be_results;
@@ -24,7 +24,7 @@ pub(crate) fn is_empty_file(path: &Path) -> bool {
 ///
 /// # Errors
 /// When it cannot be read, or is larger.
-pub fn read_small(path: &Path, max_bytes: u64) -> Result<Vec<u8>, ReadError> {
+pub fn read_file_with_limit(path: &Path, max_bytes: u64) -> Result<Vec<u8>, ReadError> {
     let file = File::open(path).map_err(ReadError::io(path))?;
     // A pipe reports a length of 0, so the read itself must be limited too.
     let length = file.metadata().map_err(ReadError::io(path))?.len();
@@ -43,10 +43,11 @@ pub(crate) fn file_name_lossy(path: &Path) -> std::borrow::Cow<'_, str> {
     path.file_name().unwrap_or_default().to_string_lossy()
 }
 
-/// Whether to skip a file or directory: hidden entries, Sonobuoy's copies of plugin output, and the logs of retried
-/// specs.
+/// Whether to skip a file or directory: Sonobuoy's copies of plugin output (`podlogs`), the logs of retried specs, and
+/// hidden entries, except those with a well-known name for a results directory.
 pub(crate) fn is_ignored_entry(name: &str) -> bool {
-    name.starts_with('.') && !is_generic_dir(name) || ["podlogs", CONFIRM_DIRECTORY].contains(&name)
+    name.starts_with('.') && !is_generic_dir(name)
+        || ["podlogs", ISOLATED_RETRY_DIRECTORY].contains(&name)
 }
 
 /// The relevant entries of a directory, sorted by name.
@@ -60,8 +61,8 @@ pub(crate) struct Listing {
     pub(crate) has_entries: bool,
 }
 
-/// Lists a directory that is `depth` levels below the search root. Links and subdirectories beyond the depth limit are
-/// skipped.
+/// Lists a directory that is `depth` levels below the search root. Skips all symbolic links. At the depth limit, it
+/// also skips subdirectories.
 pub(crate) fn list_directory(
     directory: &Path,
     depth: usize,

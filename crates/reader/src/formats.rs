@@ -1,8 +1,8 @@
 //! Detects the format of a test result file.
 //!
-//! The content decides, whatever the file is called: XML with a `<testsuite>`, a Ginkgo JSON report, or the events of
-//! `go test -json`. Other content is an error only under a name such as `junit_01.xml`. Files may be in UTF-8 or
-//! UTF-16.
+//! Three formats are recognised, mainly by content: XML with a `<testsuite>`, a Ginkgo JSON report, and the events of
+//! `go test -json`. A file with other content is skipped, unless its name promises results, as `junit_01.xml` does:
+//! then it is an error. Files may be in UTF-8 or UTF-16.
 
 pub mod ginkgo;
 pub(crate) mod go;
@@ -15,7 +15,7 @@ use std::io::{self, BufRead, BufReader, Cursor, Read};
 
 use encoding_rs_io::DecodeReaderBytesBuilder;
 use multibeam_files::read_head;
-use multibeam_results::layout::{LOG, REPORT};
+use multibeam_results::layout::{E2E_LOG, REPORT_JSON};
 
 /// How many leading bytes are used to detect the format.
 const HEAD_BYTES: u64 = 16 << 10;
@@ -37,7 +37,8 @@ pub(crate) enum Format {
     ProwFinished,
     /// Unsupported results: the name of their format, or their root element.
     Unsupported(String),
-    /// The JSON report of this tool. It is not read, and mostly repeats a JUnit file.
+    /// The JSON report of the named tool, such as Jest. It is not read; the same results are usually in a JUnit file
+    /// too.
     UnsupportedJson(&'static str),
     Unrelated,
 }
@@ -57,12 +58,12 @@ fn is_gzipped_junit(name: &str) -> bool {
 /// Whether only result files have this name, so that other content means corruption.
 pub(crate) fn is_reserved_result_name(name: &str) -> bool {
     let is_junit = name == "junit.xml" || name.starts_with("junit_") || name.starts_with("TEST-");
-    is_junit && name.ends_with(".xml") || name == LOG
+    is_junit && name.ends_with(".xml") || name == E2E_LOG
 }
 
-/// Whether test jobs of Kubernetes use this name.
+/// Whether Kubernetes' CI jobs give this name to a result file.
 pub(crate) fn is_kubernetes_result_name(name: &str) -> bool {
-    name.starts_with("junit") && name.ends_with(".xml") || ["test.xml", LOG].contains(&name)
+    name.starts_with("junit") && name.ends_with(".xml") || ["test.xml", E2E_LOG].contains(&name)
 }
 
 /// Detects a file's format, and returns its content as UTF-8. If the user named the file, its extension is trusted.
@@ -92,6 +93,8 @@ pub(crate) fn detect_and_decode<R: Read>(
     Ok((format, BufReader::new(Cursor::new(head).chain(input))))
 }
 
+/// Decides the format from a file's lower-case name and its first bytes. With `expects_results`, unrecognised XML is
+/// treated as JUnit, and unrecognised JSON as a Ginkgo report, so that parsing reports the error.
 fn detect_format(name: &str, expects_results: bool, head: &str) -> Format {
     let head = head.trim_start();
     let is_event = |line: &str| line.starts_with('{') && go::is_event(line);
@@ -123,14 +126,14 @@ fn detect_format(name: &str, expects_results: bool, head: &str) -> Format {
         }
         _ if is_report => Format::Ginkgo,
         _ if head.lines().any(is_event) => Format::Go,
-        LOG => Format::Log,
+        E2E_LOG => Format::Log,
         _ if name.ends_with(".json")
             && let Some(tool) = unsupported_json_tool(head) =>
         {
             Format::UnsupportedJson(tool)
         }
         _ if name.ends_with(".json") && expects_results
-            || name == REPORT && matches!(head.trim_end(), "" | "[" | "[{") =>
+            || name == REPORT_JSON && matches!(head.trim_end(), "" | "[" | "[{") =>
         {
             Format::Ginkgo
         }
@@ -159,13 +162,13 @@ fn has_other_results(root: &str, head: &str) -> bool {
         "test-results" | "test-run" | "assemblies" | "TestRun" | "testng-results" => true,
         // Catch2, doctest, and Boost
         "Catch" | "Catch2TestRun" | "doctest" | "TestLog" => true,
-        // xUnit.net 1, but not Maven's assemblies
+        // xUnit.net 1. Maven's assembly descriptors have the same root, but no `total`.
         "assembly" => head.contains(" total="),
-        // Robot Framework, but not the model of a robot
+        // Robot Framework. Robot description (URDF) files have the same root, but no `generator`.
         "robot" => head.contains(" generator="),
         // CTest
         "Site" => head.contains("<Testing>"),
-        // PHPUnit's settings have suites, too.
+        // `<testsuite>` alone is not enough, because PHPUnit's configuration file has it too.
         _ => {
             head.contains("<testsuite") && (head.contains("<testcase") || head.contains(" tests="))
         }

@@ -9,12 +9,13 @@ use crate::time;
 const GENERIC_DIR_WORDS: &str = "artifact artifacts build failsafe ginkgo junit log logs out output outputs report \
     reports result results surefire target test testlogs testresults tests xml";
 
-/// The words before the number of a run.
+/// Words that mark a following number as a run number, as in `build-42`.
 const RUN_WORDS: &str = "attempt build ci day job night nightly pipeline run week";
 
 pub(crate) const ARCHIVE_EXTENSIONS: [&str; 5] = [".tar.gz", ".tgz", ".tar", ".tar.zst", ".zip"];
 
-/// An unsupported archive that is named like a run counts as a broken run.
+/// Archive formats that cannot be read. A file of this kind with a run-like name is reported as an unreadable run
+/// instead of being ignored.
 pub(crate) const UNSUPPORTED_ARCHIVE_EXTENSIONS: [&str; 3] = [".tar.xz", ".tar.bz2", ".7z"];
 
 /// The run and the target of some results.
@@ -30,7 +31,8 @@ pub(crate) struct InferredNames {
 
 /// Infers the names for a results directory, an archive, or a single-file run. `root` is the root of the search.
 ///
-/// The layout is `TARGET/RUN` or `RUN/TARGET`. Generic subdirectories such as `artifacts` are ignored.
+/// The layout is `TARGET/RUN` or `RUN/TARGET`. Generic subdirectories such as `artifacts` are ignored. Path components
+/// are numbered by *level*: 0 is the last component, 1 its parent, and so on.
 pub(crate) fn infer_names(path: &Path, root: &Path) -> InferredNames {
     let ancestors: Vec<&Path> = path.ancestors().collect();
     let name = |level: usize| {
@@ -47,10 +49,12 @@ pub(crate) fn infer_names(path: &Path, root: &Path) -> InferredNames {
         .count()
         .saturating_sub(1);
     let deepest_named = (0..ancestors.len()).find(|level| !is_generic(*level)).unwrap_or_default();
-    // Names above the root are unreliable, so only the two deepest non-generic levels may come from there.
+    // Search upwards for a run name, but stop before `root`, because directories from there up may be unrelated. The
+    // deepest non-generic component and its parent are always considered.
     let run_level =
         (deepest_named..root_level.max(deepest_named + 2)).find(|level| is_run_name(&name(*level)));
-    // In `2026-12-01/job-1`, both could be the run.
+    // In `2026-12-01/job-1`, both components look like run names. Prefer the parent if only its name starts with a
+    // digit.
     let starts_with_digit = |level| name(level).starts_with(|c: char| c.is_ascii_digit());
     let parent_may_be_run =
         starts_with_digit(deepest_named + 1) && !starts_with_digit(deepest_named);
@@ -93,7 +97,8 @@ pub(crate) fn is_generic_dir(name: &str) -> bool {
     words.peek().is_some() && words.all(|word| is_among(GENERIC_DIR_WORDS, word))
 }
 
-/// Whether `name` is the name of a run: a number, a date, a commit, or something like `run-7`. `1.36` is a release.
+/// Whether `name` looks like the name of a run: a number, a date, a commit, or something like `run-7`. A version such
+/// as `1.36` does not count.
 pub(crate) fn is_run_name(name: &str) -> bool {
     let Some(digit) = name.find(|c: char| c.is_ascii_digit()) else { return false };
     let (before, rest) = name.split_at(digit);

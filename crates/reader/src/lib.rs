@@ -14,7 +14,7 @@
 //! ```
 //!
 //! [`read`] takes the path of one run: a Multibeam run, a Sonobuoy archive, a Hydrophone or Prow directory, or a single
-//! file of JUnit, Ginkgo JSON, or `go test -json`. [`find`] takes a tree of many runs, and returns a [`RunLocation`]
+//! file of JUnit, Ginkgo JSON, or `go test -json`. [`discover_runs`] takes a tree of many runs, and returns a [`RunLocation`]
 //! for each. Both lead to a [`Run`], which has a [`TargetRun`] with the [`Test`]s of each target (configuration under
 //! test).
 //!
@@ -23,18 +23,18 @@
 //! | question | answer |
 //! |---|---|
 //! | Which files are results? | their content decides, see [`formats`] |
-//! | Which run and target does a file belong to? | [`find`] |
+//! | Which run and target does a file belong to? | [`discover_runs`] |
 //! | Which run is newer? | [`order`] |
-//! | What is a retry, and what only repeats another failure? | [`Test::outcome`], [`Role`] |
-//! | How did a run end? | [`End::of`] |
+//! | What is a retry, and what only repeats another failure? | [`Test::outcome`], [`TestRole`] |
+//! | How did a run end? | [`TargetRunStatus::from_outcomes`] |
 //! | Is a failure consistent, flaky, new, or fixed? | [`trend`] |
 //!
 //! Nothing is omitted silently. Unrecognised content is listed in [`Run::warnings`]. A file that cannot be read is in
-//! [`Run::errors`], and its target is [incomplete](End::Incomplete).
+//! [`Run::errors`], and its target is [incomplete](TargetRunStatus::Incomplete).
 //!
 //! Files are read once, as streams, within the [`limits`]. The crate prints nothing, writes only when asked to unpack,
-//! follows no link below the given path, and reads no clock. `multibeam verify` does not use it, because it must read
-//! JUnit files as strictly as the CNCF's bot does.
+//! follows no link below the given path, and reads no clock. `multibeam verify` does not use this crate, because
+//! verification must parse JUnit files as strictly as the CNCF's conformance bot does.
 
 mod archive;
 mod cases;
@@ -71,16 +71,18 @@ pub mod unpack;
 #[cfg(test)]
 mod tests;
 
-pub use archive::archive_files;
+pub use archive::visit_archive_files;
 pub use collect::SpecObserver;
-pub use end::{End, Reason, ReportedRunStatus};
+pub use end::{IncompleteReason, ReportedRunStatus, TargetRunStatus};
 pub use error::{FileError, ReadError, Warning};
-pub use files::read_small;
-pub use location::{RunLocation, RunLocationKind, read, read_observed};
-pub use model::{Role, Run, TargetRun, Test, comparable, mark_unselected_failures_skipped};
+pub use files::read_file_with_limit;
+pub use location::{RunLocation, RunLocationKind, read, read_with_observer};
+pub use model::{
+    Run, TargetRun, Test, TestRole, into_run_outcomes, mark_unselected_failures_skipped,
+};
 pub use outcome::Outcome;
 pub use own::RunResults;
-pub use search::{DiscoveredRuns, find};
+pub use search::{DiscoveredRuns, discover_runs};
 pub use sonobuoy::sonobuoy_results;
 
 pub use crate::compat::root_names::*;

@@ -13,7 +13,7 @@ pub const MAX_BUILD_FILE_BYTES: u64 = 4 << 20;
 pub const MAX_MANUAL_FILE_BYTES: u64 = 64 << 20;
 
 /// YAML nodes of a plugin's file in Sonobuoy's own format.
-pub const MANUAL_NODES: usize = 2_000_000;
+pub const MAX_MANUAL_YAML_NODES: usize = 2_000_000;
 
 /// Test cases in all files of a run.
 pub const MAX_RUN_CASES: usize = 1_000_000;
@@ -31,13 +31,13 @@ pub const MAX_RUN_FILES: usize = 100_000;
 pub const MAX_SEARCH_DEPTH: usize = 24;
 
 /// Earlier runs that are read to find out when a spec started failing.
-pub const EARLIER_RUNS: usize = 10;
+pub const MAX_EARLIER_RUNS: usize = 10;
 
 /// Bytes of the reports of all earlier runs that are read.
-pub const EARLIER_BYTES: u64 = 512 << 20;
+pub const MAX_EARLIER_REPORT_BYTES: u64 = 512 << 20;
 
-/// Bytes of the names of all specs of a run, including those that did not run. Beyond it, no spec is reported as
-/// omitted.
+/// Bytes of the names of all specs of a run, including those that did not run. Beyond this limit the list is
+/// incomplete, so reports no longer say which specs a run left out.
 pub(crate) const MAX_ROSTER_BYTES: usize = 128 << 20;
 
 /// Bytes that are kept of the reason why a spec skipped itself.

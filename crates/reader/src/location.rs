@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 
 use multibeam_conformance::input::InputError;
 use multibeam_model::Timestamp;
-use multibeam_results::layout::LOG;
+use multibeam_results::layout::E2E_LOG;
 use sha2::{Digest as _, Sha256};
 
 use crate::collect::{ResultCollector, SpecObserver};
-use crate::end::{End, Reason};
+use crate::end::{IncompleteReason, TargetRunStatus};
 use crate::error::{ReadError, Warning};
 use crate::files::{self, modification_time};
 use crate::layout::{self, name_without_extension};
@@ -54,9 +54,10 @@ pub enum RunLocationKind {
 /// generic subdirectories such as `artifacts`. A Prow build is one target. Times far after `now` are ignored.
 ///
 /// # Errors
-/// When it has no results, or cannot be read at all. [`Run::errors`] has single files that cannot be read.
+/// If the path has no results, or cannot be read at all. Errors in individual files are returned in [`Run::errors`]
+/// instead.
 pub fn read(path: &Path, now: Timestamp) -> Result<Run, ReadError> {
-    read_observed(path, now, None)
+    read_with_observer(path, now, None)
 }
 
 /// Reads one run like [`read`]. For runs of other tools, `observer` also receives the raw JSON of each spec in a Ginkgo
@@ -64,7 +65,7 @@ pub fn read(path: &Path, now: Timestamp) -> Result<Run, ReadError> {
 ///
 /// # Errors
 /// As [`read`].
-pub fn read_observed(
+pub fn read_with_observer(
     path: &Path,
     now: Timestamp,
     observer: Option<SpecObserver<'_>>,
@@ -117,14 +118,16 @@ impl RunLocation {
         }
         let may_be_running = self.kind != RunLocationKind::File;
         let run = collector.finish(self.run.clone(), Some(&self.target), may_be_running)?;
-        Ok(Run { written: self.written(now), ..sanitize_times(run, &self.path, now) })
+        Ok(Run { written: self.modified_at(now), ..sanitize_times(run, &self.path, now) })
     }
 
-    /// A placeholder run without tests for an unreadable location, so that the previous run is not mistaken for the
-    /// newest. An unrelated archive gets no target, unless it is empty or named like a run.
+    /// Builds a run without tests to stand in for a location that cannot be read, so that the previous run is not
+    /// mistaken for the newest. Its targets are marked as incomplete. It has no target if the location is an archive
+    /// that seems unrelated to tests: one that has no usable results, is not empty, and is not named like a run.
     #[must_use]
-    pub fn unreadable(&self, error: ReadError, now: Timestamp) -> Run {
-        // Unrelated archives often contain links, and are rejected for that reason.
+    pub fn placeholder_for_unreadable(&self, error: ReadError, now: Timestamp) -> Run {
+        // `InputError::Entry` means an entry such as a symbolic link, which is typical of archives that are not test
+        // results.
         let is_unrelated = matches!(
             error,
             ReadError::NoTests { .. } | ReadError::Archive(InputError::Entry { .. })
@@ -140,26 +143,36 @@ impl RunLocation {
         if targets.is_empty() && !(self.kind == RunLocationKind::File && is_unrelated && !is_run) {
             targets.push(TargetRun { name: self.target.clone(), ..TargetRun::default() });
         }
-        targets.iter_mut().for_each(|target| target.end = End::Incomplete(Reason::Unreadable));
+        targets.iter_mut().for_each(|target| {
+            target.end = TargetRunStatus::Incomplete(IncompleteReason::Unreadable)
+        });
         let (id, name) = (self.path.display().to_string(), self.run.clone());
-        Run { id, name, written: self.written(now), targets, errors: vec![error], ..Run::default() }
+        Run {
+            id,
+            name,
+            written: self.modified_at(now),
+            targets,
+            errors: vec![error],
+            ..Run::default()
+        }
     }
 
     /// The modification time, capped at `now`. A run that only has a log so far uses the log's time, so it counts as
     /// active while the log grows.
     #[must_use]
-    pub fn written(&self, now: Timestamp) -> Option<Timestamp> {
-        let log = self.files.first().filter(|_| self.files.iter().all(|file| file.ends_with(LOG)));
+    pub fn modified_at(&self, now: Timestamp) -> Option<Timestamp> {
+        let log =
+            self.files.first().filter(|_| self.files.iter().all(|file| file.ends_with(E2E_LOG)));
         modification_time(log.unwrap_or(&self.path)).map(|time| Timestamp(time.0.min(now.0)))
     }
 
-    /// The SHA-256 of the result files in hex, which is the same for every copy of them.
+    /// The SHA-256, in hex, of the contents of the result files except `e2e.log`. Copies of a run have the same digest.
     ///
     /// # Errors
     /// When a file cannot be read.
     pub fn digest(&self) -> Result<String, ReadError> {
         let mut digest = Sha256::new();
-        for path in self.files.iter().filter(|file| !file.ends_with(LOG)) {
+        for path in self.files.iter().filter(|file| !file.ends_with(E2E_LOG)) {
             let mut add = || -> io::Result<()> {
                 let mut content = BufReader::new(File::open(path)?);
                 while let bytes @ [_, ..] = content.fill_buf()? {

@@ -7,13 +7,13 @@ use multibeam_conformance::junit::FailedCaseText;
 use multibeam_ginkgo::report::SuiteHeader;
 use multibeam_model::Timestamp;
 
-use crate::end::End;
+use crate::end::TargetRunStatus;
 use crate::error::{ReadError, Warning};
 use crate::metadata::TargetRunMetadata;
-use crate::order::{self, Slot};
+use crate::order::{self, RunSortInput};
 use crate::outcome::Outcome;
 use crate::outcomes;
-use crate::roster::Roster;
+use crate::roster::SpecRoster;
 
 /// A run.
 #[derive(Debug, Default)]
@@ -25,7 +25,7 @@ pub struct Run {
     pub name: String,
     /// When it started, if its files say so.
     pub started: Option<Timestamp>,
-    /// The modification time of its directory or file, which may only be the time of a copy.
+    /// The modification time of its directory or file. Unreliable, because copying the results changes it.
     pub written: Option<Timestamp>,
     /// Whether the run only retries another run's failed specs, or runs its specs several times.
     pub is_rerun: bool,
@@ -50,7 +50,7 @@ pub struct TargetRun {
     /// Its duration, if known.
     pub took: Option<Duration>,
     /// How it ended.
-    pub end: End,
+    pub end: TargetRunStatus,
     /// Its tests, sorted by name, without duplicates. Specs that Ginkgo did not select are absent.
     pub tests: Vec<Test>,
     /// The version of the suite, or of what was tested.
@@ -59,7 +59,7 @@ pub struct TargetRun {
     pub facts: BTreeMap<String, String>,
     /// The directories with its results, below the path of the run.
     pub directories: Vec<String>,
-    /// The settings of its suites, if it is another tool's run with JSON reports of Ginkgo.
+    /// The settings of its suites, from Ginkgo's JSON reports. Filled in only for runs of tools other than Multibeam.
     pub suites: Vec<SuiteHeader>,
     /// Whether specs that never ran may look unselected. This happens in the JUnit file of a suite that `--fail-fast`
     /// stopped.
@@ -67,7 +67,7 @@ pub struct TargetRun {
     pub may_hide_specs: bool,
     /// All specs of its suites, also those that did not run.
     #[doc(hidden)]
-    pub roster: Roster,
+    pub roster: SpecRoster,
     /// The metadata that the run recorded for `multibeam grid --gate`, which decides from the test history whether a CI
     /// job passes.
     #[doc(hidden)]
@@ -78,11 +78,11 @@ pub struct TargetRun {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Test {
-    /// Its name, which depends on no other test. Tests that are not Ginkgo's have their class or Go package in front:
-    /// `pkg/a.TestNew`. Suite nodes have their type in brackets.
+    /// Its full name. Tests that are not Ginkgo's have their class or Go package in front: `pkg/a.TestNew`. Suite nodes
+    /// have their type in brackets.
     pub name: String,
     /// Whether it is a real test, a set-up step, or a wrapper around tests.
-    pub role: Role,
+    pub role: TestRole,
     /// How the test ended. A pass after a failure counts as a retry only within one suite and class of one file.
     /// Otherwise the two results may come from different machines or browsers, so the worse one counts.
     pub outcome: Outcome,
@@ -92,28 +92,29 @@ pub struct Test {
     pub took: Option<Duration>,
     /// The raw duration text, if it could not be parsed.
     pub unread_time: Option<Box<str>>,
-    /// The text of its failure and its output, if it failed and the file has them beside the message.
+    /// For a failed test, the full failure text and the captured output, if the result file has them.
     pub printed: Option<Box<FailedCaseText>>,
     /// Its line in its file, from 1.
     pub line: Option<u64>,
-    /// Whether it, or a spec with the same name, was kept from running.
+    /// Whether this spec, or another with the same name, was selected but could not run, for example because the run
+    /// was stopped.
     #[doc(hidden)]
     pub lacks_result: bool,
     /// The offset in `name` after the class or package prefix.
-    pub(crate) own_name_offset: usize,
+    pub(crate) unqualified_name_offset: usize,
 }
 
 /// The kind of a [`Test`], which decides whether its outcome counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Role {
+pub enum TestRole {
     /// A test.
     Test,
     /// A suite node such as BeforeSuite, or a step of the job such as kubetest's `Up`. It counts only if it failed.
     Setup,
     /// The step of the job that runs the tests. It counts only if it failed, and no test did.
     Runner,
-    /// A parent or runner that only repeats the failure of a test below it. It does not count.
+    /// A parent test or job step that failed only because a test within it failed. It does not count.
     Repeat,
 }
 
@@ -131,14 +132,14 @@ impl Run {
 
 /// Reduces runs to their outcomes, for comparison. A run without a start time is assigned a [sort time](crate::order).
 #[must_use]
-pub fn comparable(runs: Vec<Run>) -> Vec<outcomes::Run> {
-    let slots = runs.iter().map(|run| Slot {
+pub fn into_run_outcomes(runs: Vec<Run>) -> Vec<outcomes::Run> {
+    let sort_inputs = runs.iter().map(|run| RunSortInput {
         target: "",
         run: &run.name,
         started: run.started,
         written: run.written,
     });
-    let times = order::times(&Vec::from_iter(slots));
+    let times = order::assign_sort_times(&Vec::from_iter(sort_inputs));
     let to_outcomes = |(run, run_time): (Run, order::RunSortTime)| outcomes::Run {
         id: run.id,
         started: run_time.time.0,
@@ -154,8 +155,8 @@ impl TargetRun {
     #[doc(hidden)]
     #[must_use]
     pub fn is_complete(&self) -> bool {
-        let has_run = |test: &Test| test.role == Role::Test && test.outcome.failed().is_some();
-        !matches!(self.end, End::Running | End::Incomplete(_))
+        let has_run = |test: &Test| test.role == TestRole::Test && test.outcome.failed().is_some();
+        !matches!(self.end, TargetRunStatus::Running | TargetRunStatus::Incomplete(_))
             && !self.may_hide_specs
             && !self.roster.is_partial
             && self.tests.iter().any(has_run)
@@ -166,17 +167,17 @@ impl TargetRun {
     pub fn into_outcomes(self) -> outcomes::Target {
         let mut target =
             outcomes::Target { name: self.name, labels: self.labels, ..Default::default() };
-        let (mut specs, mut took) = (Vec::with_capacity(self.tests.len()), Vec::new());
-        for test in self.tests.into_iter().filter(|test| test.role != Role::Repeat) {
-            took.extend(
+        let (mut specs, mut durations) = (Vec::with_capacity(self.tests.len()), Vec::new());
+        for test in self.tests.into_iter().filter(|test| test.role != TestRole::Repeat) {
+            durations.extend(
                 test.took.filter(|time| !time.is_zero()).map(|time| (test.name.clone(), time)),
             );
-            if test.role != Role::Test {
+            if test.role != TestRole::Test {
                 target.suite_nodes.insert(test.name.clone());
             }
             specs.push((test.name, test.outcome));
         }
-        (target.specs, target.took) = (BTreeMap::from_iter(specs), BTreeMap::from_iter(took));
+        (target.specs, target.took) = (BTreeMap::from_iter(specs), BTreeMap::from_iter(durations));
         target
     }
 }
@@ -184,7 +185,7 @@ impl TargetRun {
 // === impl Test ===
 
 impl Test {
-    pub(crate) fn new(name: String, role: Role, outcome: Outcome) -> Self {
+    pub(crate) fn new(name: String, role: TestRole, outcome: Outcome) -> Self {
         Self {
             name,
             role,
@@ -195,14 +196,14 @@ impl Test {
             printed: None,
             line: None,
             lacks_result: false,
-            own_name_offset: 0,
+            unqualified_name_offset: 0,
         }
     }
 
     /// The test's name without its class or package.
     #[must_use]
-    pub fn own_name(&self) -> &str {
-        self.name.get(self.own_name_offset..).unwrap_or(&self.name)
+    pub fn unqualified_name(&self) -> &str {
+        self.name.get(self.unqualified_name_offset..).unwrap_or(&self.name)
     }
 
     /// The name of the parent test, if this is a Go subtest.
@@ -213,8 +214,8 @@ impl Test {
 
     /// The names of all parent tests, the nearest first.
     pub(crate) fn ancestors(&self) -> impl Iterator<Item = &str> {
-        let short_name = self.own_name();
-        // Elsewhere a slash is just text, as in `GET /users`.
+        let short_name = self.unqualified_name();
+        // Only in Go test names does a slash separate subtests. In other names, such as `GET /users`, it is just text.
         let is_go =
             ["Test", "Fuzz", "Benchmark"].iter().any(|prefix| short_name.starts_with(prefix))
                 && !short_name.contains(' ');
@@ -225,23 +226,23 @@ impl Test {
     /// Whether the test failed, other than by repeating another test's failure.
     #[must_use]
     pub fn has_failed(&self) -> bool {
-        self.role != Role::Repeat && self.outcome.failed() == Some(true)
+        self.role != TestRole::Repeat && self.outcome.failed() == Some(true)
     }
 }
 
-/// Lists a spec as skipped in the runs that did not select it, if it failed in another run. Otherwise its absence would
-/// [count as a pass](crate::trend::marks), as for tools that list only failures.
+/// For each spec that failed in any run, adds a skipped result to the runs that did not select it. This is needed
+/// because an absent test can [count as passed](crate::trend::counted_results), since some tools list only failures.
 #[doc(hidden)]
 pub fn mark_unselected_failures_skipped(runs: &mut [Run]) {
     let tests = runs.iter().flat_map(|run| &run.targets).flat_map(|target| &target.tests);
     let failed =
         BTreeSet::from_iter(tests.filter(|test| test.has_failed()).map(|test| test.name.clone()));
     for target in runs.iter_mut().flat_map(|run| &mut run.targets) {
-        let Roster { filtered, pending, .. } = &target.roster;
+        let SpecRoster { filtered, pending, .. } = &target.roster;
         for name in failed.iter().filter(|name| filtered.contains(*name) || pending.contains(*name))
         {
             if let Err(at) = target.tests.binary_search_by(|test| test.name.cmp(name)) {
-                target.tests.insert(at, Test::new(name.clone(), Role::Test, Outcome::Skipped));
+                target.tests.insert(at, Test::new(name.clone(), TestRole::Test, Outcome::Skipped));
             }
         }
     }

@@ -13,7 +13,7 @@ use crate::time;
 
 /// The information that is used to order a run of a target.
 #[derive(Clone, Copy, Debug)]
-pub struct Slot<'a> {
+pub struct RunSortInput<'a> {
     /// The name of the target.
     pub target: &'a str,
     /// The name of the run.
@@ -33,26 +33,27 @@ pub struct RunSortTime {
     pub is_guess: bool,
 }
 
-/// Assigns a sort time to each run.
+/// Assigns a sort time to each run. A run without a start time gets an estimate, which is then adjusted to lie after
+/// the lower-numbered runs of its target, and before the higher-numbered ones.
 #[must_use]
-pub fn times(slots: &[Slot<'_>]) -> Vec<RunSortTime> {
-    let initial_time = |slot: &Slot<'_>| {
+pub fn assign_sort_times(inputs: &[RunSortInput<'_>]) -> Vec<RunSortTime> {
+    let initial_time = |input: &RunSortInput<'_>| {
         // Ignore a date in the name that is well after the modification time.
         let is_past = |at: &Timestamp| {
-            slot.written.is_none_or(|written| at.0 - time::TIME_ZONE_TOLERANCE < written.0)
+            input.written.is_none_or(|modified_at| at.0 - time::TIME_ZONE_TOLERANCE < modified_at.0)
         };
-        let start_time = slot.started.or_else(|| time::parse_from_name(slot.run).filter(is_past));
-        let is_guess = start_time.is_none() && numbers(slot.run).is_empty();
-        RunSortTime { time: start_time.or(slot.written).unwrap_or(Timestamp(0)), is_guess }
+        let start_time = input.started.or_else(|| time::parse_from_name(input.run).filter(is_past));
+        let is_guess = start_time.is_none() && numbers(input.run).is_empty();
+        RunSortTime { time: start_time.or(input.written).unwrap_or(Timestamp(0)), is_guess }
     };
-    let mut sort_times: Vec<RunSortTime> = slots.iter().map(initial_time).collect();
+    let mut sort_times: Vec<RunSortTime> = inputs.iter().map(initial_time).collect();
     // Group the runs by target and by how many numbers their names contain, because a date cannot be compared with a
     // build number.
     let mut comparable_runs: BTreeMap<(&str, usize), Vec<_>> = BTreeMap::new();
-    for (at, slot) in slots.iter().enumerate() {
-        let numbers = numbers(slot.run);
+    for (at, input) in inputs.iter().enumerate() {
+        let numbers = numbers(input.run);
         if !numbers.is_empty() {
-            let runs = comparable_runs.entry((slot.target, numbers.len())).or_default();
+            let runs = comparable_runs.entry((input.target, numbers.len())).or_default();
             runs.push((numbers, sort_times[at].time.0, at));
         }
     }
@@ -60,14 +61,14 @@ pub fn times(slots: &[Slot<'_>]) -> Vec<RunSortTime> {
         runs.sort();
         let (mut latest_preceding, mut earliest_following) = (i64::MIN, i64::MAX);
         for &(.., at) in &runs {
-            if slots[at].started.is_none() {
+            if inputs[at].started.is_none() {
                 sort_times[at].time.0 =
                     sort_times[at].time.0.max(latest_preceding.saturating_add(1));
             }
             latest_preceding = latest_preceding.max(sort_times[at].time.0);
         }
         for &(.., at) in runs.iter().rev() {
-            if slots[at].started.is_none() {
+            if inputs[at].started.is_none() {
                 sort_times[at].time.0 =
                     sort_times[at].time.0.min(earliest_following.saturating_sub(1));
             }
@@ -77,13 +78,15 @@ pub fn times(slots: &[Slot<'_>]) -> Vec<RunSortTime> {
     sort_times
 }
 
-/// The sort key of a run, oldest first: its time in nanoseconds, and then its name, with 9 before 10.
+/// The sort key of a run, oldest first: its time in nanoseconds, and then its name. Numbers in names are compared
+/// numerically, so `run-9` sorts before `run-10`.
 #[must_use]
-pub fn key(time: i64, run: &str) -> impl Ord + '_ {
+pub fn sort_key(time: i64, run: &str) -> impl Ord + '_ {
     (time, numbers(run), run)
 }
 
-/// The numbers in the name of a run, such as `night-9`, `build9`, or `2026-12-21`. A commit has none.
+/// The numbers in the name of a run, such as `night-9`, `build9`, or `2026-12-21`. The digits of a commit hash do not
+/// count.
 fn numbers(run: &str) -> Vec<u64> {
     let number = |word: &str| word.trim_start_matches(char::is_alphabetic).parse().ok();
     let words = run.split(|c: char| c == 'T' || !c.is_alphanumeric());
@@ -97,14 +100,15 @@ mod tests {
 
     /// Sorts runs, given as name, start time, and modification time, and returns their names.
     fn sorted(runs: &[(&'static str, Option<i64>, i64)]) -> Vec<&'static str> {
-        let slots = Vec::from_iter(runs.iter().map(|(run, started, written)| Slot {
+        let slots = Vec::from_iter(runs.iter().map(|(run, started, written)| RunSortInput {
             target: "t",
             run,
             started: started.map(Timestamp),
             written: Some(Timestamp(*written)),
         }));
-        let mut all = Vec::from_iter(times(&slots).into_iter().zip(runs.iter().map(|run| run.0)));
-        all.sort_by_key(|(placed, run)| key(placed.time.0, run));
+        let mut all =
+            Vec::from_iter(assign_sort_times(&slots).into_iter().zip(runs.iter().map(|run| run.0)));
+        all.sort_by_key(|(placed, run)| sort_key(placed.time.0, run));
         all.into_iter().map(|(_, run)| run).collect()
     }
 

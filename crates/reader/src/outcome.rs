@@ -18,7 +18,7 @@ pub enum Outcome {
     },
     /// It skipped itself, is pending, or was not run. This counts neither as passed nor as failed.
     Skipped,
-    /// A cancel interrupted it. This counts neither as passed nor as failed.
+    /// It was interrupted because the run was stopped or cancelled. This counts neither as passed nor as failed.
     Interrupted,
 }
 
@@ -36,12 +36,12 @@ impl Outcome {
     /// The combined outcome of two specs with the same text. A failure has priority over a pass, and a pass
     /// over a skip.
     #[must_use]
-    pub fn and(self, other: Self) -> Self {
-        if other.rank() > self.rank() { other } else { self }
+    pub fn worst(self, other: Self) -> Self {
+        if other.severity() > self.severity() { other } else { self }
     }
 
     /// A number that is higher for worse outcomes.
-    pub(crate) fn rank(&self) -> u8 {
+    pub(crate) fn severity(&self) -> u8 {
         match self {
             Self::Skipped => 0,
             Self::Interrupted => 1,

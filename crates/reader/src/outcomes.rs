@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use multibeam_model::outcome::LossCause;
-use multibeam_model::spec_text::squeeze;
-use multibeam_results::run_json::{RunJson, TargetJson, timestamp};
+use multibeam_model::spec_text::collapse_white_space;
+use multibeam_results::run_json::{RunJson, TargetJson, timestamp_from_go};
 use multibeam_results::summary::Interruption;
 
-use crate::end::{End, ReportedRunStatus};
+use crate::end::{ReportedRunStatus, TargetRunStatus};
 pub use crate::outcome::Outcome;
 
 /// A run.
@@ -33,20 +33,20 @@ pub struct Target {
     pub specs: BTreeMap<String, Outcome>,
     /// The keys of `specs` that are suite nodes, such as `BeforeSuite`. They count only if they failed.
     pub suite_nodes: BTreeSet<String>,
-    /// How long the specs ran, as far as it is known. The comparison ignores this.
+    /// The duration of each spec, if known. Comparing runs does not use it.
     pub took: BTreeMap<String, Duration>,
 }
 
-/// The specs that were lost with a process, worker, or cluster, and had no attempt left. Whitespace in their names is
-/// collapsed.
+/// The specs whose last allowed attempt was cut short by the loss of its process, worker, or cluster. Attempts with the
+/// cause [`LossCause::Killed`] are excluded. Whitespace in the names is collapsed.
 #[must_use]
 pub fn lost_specs(target: &TargetJson) -> BTreeSet<String> {
     let killed = LossCause::Killed.to_string();
     let lost = target.lost_attempts.iter().filter(|lost| lost.last && lost.cause != killed);
-    lost.flat_map(|lost| &lost.specs).map(|spec| squeeze(spec)).collect()
+    lost.flat_map(|lost| &lost.specs).map(|spec| collapse_white_space(spec)).collect()
 }
 
-/// Changes failures that only a stop or a cancel caused to [`Outcome::Interrupted`].
+/// If a spec failed only because the run was stopped or cancelled, changes its outcome to [`Outcome::Interrupted`].
 pub(crate) fn mark_interrupted<'a>(
     run: &RunJson,
     target: &TargetJson,
@@ -72,7 +72,7 @@ impl Run {
             let (name, labels) = (target.name.clone(), target.labels.clone());
             Target { name, labels, ..outcomes }
         });
-        let started = timestamp(&summary.started).0;
+        let started = timestamp_from_go(&summary.started).0;
         Self { id: summary.run.clone(), started, targets: targets.collect() }
     }
 }
@@ -88,27 +88,31 @@ impl Target {
 
     /// Whether an outcome counts toward the totals. A spec always counts; a suite node counts only if it failed.
     #[must_use]
-    pub fn counts(&self, name: &String, outcome: &Outcome) -> bool {
+    pub fn counts_toward_totals(&self, name: &String, outcome: &Outcome) -> bool {
         outcome.failed() == Some(true) || !self.suite_nodes.contains(name)
     }
 
     /// How the run ended, given these outcomes and the status that its files report.
     #[must_use]
-    pub fn end(&self, status: ReportedRunStatus) -> End {
+    pub fn final_status(&self, status: ReportedRunStatus) -> TargetRunStatus {
         let is_spec = |name: &String| !self.suite_nodes.contains(name);
-        End::of(status, self.specs.iter().map(|(name, outcome)| (outcome, is_spec(name))))
+        TargetRunStatus::from_outcomes(
+            status,
+            self.specs.iter().map(|(name, outcome)| (outcome, is_spec(name))),
+        )
     }
 
-    /// The outcomes that count.
+    /// The outcomes of all specs, and of the suite nodes that failed.
     pub fn counted(&self) -> impl Iterator<Item = &Outcome> {
-        let counted = self.specs.iter().filter(|(name, outcome)| self.counts(name, outcome));
+        let counted =
+            self.specs.iter().filter(|(name, outcome)| self.counts_toward_totals(name, outcome));
         counted.map(|(_, outcome)| outcome)
     }
 
-    /// Adds the outcome of a spec. Outcomes with the same text are combined (see [`Outcome::and`]).
+    /// Adds the outcome of a spec. Outcomes with the same text are combined (see [`Outcome::worst`]).
     pub fn add(&mut self, spec: String, outcome: Outcome) {
         match self.specs.remove(&spec) {
-            Some(existing) => self.specs.insert(spec, existing.and(outcome)),
+            Some(existing) => self.specs.insert(spec, existing.worst(outcome)),
             None => self.specs.insert(spec, outcome),
         };
     }

@@ -16,29 +16,30 @@ use multibeam_model::timeline::Timeline;
 use multibeam_results::expected::{
     EXPECTED_JSON, EXPECTED_JSON_FORMAT, ExpectedResults, MatrixScope,
 };
-use multibeam_results::layout::{JUNIT, REPORT, RUN_JSON, RunDirectory, TIMELINE};
+use multibeam_results::layout::{JUNIT, REPORT_JSON, RUN_JSON, RunDirectory, TIMELINE};
 use multibeam_results::plugins::PLUGINS;
 use multibeam_results::summary::RunState;
 use multibeam_results::{RunJson, TargetJson};
-use multibeam_state::{Activity, Phase, has_run_here, is_liveness_observable, observe_phase};
+use multibeam_state::{Activity, Phase, is_liveness_observable, observe_phase, was_executed_in};
 use serde::de::Error as _;
-pub use summary::{run, tests};
+pub use summary::{run_from_summary, tests_from_report};
 #[doc(hidden)]
 pub use summary::{run_with_rosters, tests_with_roster};
 
 use crate::cases::{FileResults, merge_tests};
 use crate::checksums::{Checksums, checksums_list_run_json, is_essential_file, read_verified_json};
+pub use crate::compat::own_names::*;
 #[doc(hidden)]
 pub use crate::context::{add_context, read_contexts};
-use crate::end::{End, Reason, ReportedRunStatus};
+use crate::end::{IncompleteReason, ReportedRunStatus, TargetRunStatus};
 #[doc(hidden)]
 pub use crate::error::NoResultsReason;
 use crate::error::ReadError;
-use crate::files::read_small;
+use crate::files::read_file_with_limit;
 use crate::formats::junit;
-use crate::limits::{EARLIER_BYTES, EARLIER_RUNS, MAX_SUMMARY_BYTES};
+use crate::limits::{MAX_EARLIER_REPORT_BYTES, MAX_EARLIER_RUNS, MAX_SUMMARY_BYTES};
 use crate::model::{Run, TargetRun, Test, mark_unselected_failures_skipped};
-use crate::roster::Roster;
+use crate::roster::SpecRoster;
 use crate::{context, plugins};
 
 /// The files of a run of Multibeam.
@@ -52,14 +53,14 @@ pub struct RunResults {
 
 /// Whether a directory holds the results of a run.
 #[must_use]
-pub fn is_run(directory: &Path) -> bool {
+pub fn has_run_json(directory: &Path) -> bool {
     directory.join(RUN_JSON).is_file()
 }
 
 /// Whether `path` exists, and is neither a Multibeam run directory nor the id of a run in `results`.
 #[must_use]
-pub fn is_foreign(results: &Path, path: &Path) -> bool {
-    path.exists() && !is_run(path) && !is_run(&results.join(path))
+pub fn is_from_other_tool(results: &Path, path: &Path) -> bool {
+    path.exists() && !has_run_json(path) && !has_run_json(&results.join(path))
 }
 
 /// Whether a path names a file that marks its directory as a run.
@@ -67,7 +68,8 @@ pub(crate) fn is_run_marker_file(path: &str) -> bool {
     [RUN_JSON, EXPECTED_JSON].iter().any(|name| Path::new(path).ends_with(name))
 }
 
-/// Whether the visible files of a directory are those of a run, with or without results.
+/// Whether a directory is a run, with or without results, judging only by its plan and summary and not by its hidden
+/// state files.
 #[doc(hidden)]
 #[must_use]
 pub fn has_run_files(directory: &Path) -> bool {
@@ -81,9 +83,9 @@ pub fn has_run_files(directory: &Path) -> bool {
         || read_expected_results(directory).map_or_else(|_| is_id(), |record| record.is_some())
 }
 
-/// Whether a run has written its summary, even if that is missing now.
+/// Whether a run has written its `run.json`: the file exists, or the run's checksums list it.
 pub(crate) fn has_results(directory: &Path) -> bool {
-    is_run(directory) || checksums_list_run_json(directory)
+    has_run_json(directory) || checksums_list_run_json(directory)
 }
 
 /// Reads a run's `expected.json`, the record of its planned targets, if it has one.
@@ -109,10 +111,10 @@ pub fn read_expected_results(run_dir: &Path) -> Result<Option<ExpectedResults>, 
 pub fn no_results_reason(run: &RunDirectory) -> Option<NoResultsReason> {
     let expected =
         (!has_results(run.path())).then(|| read_expected_results(run.path()))?.ok()??;
-    let reason = match expected.not_started {
+    let reason = match expected.not_started_reason {
         Some(reason) => reason,
         None if expected.scope == MatrixScope::Merged => "the merge has failed".to_owned(),
-        None if has_run_here(run) && !has_died_starting(run) => return None,
+        None if was_executed_in(run) && !has_died_starting(run) => return None,
         None if is_liveness_observable(run) => "its process has exited".to_owned(),
         None => return Some(NoResultsReason::Unknown),
     };
@@ -147,7 +149,7 @@ fn has_died_starting(run: &RunDirectory) -> bool {
 
 /// Whether `run` looks like the directory of a run, which may not have written its files yet.
 fn exists(run: &RunDirectory) -> bool {
-    run.hidden().is_dir() || has_run_files(run.path())
+    run.internal_dir().is_dir() || has_run_files(run.path())
 }
 
 /// All runs in a results directory, including those that did not start, oldest first. (Ids start with the time.)
@@ -160,7 +162,7 @@ pub fn all_run_directories(results: &Path) -> Vec<RunDirectory> {
     names.sort();
     // A run that died during start-up, before it recorded anything, has nothing to show or resume.
     let is_shown = |run: &RunDirectory| {
-        has_run_files(run.path()) || run.hidden().is_dir() && !has_died_starting(run)
+        has_run_files(run.path()) || run.internal_dir().is_dir() && !has_died_starting(run)
     };
     names.iter().map(|name| RunDirectory::new(results, name)).filter(is_shown).collect()
 }
@@ -177,7 +179,10 @@ pub fn runs_in(results: &Path) -> Vec<RunDirectory> {
 ///
 /// # Errors
 /// If there is no such run, or the prefix is ambiguous.
-pub fn find(results: &Path, run: Option<&str>) -> Result<RunDirectory, ReadError> {
+pub fn find_run_by_id_or_path(
+    results: &Path,
+    run: Option<&str>,
+) -> Result<RunDirectory, ReadError> {
     if let Some(exact) = run.map(|run| RunDirectory::new(results, run)).filter(exists) {
         return Ok(exact);
     }
@@ -190,17 +195,22 @@ pub fn find(results: &Path, run: Option<&str>) -> Result<RunDirectory, ReadError
         }
     }
     let path = run.filter(|run| run.contains('/')).and_then(|run| fs::canonicalize(run).ok());
-    runs.pop().or(path.filter(|path| is_run(path)).map(|path| RunDirectory::at(&path))).ok_or_else(
-        || ReadError::NoRun { results: results.to_owned(), run: run.map(str::to_owned) },
-    )
+    runs.pop()
+        .or(path.filter(|path| has_run_json(path)).map(|path| RunDirectory::at(&path)))
+        .ok_or_else(|| ReadError::NoRun {
+            results: results.to_owned(),
+            run: run.map(str::to_owned),
+        })
 }
 
 /// The timeline in the directory of a run; an empty one if there is none that can be read.
 #[must_use]
-pub fn timeline(directory: &Path, run: &str) -> Timeline {
-    let bytes = read_small(&directory.join(TIMELINE), MAX_SUMMARY_BYTES).unwrap_or_default();
+pub fn read_timeline(directory: &Path, run: &str) -> Timeline {
+    let bytes =
+        read_file_with_limit(&directory.join(TIMELINE), MAX_SUMMARY_BYTES).unwrap_or_default();
     let parsed = serde_json::from_slice::<Timeline>(&bytes).ok();
-    // `multibeam results --to` can write one run over another.
+    // The file may be left over from another run, because `multibeam results --to` can write into a directory that
+    // already has results.
     parsed.filter(|parsed| parsed.run == run).unwrap_or_default()
 }
 
@@ -209,7 +219,7 @@ pub(crate) fn guess_targets(run: &Path) -> Vec<TargetRun> {
     let others = run.parent().map(runs_in).unwrap_or_default();
     let targets = others
         .iter()
-        .filter_map(|other| RunResults::of(other.path()))
+        .filter_map(|other| RunResults::try_in_directory(other.path()))
         .flat_map(|other| other.summary.targets);
     let targets = targets.filter(|target| run.join(&target.dir).is_dir()).map(|target| {
         (target.dir, TargetRun { name: target.name, labels: target.labels, ..TargetRun::default() })
@@ -223,9 +233,9 @@ impl RunResults {
     /// # Errors
     /// When there is none, or its summary cannot be read.
     pub fn open(results: &Path, run: Option<&str>) -> Result<Self, ReadError> {
-        match run.map(Path::new).filter(|path| is_run(path)) {
+        match run.map(Path::new).filter(|path| has_run_json(path)) {
             Some(path) => Self::in_directory(path.to_owned()),
-            None => Self::in_directory(find(results, run)?.path().to_owned()),
+            None => Self::in_directory(find_run_by_id_or_path(results, run)?.path().to_owned()),
         }
     }
 
@@ -235,9 +245,10 @@ impl RunResults {
     /// If the directory has no run, or its summary cannot be read.
     pub fn in_directory(directory: PathBuf) -> Result<Self, ReadError> {
         let path = directory.join(RUN_JSON);
-        // The checksums are written after the summary, so they must be read before it.
+        // A run writes its summary first and its checksums second. Reading in the opposite order avoids comparing an
+        // old summary with new checksums.
         let checksums = Checksums::read(&directory)?;
-        let bytes = read_small(&path, MAX_SUMMARY_BYTES).map_err(|error| {
+        let bytes = read_file_with_limit(&path, MAX_SUMMARY_BYTES).map_err(|error| {
             let run = RunDirectory::at(&directory);
             match (error, no_results_reason(&run)) {
                 (_, Some(why)) => ReadError::NoResults { run: run.name(), why },
@@ -254,7 +265,7 @@ impl RunResults {
 
     /// The run in a directory, if it has a valid run.json.
     #[must_use]
-    pub fn of(directory: &Path) -> Option<Self> {
+    pub fn try_in_directory(directory: &Path) -> Option<Self> {
         Self::in_directory(directory.to_owned()).ok()
     }
 
@@ -265,11 +276,16 @@ impl RunResults {
         determine_run_state(&RunDirectory::at(&self.directory), Some(&self.summary))
     }
 
-    /// Opens a target's file, and returns it with its length. A target whose specs were never listed has no files.
+    /// Opens one of a target's result files, and returns it with its length. A target has no such files if the run
+    /// never got as far as listing its specs.
     ///
     /// # Errors
     /// When it cannot be opened, or does not match its checksum.
-    pub fn file(&self, target: &TargetJson, name: &str) -> Result<(File, u64), ReadError> {
+    pub fn open_target_file(
+        &self,
+        target: &TargetJson,
+        name: &str,
+    ) -> Result<(File, u64), ReadError> {
         let path = self.directory.join(&target.dir).join(name);
         let file = File::open(&path).map_err(ReadError::io(&path))?;
         let bytes = file.metadata().map_err(ReadError::io(&path))?.len();
@@ -298,7 +314,7 @@ impl RunResults {
         let mut plugin_status = Vec::new();
         let target_tests = self.summary.targets.iter().map(|target| {
             let plugin_results =
-                plugins::of_target(&self.summary, &self.directory.join(&target.dir));
+                plugins::read_tests_and_status(&self.summary, &self.directory.join(&target.dir));
             plugin_status.push(
                 plugin_results
                     .as_ref()
@@ -317,16 +333,16 @@ impl RunResults {
         }
         for (target, plugin_status) in run.targets.iter_mut().zip(plugin_status) {
             if plugin_status != ReportedRunStatus::Nothing
-                && !matches!(target.end, End::Incomplete(Reason::Unreadable))
+                && !matches!(target.end, TargetRunStatus::Incomplete(IncompleteReason::Unreadable))
             {
-                target.end = End::of(plugin_status, []);
+                target.end = TargetRunStatus::from_outcomes(plugin_status, []);
             }
         }
         run
     }
 
-    /// Adds the tests and verdicts of plugins to the targets in the summary. This is only for display: a certificate
-    /// depends on the suite alone.
+    /// Adds the tests and verdicts of Sonobuoy plugins to the targets in the summary. This is only for display:
+    /// conformance certification depends on the Ginkgo suite alone.
     #[must_use]
     pub fn with_plugins(mut self) -> Self {
         let mut is_damaged = false;
@@ -351,11 +367,11 @@ impl RunResults {
 
     /// The tests of a target and its roster (the list of all specs, including those that did not run). They come from
     /// its report, or from its JUnit file if only that was kept.
-    fn tests(&self, target: &TargetJson) -> Result<(Vec<Test>, Roster), ReadError> {
+    fn tests(&self, target: &TargetJson) -> Result<(Vec<Test>, SpecRoster), ReadError> {
         let directory = self.directory.join(&target.dir);
-        let report_error = match self.file(target, REPORT) {
+        let report_error = match self.open_target_file(target, REPORT_JSON) {
             Ok((file, _)) => {
-                return tests_with_roster(BufReader::new(file), &directory.join(REPORT));
+                return tests_with_roster(BufReader::new(file), &directory.join(REPORT_JSON));
             }
             Err(error) => error,
         };
@@ -366,7 +382,7 @@ impl RunResults {
         let mut content = FileResults::default();
         let path = directory.join(JUNIT);
         if path.exists() {
-            let (file, _) = self.file(target, JUNIT)?;
+            let (file, _) = self.open_target_file(target, JUNIT)?;
             junit::read(file, &path, &mut content)
                 .map_err(|error| ReadError::file(&path, error))?;
         }
@@ -375,32 +391,35 @@ impl RunResults {
         if tests.is_empty() && has_files { Err(report_error) } else { Ok((tests, content.roster)) }
     }
 
-    /// The newest earlier runs in `results` that share a target with this run. Reruns are excluded.
+    /// Reads the newest earlier runs in `results` that share a target with this run, up to [`MAX_EARLIER_RUNS`] and
+    /// [`MAX_EARLIER_REPORT_BYTES`]. Reruns are excluded.
     #[must_use]
-    pub fn earlier(&self, results: &Path) -> Vec<Run> {
+    pub fn read_earlier_runs(&self, results: &Path) -> Vec<Run> {
         let is_shared = |target: &&TargetJson| {
             self.summary.targets.iter().any(|current| current.name == target.name)
         };
         let before = runs_in(results).into_iter().rev().filter(|run| run.name() < self.summary.run);
         let others = before
-            .filter_map(|run| Self::of(run.path()))
+            .filter_map(|run| Self::try_in_directory(run.path()))
             .filter(|run| !run.summary.is_rerun_or_repeat());
-        let sized = others.map(|other| {
+        let runs_with_report_bytes = others.map(|other| {
             let reports = other.summary.targets.iter().filter(is_shared).filter_map(|target| {
-                other.directory.join(&target.dir).join(REPORT).metadata().ok()
+                other.directory.join(&target.dir).join(REPORT_JSON).metadata().ok()
             });
             let has_plugins =
                 |target: &TargetJson| other.directory.join(&target.dir).join(PLUGINS).is_dir();
-            let plugins = other.summary.targets.iter().filter(is_shared).any(has_plugins);
-            (reports.map(|report| report.len()).sum::<u64>() + u64::from(plugins), other)
+            let has_plugin_results =
+                other.summary.targets.iter().filter(is_shared).any(has_plugins);
+            (reports.map(|report| report.len()).sum::<u64>() + u64::from(has_plugin_results), other)
         });
         let mut bytes = 0;
-        let within_budget = sized.filter(|(size, _)| *size > 0).take_while(|(size, _)| {
-            bytes += size;
-            bytes <= EARLIER_BYTES
-        });
+        let within_budget =
+            runs_with_report_bytes.filter(|(size, _)| *size > 0).take_while(|(size, _)| {
+                bytes += size;
+                bytes <= MAX_EARLIER_REPORT_BYTES
+            });
         let mut runs =
-            Vec::from_iter(within_budget.take(EARLIER_RUNS).map(|(_, other)| other.read()));
+            Vec::from_iter(within_budget.take(MAX_EARLIER_RUNS).map(|(_, other)| other.read()));
         mark_unselected_failures_skipped(&mut runs);
         runs
     }

@@ -8,20 +8,21 @@ use std::path::{Path, PathBuf};
 
 use multibeam_model::SpecState;
 use multibeam_model::outcome::Verdict;
-use multibeam_results::layout::is_plain_name;
+use multibeam_results::layout::is_single_path_component;
 use multibeam_results::plugins::{
-    Driver, PLUGIN_JSON, PLUGIN_JSON_FORMAT, PLUGINS, PluginJson, RESULTS, ResultFormat, latest,
-    worst,
+    Driver, PLUGIN_JSON, PLUGIN_JSON_FORMAT, PLUGIN_RESULTS_DIR, PLUGINS, PluginJson, ResultFormat,
+    latest_time, worst_verdict,
 };
 use multibeam_results::run_json::{RunJson, SpecStateJson, TargetJson};
 
 use crate::cases::{FileResults, merge_tests};
-use crate::end::{End, Reason, ReportedRunStatus};
+pub use crate::compat::plugins_names::*;
+use crate::end::{IncompleteReason, ReportedRunStatus, TargetRunStatus};
 use crate::error::{FileError, ReadError};
-use crate::files::{file_name_lossy, read_small};
+use crate::files::{file_name_lossy, read_file_with_limit};
 use crate::formats::{self, go, junit, manual};
 use crate::limits::{MAX_RUN_FILES, MAX_SUMMARY_BYTES};
-use crate::model::{Role, Test};
+use crate::model::{Test, TestRole};
 use crate::outcomes::Outcome;
 
 /// The prefix of plugin test names.
@@ -39,9 +40,9 @@ const MAX_NAMED_NODES: usize = 5;
 pub struct PluginResults {
     /// Its tests, by name. Of a test that ran on several nodes, the worst outcome counts.
     pub tests: Vec<Test>,
-    /// How it ended, if all of its pods have results.
-    pub end: End,
-    /// The first file that cannot be read.
+    /// The status according to the result files that were read. It does not account for pods that delivered no results.
+    pub end: TargetRunStatus,
+    /// The error from the first file that could not be read.
     pub error: Option<ReadError>,
 }
 
@@ -52,20 +53,21 @@ pub fn is_plugin_test(name: &str) -> bool {
     plugin.is_some_and(|(plugin, _)| !plugin.contains(' '))
 }
 
-/// The plugins in the directory of a target, by name.
+/// Reads the `plugin.json` of each plugin in a target's directory, sorted by plugin name.
 ///
 /// # Errors
 /// When a plugin's `plugin.json` cannot be read.
-pub fn records(target_dir: &Path) -> Result<Vec<PluginJson>, ReadError> {
+pub fn read_plugin_records(target_dir: &Path) -> Result<Vec<PluginJson>, ReadError> {
     let entries = fs::read_dir(target_dir.join(PLUGINS)).into_iter().flatten().flatten();
     let mut paths = Vec::from_iter(entries.map(|entry| entry.path()).filter(|path| path.is_dir()));
     paths.sort();
     let read = |directory: PathBuf| {
         let path = directory.join(PLUGIN_JSON);
-        let record: PluginJson = serde_json::from_slice(&read_small(&path, MAX_SUMMARY_BYTES)?)
-            .map_err(|error| ReadError::file(&path, error))?;
+        let record: PluginJson =
+            serde_json::from_slice(&read_file_with_limit(&path, MAX_SUMMARY_BYTES)?)
+                .map_err(|error| ReadError::file(&path, error))?;
         let has_safe_paths = record.name == file_name_lossy(&directory)
-            && record.pods.iter().all(|pod| is_plain_name(&pod.node));
+            && record.pods.iter().all(|pod| is_single_path_component(&pod.node));
         if record.format == PLUGIN_JSON_FORMAT && has_safe_paths {
             Ok(record)
         } else {
@@ -84,7 +86,7 @@ pub fn result_files(
     record: &PluginJson,
     node: &str,
 ) -> Result<Vec<PathBuf>, ReadError> {
-    let (mut files, mut pending) = (Vec::new(), vec![plugin.join(RESULTS).join(node)]);
+    let (mut files, mut pending) = (Vec::new(), vec![plugin.join(PLUGIN_RESULTS_DIR).join(node)]);
     while let Some(directory) = pending.pop() {
         for entry in fs::read_dir(&directory).map_err(ReadError::io(&directory))? {
             let entry = entry.map_err(ReadError::io(&directory))?;
@@ -118,6 +120,8 @@ pub fn file_tests(record: &PluginJson, file: &Path) -> Result<Vec<Test>, ReadErr
     Ok(merge_tests(Vec::new(), content.take_tests()))
 }
 
+/// Parses one result file into `content`. A file with only data and no tests yields the synthetic test
+/// [`DATA_PLUGIN_TEST`]. Go output without any test is an error.
 fn read_file(
     format: ResultFormat,
     path: &Path,
@@ -127,22 +131,22 @@ fn read_file(
         formats::detect_and_decode(&file_name_lossy(path), true, File::open(path)?)
             .map(|(_, input)| input)
     };
-    let before = content.case_count_and_bytes;
-    let is_data = match format {
+    let counts_before = content.case_count_and_bytes;
+    let is_data_only = match format {
         ResultFormat::Raw => true,
         ResultFormat::Manual => manual::read(input()?, content)?,
         ResultFormat::Junit => return junit::read(input()?, path, content),
         ResultFormat::Gojson => {
             go::read(input()?, path, content)?;
-            return if content.case_count_and_bytes == before {
+            return if content.case_count_and_bytes == counts_before {
                 Err(FileError::Event { line: 1 })
             } else {
                 Ok(())
             };
         }
     };
-    if is_data {
-        content.add(Test::new(DATA_PLUGIN_TEST.to_owned(), Role::Test, Outcome::Passed), None)
+    if is_data_only {
+        content.add(Test::new(DATA_PLUGIN_TEST.to_owned(), TestRole::Test, Outcome::Passed), None)
     } else {
         Ok(())
     }
@@ -159,7 +163,7 @@ pub fn read(target_dir: &Path, record: &PluginJson) -> PluginResults {
         let files = result_files(&directory, record, &pod.node).and_then(|files| {
             if files.is_empty() {
                 Err(ReadError::file(
-                    &directory.join(RESULTS).join(&pod.node),
+                    &directory.join(PLUGIN_RESULTS_DIR).join(&pod.node),
                     FileError::NoResultFile,
                 ))
             } else {
@@ -175,7 +179,7 @@ pub fn read(target_dir: &Path, record: &PluginJson) -> PluginResults {
         }
         for test in merge_tests(Vec::new(), content.take_tests()) {
             let failed_on = test.has_failed().then_some(pod.node.as_str());
-            let weight = |test: &Test| (test.outcome.rank(), test.role != Role::Repeat);
+            let weight = |test: &Test| (test.outcome.severity(), test.role != TestRole::Repeat);
             match by_name.entry(test.name.clone()) {
                 Entry::Vacant(entry) => _ = entry.insert((test, Vec::from_iter(failed_on))),
                 Entry::Occupied(entry) => {
@@ -192,11 +196,14 @@ pub fn read(target_dir: &Path, record: &PluginJson) -> PluginResults {
         by_name.into_values().map(|(test, nodes)| qualify_test(record, test, &nodes)),
     );
     let status = if error.is_some() {
-        ReportedRunStatus::Incomplete(Reason::Unreadable)
+        ReportedRunStatus::Incomplete(IncompleteReason::Unreadable)
     } else {
         content.reported_status
     };
-    let end = End::of(status, tests.iter().map(|test| (&test.outcome, test.role == Role::Test)));
+    let end = TargetRunStatus::from_outcomes(
+        status,
+        tests.iter().map(|test| (&test.outcome, test.role == TestRole::Test)),
+    );
     PluginResults { tests, end, error }
 }
 
@@ -205,7 +212,7 @@ pub fn read(target_dir: &Path, record: &PluginJson) -> PluginResults {
 fn qualify_test(record: &PluginJson, mut test: Test, failed_on: &[&str]) -> Test {
     let prefix = format!("{TEST_NAME_PREFIX}{}: ", record.name);
     test.name.insert_str(0, &prefix);
-    test.own_name_offset += prefix.len();
+    test.unqualified_name_offset += prefix.len();
     if let (Driver::DaemonSet, Outcome::Failed { message, .. }) = (record.driver, &mut test.outcome)
     {
         let (listed, rest) = failed_on.split_at(failed_on.len().min(MAX_NAMED_NODES));
@@ -219,21 +226,21 @@ fn qualify_test(record: &PluginJson, mut test: Test, failed_on: &[&str]) -> Test
 /// The tests of all plugins of a target, and the plugins' combined status.
 ///
 /// # Errors
-/// When a file was damaged after its plugin had ended.
-pub fn of_target(
+/// If a `plugin.json` cannot be read, or if a plugin that recorded complete results has an unreadable result file.
+pub fn read_tests_and_status(
     run: &RunJson,
     target_dir: &Path,
 ) -> Result<(Vec<Test>, ReportedRunStatus), ReadError> {
     let (mut tests, mut status) = (Vec::new(), ReportedRunStatus::Nothing);
-    for record in records(target_dir)? {
+    for record in read_plugin_records(target_dir)? {
         let results = read(target_dir, &record);
-        if let Some(error) = results.error.filter(|_| record.is_whole()) {
+        if let Some(error) = results.error.filter(|_| record.has_complete_results()) {
             return Err(error);
         }
         tests.extend(results.tests);
         status = status.worst(match (record.verdict_in(run), incomplete_cause(&record)) {
             (None, _) => ReportedRunStatus::Running,
-            (_, Some(cause)) => ReportedRunStatus::Incomplete(Reason::NotAllRan(cause)),
+            (_, Some(cause)) => ReportedRunStatus::Incomplete(IncompleteReason::NotAllRan(cause)),
             (_, None) => ReportedRunStatus::Nothing,
         });
     }
@@ -243,7 +250,7 @@ pub fn of_target(
 /// Why a plugin does not have all of its results.
 fn incomplete_cause(record: &PluginJson) -> Option<String> {
     let cause = record.cause.as_deref().unwrap_or("it has not ended");
-    (!record.is_whole()).then(|| format!("{TEST_NAME_PREFIX}{}: {cause}", record.name))
+    (!record.has_complete_results()).then(|| format!("{TEST_NAME_PREFIX}{}: {cause}", record.name))
 }
 
 /// Adds the tests and verdicts of the plugins in a target's directory to its summary.
@@ -253,14 +260,15 @@ pub(crate) fn add_to_summary(
     directory: &Path,
 ) -> TargetJson {
     let mut causes = Vec::from_iter(target.cause.take());
-    let records = records(directory).unwrap_or_else(|_| {
+    let records = read_plugin_records(directory).unwrap_or_else(|_| {
         causes.push(format!("the {PLUGIN_JSON} of a plugin cannot be read"));
-        target.verdict = worst([target.verdict, Some(Verdict::Incomplete)]);
+        target.verdict = worst_verdict([target.verdict, Some(Verdict::Incomplete)]);
         Vec::new()
     });
     for record in &records {
-        target.verdict = worst([target.verdict, record.verdict_in(run)]);
-        target.ended = latest([target.ended, record.ended]).filter(|_| target.verdict.is_some());
+        target.verdict = worst_verdict([target.verdict, record.verdict_in(run)]);
+        target.ended =
+            latest_time([target.ended, record.ended]).filter(|_| target.verdict.is_some());
         causes.extend(incomplete_cause(record));
         let specs = target.specs.get_or_insert_default();
         let states = [SpecState::Passed, SpecState::Failed, SpecState::Skipped];

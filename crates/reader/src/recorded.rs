@@ -11,13 +11,13 @@ use multibeam_results::expected::ExpectedResults;
 pub use multibeam_results::expected::{MatrixScope, RunFileOutline};
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::problem::{Problem, ProblemKind};
-use multibeam_results::run_json::timestamp;
+use multibeam_results::run_json::timestamp_from_go;
 use multibeam_results::triage::{TRIAGE_JSON, Triage};
 use multibeam_results::{Conclusion, RunJson};
-use multibeam_state::{Activity, Phase, Step, is_liveness_observable, observe_phase};
+use multibeam_state::{Activity, FinishingStep, Phase, is_liveness_observable, observe_phase};
 
 use crate::checksums::{ERROR_MARKER_FILE, read_verified_json};
-use crate::end::{End, Reason};
+use crate::end::{IncompleteReason, TargetRunStatus};
 use crate::error::ReadError;
 use crate::location::{RunLocation, RunLocationKind};
 pub use crate::metadata::TargetRunMetadata;
@@ -25,11 +25,11 @@ use crate::model::{Run, TargetRun};
 use crate::own::{RunResults, has_results, no_results_reason, read_expected_results};
 pub use crate::search::find_with_unfinished as find;
 
-/// Like [`RunLocation::read`], but includes every expected target. A target is incomplete unless its job reached a
-/// conclusion.
+/// Like [`RunLocation::read`], but also includes the targets that the run planned and has no results for. Those are
+/// incomplete, as are all targets of a run that died before reaching its conclusion.
 ///
 /// # Errors
-/// As [`RunLocation::read`], and when a record is damaged.
+/// As [`RunLocation::read`], and if the run's `expected.json` or `triage.json` is damaged.
 pub fn read_with_metadata(location: &RunLocation, now: Timestamp) -> Result<Run, ReadError> {
     let path = &location.path;
     let expected =
@@ -52,15 +52,16 @@ pub fn read_with_metadata(location: &RunLocation, now: Timestamp) -> Result<Run,
             triage,
         );
     } else {
-        run.started = Some(timestamp(&expected.created).min(now));
+        run.started = Some(timestamp_from_go(&expected.created).min(now));
         add_expected_targets(&mut run, &expected);
     }
-    let end = match phase {
+    let status = match phase {
         _ if expected.scope == MatrixScope::Merged => None,
-        // Further attempts of failed specs never change the conclusion.
-        Phase::Active(Activity::Finishing(Step::Tries))
-        | Phase::Died(Activity::Finishing(Step::Tries)) => None,
-        Phase::Prepared | Phase::Active(_) => Some(End::Running),
+        // The conclusion is final before failed specs are retried in isolation, so a run that is in this step, or died
+        // in it, counts as finished.
+        Phase::Active(Activity::Finishing(FinishingStep::Retries))
+        | Phase::Died(Activity::Finishing(FinishingStep::Retries)) => None,
+        Phase::Prepared | Phase::Active(_) => Some(TargetRunStatus::Running),
         Phase::Stopped | Phase::Cancelled { .. } | Phase::Ended if has_summary => None,
         Phase::Died(_) | Phase::Stopped | Phase::Cancelled { .. } | Phase::Ended => {
             let reason = no_results_reason(&directory).map(|reason| reason.to_string());
@@ -72,14 +73,15 @@ pub fn read_with_metadata(location: &RunLocation, now: Timestamp) -> Result<Run,
             Some(incomplete(format!("run {} {reason}", run.name)))
         }
     };
-    if let Some(end) = end {
-        run.targets.iter_mut().for_each(|target| target.end = end.clone());
+    if let Some(status) = status {
+        run.targets.iter_mut().for_each(|target| target.end = status.clone());
     }
     Ok(run)
 }
 
 /// Applies the recorded metadata to a run that has a summary. `triage` lists the problems that can fail the run's CI
-/// job.
+/// job. A problem that may hide results, such as a failure masked by a known failure or by a stop, makes its target
+/// incomplete. A failure outside of any spec, or a spec without a result, becomes the target's `job_failure_reason`.
 pub fn apply_metadata(
     run: &mut Run,
     expected: &ExpectedResults,
@@ -87,15 +89,17 @@ pub fn apply_metadata(
     triage: Triage,
 ) {
     add_expected_targets(run, expected);
-    let is_unfinished =
-        |target: &TargetRun| matches!(target.end, End::Running | End::Incomplete(_));
-    let is_incomplete_elsewhere =
+    let is_unfinished = |target: &TargetRun| {
+        matches!(target.end, TargetRunStatus::Running | TargetRunStatus::Incomplete(_))
+    };
+    let is_run_incomplete_but_no_target =
         summary.verdict > Some(Verdict::Failed) && !run.targets.iter().any(is_unfinished);
-    // The conclusion of an incomplete run says nothing about its complete targets.
+    // Force the verdict to `Failed`. With an incomplete verdict, the conclusion would not list the problems of the
+    // targets that did finish.
     let conclusion =
         Conclusion::new(&RunJson { verdict: Some(Verdict::Failed), ..summary.clone() }, triage);
     for target in run.targets.iter_mut().filter(|target| !is_unfinished(target)) {
-        if is_incomplete_elsewhere {
+        if is_run_incomplete_but_no_target {
             target.end = incomplete(format!("run {} is incomplete", summary.run));
         }
         let problems = conclusion.triage().problems.iter();
@@ -105,9 +109,9 @@ pub fn apply_metadata(
             let text = Problem { target: String::new(), ..problem.clone() }.to_string();
             match problem.kind {
                 ProblemKind::Incomplete
-                | ProblemKind::Unexamined
+                | ProblemKind::TriageUnfinished
                 | ProblemKind::JobError
-                | ProblemKind::Masked
+                | ProblemKind::MaskedByKnownFailure
                 | ProblemKind::MaskedByStop
                 | ProblemKind::Inseparable => {
                     target.end = incomplete(text);
@@ -116,58 +120,70 @@ pub fn apply_metadata(
                 | ProblemKind::Process
                 | ProblemKind::Suite
                 | ProblemKind::NoResult => {
-                    if let Some(recorded) = &mut target.recorded {
-                        recorded.objection.get_or_insert(text);
+                    if let Some(metadata) = &mut target.recorded {
+                        metadata.job_failure_reason.get_or_insert(text);
                     }
                 }
-                // The gate judges these problems from the history of the affected tests.
+                // These problems concern individual tests. `grid --gate` judges them from those tests' history, so
+                // nothing is recorded here.
                 ProblemKind::Failure
                 | ProblemKind::Crash
                 | ProblemKind::CutShort
                 | ProblemKind::HeldBack
                 | ProblemKind::Plugin => {}
                 // Only reruns and earlier Multibeam releases record these problems.
-                ProblemKind::Missing
+                ProblemKind::RerunSpecMissing
                 | ProblemKind::AllSkipped
-                | ProblemKind::Inherited
-                | ProblemKind::Stated => {}
+                | ProblemKind::FromOriginalRun
+                | ProblemKind::LegacyMessage => {}
             }
         }
     }
 }
 
+/// Adds an incomplete entry for each planned target that has no results, and attaches the run's metadata to all
+/// targets.
 fn add_expected_targets(run: &mut Run, expected: &ExpectedResults) {
     let started = run.targets.iter().filter_map(|target| target.started).max();
     for (name, target) in &expected.targets {
         if run.targets.iter().all(|existing| existing.name != *name) {
-            let end = incomplete(format!("run {} has no results for this target", run.name));
+            let status = incomplete(format!("run {} has no results for this target", run.name));
             run.targets.push(TargetRun {
                 name: name.clone(),
                 labels: target.labels.clone(),
                 started,
-                end,
+                end: status,
                 ..TargetRun::default()
             });
         }
     }
     let this_job = (expected.scope != MatrixScope::Merged).then_some(&run.id);
     let all_jobs = BTreeSet::from_iter(
-        expected.targets.values().flat_map(|target| &target.jobs).chain(this_job).cloned(),
+        expected
+            .targets
+            .values()
+            .flat_map(|target| &target.merged_run_ids)
+            .chain(this_job)
+            .cloned(),
     );
     for target in &mut run.targets {
-        let jobs = expected.targets.get(&target.name).into_iter().flat_map(|target| &target.jobs);
+        let jobs = expected
+            .targets
+            .get(&target.name)
+            .into_iter()
+            .flat_map(|target| &target.merged_run_ids);
         target.recorded = Some(TargetRunMetadata {
-            created: timestamp(&expected.created),
+            created: timestamp_from_go(&expected.created),
             scope: expected.scope,
             run_file: expected.run_file.clone(),
-            notes: expected.notes.clone(),
+            known_failures_text: expected.known_failures_text.clone(),
             jobs: jobs.chain(this_job).cloned().collect(),
             all_jobs: all_jobs.clone(),
-            objection: None,
+            job_failure_reason: None,
         });
     }
 }
 
-fn incomplete(reason: String) -> End {
-    End::Incomplete(Reason::NotAllRan(reason))
+fn incomplete(reason: String) -> TargetRunStatus {
+    TargetRunStatus::Incomplete(IncompleteReason::NotAllRan(reason))
 }

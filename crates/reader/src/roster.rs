@@ -3,20 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_ginkgo::compat::SpecDisposition;
-use multibeam_ginkgo::labels::filter_matches;
+use multibeam_ginkgo::labels::label_filter_matches;
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_ginkgo::spec::SpecState;
 pub use multibeam_ginkgo::terms::{SpecPatternMatcher, split_alternatives};
 pub use multibeam_results::context::{CLUSTER_FACT_PREFIX, SkipWithReason};
-use multibeam_text::{cut, without_colours};
+use multibeam_text::{truncate_to_bytes, without_colours};
 use serde::{Deserialize, Serialize};
 
-use crate::formats::ginkgo::name;
+use crate::formats::ginkgo::spec_name;
 use crate::limits::{MAX_ROSTER_BYTES, MAX_SKIP_REASON_BYTES};
 
-/// All specs of the suites of a target. It is empty if no file is from Ginkgo.
+/// The list of all specs in a target's suites, whether or not they ran. It is empty if no result file is from Ginkgo.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Roster {
+pub struct SpecRoster {
     /// The specs that were selected.
     pub selected: BTreeSet<String>,
     /// Why selected specs did not run. Specs that the run did not reach have [`NoResultCause::Unknown`].
@@ -25,19 +25,20 @@ pub struct Roster {
     pub filtered: BTreeSet<String>,
     /// The specs that the source marks as pending.
     pub pending: BTreeSet<String>,
-    /// Whether some specs that look unselected may in fact belong to another shard, or may have been skipped after a
-    /// failure ended the run.
+    /// Whether the lists are unreliable: specs that look unselected may belong to another shard or may have been
+    /// skipped by `--fail-fast`, or the memory limit was reached.
     pub is_partial: bool,
     /// The filters that selected the specs.
     pub filters: Filters,
     /// The file name and line of each selected spec.
     pub locations: BTreeMap<String, String>,
-    /// For each spec that a failure in its `Ordered` container held back, the spec that failed.
+    /// Maps each spec that was skipped after a failure in its `Ordered` container to the spec that failed.
     pub blockers: BTreeMap<String, String>,
     /// The last failed spec of each process.
     last_failed: BTreeMap<i64, String>,
-    /// The unselected specs, by their labels. `add_suites` keeps only those that the label filter selects.
-    by_labels: BTreeMap<Vec<String>, Vec<String>>,
+    /// The unselected specs, grouped by their labels. `add_suites` narrows this to the specs that pass the label
+    /// filter, which were therefore excluded by some other filter.
+    unselected_by_labels: BTreeMap<Vec<String>, Vec<String>>,
     /// The approximate memory use, which [`MAX_ROSTER_BYTES`] limits.
     pub(crate) bytes: usize,
 }
@@ -56,18 +57,21 @@ pub enum NoResultCause<T = String> {
 /// The filters that selected the specs of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Filters {
-    /// The description of the suite, which patterns match too.
+    /// The description of the suite. Ginkgo prepends it to a spec's text before matching focus and skip patterns.
     pub description: String,
-    /// The patterns of the focus.
+    /// The `--focus` patterns.
     pub focus: Vec<String>,
-    /// The patterns of the skip.
+    /// The `--skip` patterns.
     pub skip: Vec<String>,
     /// The label filter and the focused files, which cannot be evaluated against spec names.
-    pub others: Vec<String>,
+    #[serde(rename = "others")]
+    pub non_name_filters: Vec<String>,
     /// The skips for which the run file gives a reason.
-    pub explained: Vec<SkipWithReason>,
-    /// The specs that match both the label filter and one of the skips in `explained`.
-    pub labelled: BTreeSet<String>,
+    #[serde(rename = "explained")]
+    pub explained_skips: Vec<SkipWithReason>,
+    /// The unselected specs that pass the label filter, but match one of `explained_skips`.
+    #[serde(rename = "labelled")]
+    pub label_selected_skipped_specs: BTreeSet<String>,
 }
 
 /// Specs that skipped themselves for the same reason.
@@ -81,22 +85,22 @@ pub struct SkippedSpecs {
 
 /// The specs of a target that did not run, for the run summary and the HTML report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Omissions {
+pub struct OmittedSpecs {
     /// The specs that skipped themselves, the largest group first.
     pub skipped: Vec<SkippedSpecs>,
     /// A sentence for each term of the user's focus or skip that matches no spec.
-    pub unmatched: Vec<String>,
+    pub unmatched_term_warnings: Vec<String>,
 }
 
-// === impl Roster ===
+// === impl SpecRoster ===
 
-impl Roster {
+impl SpecRoster {
     /// Adds the next entry of a JSON report.
     pub fn add(&mut self, summary: &SpecSummary) {
         if !summary.is_spec() {
             return;
         }
-        let name = name(summary);
+        let name = spec_name(summary);
         if summary.is_unselected() {
             if self.try_reserve(
                 name.len()
@@ -106,7 +110,10 @@ impl Roster {
                         .map(|label| label.len() + size_of::<String>())
                         .sum::<usize>(),
             ) {
-                self.by_labels.entry(summary.labels.clone()).or_default().push(name.clone());
+                self.unselected_by_labels
+                    .entry(summary.labels.clone())
+                    .or_default()
+                    .push(name.clone());
             }
             return self.add_unselected(name, summary.state == SpecState::Pending);
         }
@@ -139,12 +146,12 @@ impl Roster {
             description: suite.suite_description.clone(),
             focus: config.focus_strings.clone(),
             skip: config.skip_strings.clone(),
-            others: others.filter(|filter| !filter.is_empty()).cloned().collect(),
+            non_name_filters: others.filter(|filter| !filter.is_empty()).cloned().collect(),
             ..Filters::default()
         };
-        self.by_labels.retain(|labels, _| {
+        self.unselected_by_labels.retain(|labels, _| {
             config.focus_files.is_empty()
-                && filter_matches(
+                && label_filter_matches(
                     &config.label_filter,
                     &[&labels[..], &suite.suite_labels].concat(),
                 ) == Some(true)
@@ -157,10 +164,10 @@ impl Roster {
             SpecPatternMatcher::new(&skip.pattern, &self.filters.description)
         };
         let matchers = Vec::from_iter(skips.iter().filter_map(matcher));
-        let labelled = std::mem::take(&mut self.by_labels).into_values().flatten();
-        self.filters.labelled =
+        let labelled = std::mem::take(&mut self.unselected_by_labels).into_values().flatten();
+        self.filters.label_selected_skipped_specs =
             labelled.filter(|name| matchers.iter().any(|skip| skip.matches(name))).collect();
-        self.filters.explained = skips;
+        self.filters.explained_skips = skips;
     }
 
     pub(crate) fn add_selected(&mut self, name: String, skip_message: Option<&str>) {
@@ -221,8 +228,9 @@ impl Roster {
 }
 
 fn first_line(message: &str) -> String {
-    let plain = without_colours(cut(message.trim_start(), 4 * MAX_SKIP_REASON_BYTES));
-    cut(plain.lines().next().unwrap_or_default().trim(), MAX_SKIP_REASON_BYTES).to_owned()
+    let plain = without_colours(truncate_to_bytes(message.trim_start(), 4 * MAX_SKIP_REASON_BYTES));
+    truncate_to_bytes(plain.lines().next().unwrap_or_default().trim(), MAX_SKIP_REASON_BYTES)
+        .to_owned()
 }
 
 // === impl NoResultCause ===

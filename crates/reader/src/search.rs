@@ -5,9 +5,9 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use multibeam_results::layout::REPORT;
+use multibeam_results::layout::REPORT_JSON;
 
-use crate::archive::archive_files;
+use crate::archive::visit_archive_files;
 use crate::error::{ReadError, Warning};
 use crate::files::{self, Listing, file_name_lossy};
 use crate::formats::{self, Format, is_kubernetes_result_name};
@@ -21,7 +21,7 @@ use crate::unpack::has_archive_extension;
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct DiscoveredRuns {
-    /// Where the runs are, by path.
+    /// The location of each run, sorted by path.
     pub places: Vec<RunLocation>,
     /// Files and directories that were skipped or are ambiguous.
     pub warnings: Vec<Warning>,
@@ -36,14 +36,14 @@ pub struct DiscoveredRuns {
 ///
 /// # Errors
 /// When there are no results, or a directory cannot be read.
-pub fn find(root: &Path) -> Result<DiscoveredRuns, ReadError> {
+pub fn discover_runs(root: &Path) -> Result<DiscoveredRuns, ReadError> {
     search(root, false)
 }
 
-/// Like [`find`], but also finds the runs of Multibeam that have written no results.
+/// Like [`discover_runs`], but also finds the runs of Multibeam that have written no results.
 ///
 /// # Errors
-/// As [`find`].
+/// As [`discover_runs`].
 pub fn find_with_unfinished(root: &Path) -> Result<DiscoveredRuns, ReadError> {
     search(root, true)
 }
@@ -78,8 +78,9 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Searches a directory, and returns whether it has results. Archives inside a run are treated as logs, not as
-    /// runs.
+    /// Records the runs in a directory and its subdirectories, and returns whether any results were found. Without a
+    /// marker file, names decide whether each result file or archive is a run of its own, or part of the directory's
+    /// run. `in_run` says that a parent directory is a run; archives are then taken for logs, and ignored.
     fn search_directory(
         &mut self,
         path: &Path,
@@ -101,7 +102,8 @@ impl Search<'_> {
         let has_run_name = is_run_name(&file_name_lossy(path));
         let is_numbered =
             |stem: &str| !has_run_name && stem.bytes().all(|byte| byte.is_ascii_digit());
-        // The files of a single run may be dated too, but do not span three days.
+        // Dated files may be separate runs, or parts of one run. One run can cross midnight, but three different dates
+        // mean separate runs.
         let day = |file: &PathBuf| {
             Some(
                 time::parse_from_name(&name_without_extension(file))?.0
@@ -110,12 +112,13 @@ impl Search<'_> {
         };
         let spans_three_days = BTreeSet::from_iter(files.iter().filter_map(day)).len() >= 3;
         let mut ancestors = path.ancestors().take_while(|ancestor| ancestor.starts_with(self.root));
-        let is_above_runs = !ancestors.any(|ancestor| is_run_name(&file_name_lossy(ancestor)));
+        let is_outside_any_run_dir =
+            !ancestors.any(|ancestor| is_run_name(&file_name_lossy(ancestor)));
         let is_separate_run = |file: &PathBuf| {
             let stem = name_without_extension(file);
             let has_run_number =
                 ["run", "night"].iter().any(|word| stem.starts_with(word)) && is_run_name(&stem);
-            is_above_runs && (has_run_number || spans_three_days && is_dated(&stem))
+            is_outside_any_run_dir && (has_run_number || spans_three_days && is_dated(&stem))
                 || is_numbered(&stem)
                 || !has_run_name
                     && !is_kubernetes_result_name(&file_name_lossy(file))
@@ -130,11 +133,11 @@ impl Search<'_> {
             let stem = name_without_extension(archive);
             let has_run_name = is_run_name(&stem) || stem.contains("sonobuoy");
             if !file_name_lossy(archive).ends_with(".zip") {
-                return has_run_name || is_above_runs || files.is_empty();
+                return has_run_name || is_outside_any_run_dir || files.is_empty();
             }
             // Most zip files are screenshots or traces, or have already been unpacked next to themselves.
             !directories.contains(&path.join(&stem))
-                && (has_run_name && is_above_runs
+                && (has_run_name && is_outside_any_run_dir
                     || (has_run_name || files.is_empty()) && has_tests(archive))
         };
         runs.extend(archives.into_iter().filter(|archive| !in_run && is_run_archive(archive)));
@@ -158,7 +161,7 @@ impl Search<'_> {
         Ok(has_results)
     }
 
-    /// Whether a file has results. One that cannot be opened may have some.
+    /// Whether a file has results. A file that cannot be opened counts too, so that its error is reported later.
     fn is_results(&mut self, file: &Path) -> bool {
         let name = file_name_lossy(file);
         if formats::is_reserved_result_name(&name) {
@@ -179,8 +182,11 @@ impl Search<'_> {
         self.locations.insert(names, (RunLocationKind::File, vec![file]));
     }
 
+    /// Adds runs that produced no results, makes target names unique, and warns if runs and targets seem to have been
+    /// confused.
     fn finish(mut self) -> DiscoveredRuns {
-        // A run that tested nothing must not go unnoticed, or the one before it would be taken for the newest.
+        // A run-like directory without results, next to real runs, is probably a run that failed early. Report it, or
+        // the previous run would be mistaken for the newest.
         let runs = || self.locations.iter().filter(|(_, (kind, _))| *kind != RunLocationKind::Own);
         let run_parents = runs().filter_map(|(location, _)| {
             let run = location
@@ -191,10 +197,12 @@ impl Search<'_> {
         });
         let run_parents: BTreeMap<PathBuf, bool> = run_parents.collect();
         for path in self.dirs_without_results {
-            let Some(is_target) = path.parent().and_then(|parent| run_parents.get(parent)) else {
+            let Some(parent_is_target_dir) =
+                path.parent().and_then(|parent| run_parents.get(parent))
+            else {
                 continue;
             };
-            if *is_target {
+            if *parent_is_target_dir {
                 self.locations
                     .insert(infer_names(&path, self.root), (RunLocationKind::Files, Vec::new()));
             }
@@ -213,7 +221,7 @@ impl Search<'_> {
             }
             files.sort();
             if let (RunLocationKind::Files, [report]) = (kind, files.as_slice())
-                && report.ends_with(REPORT)
+                && report.ends_with(REPORT_JSON)
             {
                 path.clone_from(report);
             }
@@ -257,7 +265,8 @@ fn is_dated(stem: &str) -> bool {
         && stem.chars().filter(char::is_ascii_alphabetic).count() <= 10
 }
 
-/// Whether an archive has a file with tests, or a run that should have some.
+/// Whether an archive may be a test run: it contains a result file, a Multibeam run, or a nested tar archive. An empty
+/// file counts too, because it may be a failed upload.
 fn has_tests(archive: &Path) -> bool {
     let mut has_results = files::is_empty_file(archive);
     let mut inspect = |path: &str, content: &mut dyn Read| {
@@ -270,6 +279,6 @@ fn has_tests(archive: &Path) -> bool {
                 && matches!(format(), Ok(Format::Junit | Format::Ginkgo | Format::Go));
     };
     // A corrupt archive is judged by its readable part.
-    let _ = File::open(archive).map(|file| archive_files(file, "", &mut inspect));
+    let _ = File::open(archive).map(|file| visit_archive_files(file, "", &mut inspect));
     has_results
 }

@@ -1,17 +1,17 @@
 //! Parses the results tree in a Sonobuoy archive.
 
-use multibeam_results::export::sonobuoy::Item;
+use multibeam_results::export::sonobuoy::SonobuoyItem;
 
 use crate::error::FileError;
-use crate::limits::MANUAL_NODES;
+use crate::limits::MAX_MANUAL_YAML_NODES;
 
 /// Reads a `sonobuoy_results.yaml`.
 ///
 /// # Errors
 /// If the file has another format, or too many nodes.
-pub fn sonobuoy_results(bytes: &[u8]) -> Result<Item, FileError> {
+pub fn sonobuoy_results(bytes: &[u8]) -> Result<SonobuoyItem, FileError> {
     let options = serde_saphyr::options! {
-        budget: serde_saphyr::budget! { max_nodes: MANUAL_NODES, max_events: 2 * MANUAL_NODES },
+        budget: serde_saphyr::budget! { max_nodes: MAX_MANUAL_YAML_NODES, max_events: 2 * MAX_MANUAL_YAML_NODES },
         with_snippet: false,
     };
     // Multibeam writes this file as JSON, which is much faster to parse.

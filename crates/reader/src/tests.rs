@@ -9,20 +9,20 @@ use std::fs;
 use multibeam_model::Timestamp;
 use tempfile::TempDir;
 
-use crate::model::{Role, Run, TargetRun};
+use crate::model::{Run, TargetRun, TestRole};
 use crate::outcome::Outcome;
 
 /// The beginning of 2026.
 const NOW: Timestamp = Timestamp(1_767_225_600_000_000_000);
 
 fn tree(files: &[(&str, &str)]) -> TempDir {
-    let home = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     for (path, content) in files {
-        let path = home.path().join(path);
+        let path = directory.path().join(path);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, content).unwrap();
     }
-    home
+    directory
 }
 
 /// The run in a directory with these files.
@@ -32,7 +32,8 @@ fn read(files: &[(&str, &str)]) -> Run {
 
 /// The tests that count, each with the letter for its outcome, or the message of its failure.
 fn tests(target: &TargetRun) -> Vec<String> {
-    let counted = target.tests.iter().filter(|test| test.role == Role::Test || test.has_failed());
+    let counted =
+        target.tests.iter().filter(|test| test.role == TestRole::Test || test.has_failed());
     let line = |test: &crate::model::Test| match &test.outcome {
         Outcome::Passed => format!("{} P", test.name),
         Outcome::Flaked => format!("{} R", test.name),

@@ -19,7 +19,7 @@ pub(crate) fn parse(text: &str) -> Option<Timestamp> {
     if let Ok(time) = jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(text) {
         return Some(from_jiff(time));
     }
-    // Go prints the name of the zone after its offset.
+    // Go prints a zone name after the offset, as in `+0100 CET`. Drop the name.
     let text = match Vec::from_iter(text.splitn(4, ' '))[..] {
         [_, _, offset, rest] if offset.starts_with(['+', '-']) => &text[..text.len() - rest.len()],
         _ => text,
@@ -41,17 +41,19 @@ fn from_unix(number: f64) -> Option<Timestamp> {
     ))
 }
 
-/// The date in the name of a run, with the time after it: `night-2026-12-21`, `20261221-020000-ab`, `202612210200`.
+/// Parses the date, and the time of day if there is one, from the name of a run: `night-2026-12-21`,
+/// `20261221-020000-ab`, `202612210200`.
 pub(crate) fn parse_from_name(name: &str) -> Option<Timestamp> {
     let words = name.split(|c: char| c == 'T' || c == 'Z' || !c.is_alphanumeric());
     let is_number =
         |word: &&str| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_digit());
-    let is_start = |word: &&str| is_number(word) && [4, 8, 12, 14].contains(&word.len());
-    let digits: String = words.skip_while(|word| !is_start(word)).take_while(is_number).collect();
-    let pair = |at: usize| digits.get(at..at + 2)?.parse::<i8>().ok();
+    let may_start_date = |word: &&str| is_number(word) && [4, 8, 12, 14].contains(&word.len());
+    let digits: String =
+        words.skip_while(|word| !may_start_date(word)).take_while(is_number).collect();
+    let two_digits_at = |at: usize| digits.get(at..at + 2)?.parse::<i8>().ok();
     let year = digits.get(..4)?.parse().ok().filter(|year| (2000..2100).contains(year))?;
-    let date = Date::new(year, pair(4)?, pair(6)?).ok()?;
-    let [hour, minute, second] = [8, 10, 12].map(|at| pair(at).unwrap_or_default());
+    let date = Date::new(year, two_digits_at(4)?, two_digits_at(6)?).ok()?;
+    let [hour, minute, second] = [8, 10, 12].map(|at| two_digits_at(at).unwrap_or_default());
     let time = Time::new(hour, minute, second, 0).unwrap_or_default();
     Offset::UTC.to_timestamp(date.to_datetime(time)).ok().map(from_jiff)
 }

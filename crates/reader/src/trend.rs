@@ -1,5 +1,5 @@
-//! Distinguishes consistent failures from flakes, using only a test's result history: [`marks`] selects the results
-//! that count, and [`judge`] classifies them.
+//! Distinguishes consistent failures from flakes, using only a test's result history: [`counted_results`] selects the
+//! results that count, and [`classify_history`] classifies them.
 
 use serde::Serialize;
 
@@ -9,7 +9,8 @@ use crate::outcome::Outcome;
 /// The thresholds for classifying tests and targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Rules {
+#[serde(rename = "Rules")]
+pub struct TrendThresholds {
     /// How many consecutive failures make a failure consistent.
     pub failures: usize,
     /// How many consecutive passes show that a consistent failure is fixed.
@@ -20,7 +21,7 @@ pub struct Rules {
     pub stale_hours: u32,
 }
 
-impl Default for Rules {
+impl Default for TrendThresholds {
     fn default() -> Self {
         Self { failures: 3, passes: 1, recent: 10, stale_hours: 8 * 24 }
     }
@@ -28,10 +29,10 @@ impl Default for Rules {
 
 /// A test result that counts towards a trend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mark {
+pub enum CountedResult {
     /// It passed.
     Passed,
-    /// It passed after failed attempts. This neither continues a failure nor ends it.
+    /// It passed after failed attempts. This counts toward neither a streak of failures nor a streak of passes.
     Retried,
     /// It failed.
     Failed,
@@ -41,12 +42,12 @@ pub enum Mark {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TestObservation {
     /// It has this result.
-    Result(Mark),
+    Result(CountedResult),
     /// It was skipped or interrupted.
     Skipped,
-    /// The run does not have it.
+    /// The run does not list the test.
     Absent,
-    /// The run gives no information: it is broken, or it is incomplete and lacks the test.
+    /// The run says nothing about the test: the run is unreadable, or it is incomplete and does not list the test.
     Unknown,
 }
 
@@ -78,7 +79,7 @@ pub enum Trend {
 
 /// A trend, and how often the test is flaky.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Judgement {
+pub struct TrendAssessment {
     /// The trend.
     pub trend: Trend,
     /// How often it failed or needed retries, excluding consistent failures.
@@ -90,9 +91,9 @@ pub struct Judgement {
 impl From<Option<&Outcome>> for TestObservation {
     fn from(outcome: Option<&Outcome>) -> Self {
         match outcome {
-            Some(Outcome::Passed) => Self::Result(Mark::Passed),
-            Some(Outcome::Flaked) => Self::Result(Mark::Retried),
-            Some(Outcome::Failed { .. }) => Self::Result(Mark::Failed),
+            Some(Outcome::Passed) => Self::Result(CountedResult::Passed),
+            Some(Outcome::Flaked) => Self::Result(CountedResult::Retried),
+            Some(Outcome::Failed { .. }) => Self::Result(CountedResult::Failed),
             Some(Outcome::Skipped | Outcome::Interrupted) => Self::Skipped,
             None => Self::Absent,
         }
@@ -102,12 +103,13 @@ impl From<Option<&Outcome>> for TestObservation {
 /// The results that count, each with the index of its run. `runs` has, oldest first, the test's status in each run, and
 /// the number of tests that passed in that run.
 ///
-/// Some tools list a test only when it fails. If a test only ever appears as failed, and a later run of about the same
-/// size lacks it, then its absence from every run of that size counts as a pass. For any other test, absence means that
-/// it was not selected.
+/// An absent test normally was not selected, and has no result. But some tools list a test only when it fails. That is
+/// assumed if the test never appears except as failed, and is absent from a later full-size run. Its absence from any
+/// full-size run then counts as a pass. A run is full-size if it has at least 90% as many passed tests as the smallest
+/// run in which the test failed.
 #[must_use]
-pub fn marks(runs: &[(TestObservation, usize)]) -> Vec<(usize, Mark)> {
-    let failed = TestObservation::Result(Mark::Failed);
+pub fn counted_results(runs: &[(TestObservation, usize)]) -> Vec<(usize, CountedResult)> {
+    let failed = TestObservation::Result(CountedResult::Failed);
     let only_fails = runs.iter().all(|(observation, _)| {
         [failed, TestObservation::Absent, TestObservation::Unknown].contains(observation)
     });
@@ -115,43 +117,52 @@ pub fn marks(runs: &[(TestObservation, usize)]) -> Vec<(usize, Mark)> {
         runs.iter().position(|(observation, _)| *observation == failed).filter(|_| only_fails);
     let usual_size = first_failure
         .and_then(|_| runs.iter().filter(|run| run.0 == failed).map(|run| run.1).min());
-    let is_pass = |(observation, size): &(TestObservation, usize)| {
+    let is_absent_from_full_run = |(observation, size): &(TestObservation, usize)| {
         *observation == TestObservation::Absent
             && usual_size.is_some_and(|usual_size| size * 10 >= usual_size * 9)
     };
-    let hides_passes =
-        first_failure.is_some_and(|first_failure| runs[first_failure..].iter().any(is_pass));
-    let mark = |(at, run): (usize, &(TestObservation, usize))| match run.0 {
-        TestObservation::Result(mark) => Some((at, mark)),
-        _ => (hides_passes && is_pass(run)).then_some((at, Mark::Passed)),
+    let is_listed_only_on_failure = first_failure
+        .is_some_and(|first_failure| runs[first_failure..].iter().any(is_absent_from_full_run));
+    let result = |(at, run): (usize, &(TestObservation, usize))| match run.0 {
+        TestObservation::Result(result) => Some((at, result)),
+        _ => (is_listed_only_on_failure && is_absent_from_full_run(run))
+            .then_some((at, CountedResult::Passed)),
     };
-    runs.iter().enumerate().filter_map(mark).collect()
+    runs.iter().enumerate().filter_map(result).collect()
 }
 
 /// Classifies a test from its results, oldest first. `first_recent` is the index of the first result that counts as
 /// recent.
 #[must_use]
-pub fn judge(marks: &[Mark], first_recent: usize, rules: &Rules) -> Judgement {
-    let outages = outages(marks, rules);
+pub fn classify_history(
+    history: &[CountedResult],
+    first_recent: usize,
+    thresholds: &TrendThresholds,
+) -> TrendAssessment {
+    let outages = outages(history, thresholds);
     let is_outside_outages =
         |at: usize| outages.iter().all(|outage| at < outage.first || at >= outage.end);
-    let outside_outages = || marks.iter().enumerate().filter(|(at, _)| is_outside_outages(*at));
-    let flaky = || outside_outages().filter(|(_, mark)| **mark != Mark::Passed);
+    let outside_outages = || history.iter().enumerate().filter(|(at, _)| is_outside_outages(*at));
+    let flaky = || outside_outages().filter(|(_, result)| **result != CountedResult::Passed);
     let (flakes, results) = (flaky().count(), outside_outages().count());
-    let last_failures = marks.iter().rev().take_while(|mark| **mark == Mark::Failed).count();
+    let trailing_failures =
+        history.iter().rev().take_while(|result| **result == CountedResult::Failed).count();
     let trend = match outages.last() {
-        Some(&Outage { first, end }) if end == marks.len() => Trend::Steady {
+        Some(&Outage { first, end }) if end == history.len() => Trend::Steady {
             first,
-            failures: marks[first..].iter().filter(|mark| **mark == Mark::Failed).count(),
+            failures: history[first..]
+                .iter()
+                .filter(|result| **result == CountedResult::Failed)
+                .count(),
         },
-        None if last_failures > 0 && flakes == last_failures => {
-            Trend::New { failures: last_failures }
+        None if trailing_failures > 0 && flakes == trailing_failures => {
+            Trend::New { failures: trailing_failures }
         }
-        _ if last_failures > 0 || flaky().any(|(at, _)| at >= first_recent) => Trend::Flaky,
+        _ if trailing_failures > 0 || flaky().any(|(at, _)| at >= first_recent) => Trend::Flaky,
         Some(outage) if outage.end >= first_recent => Trend::Fixed { first: outage.end },
         _ => Trend::Passing,
     };
-    Judgement { trend, flakes, results }
+    TrendAssessment { trend, flakes, results }
 }
 
 /// A period of consistent failure.
@@ -163,21 +174,21 @@ struct Outage {
     end: usize,
 }
 
-/// All periods of consistent failure in `marks`, which is ordered oldest first.
-fn outages(marks: &[Mark], rules: &Rules) -> Vec<Outage> {
+/// All periods of consistent failure in `history`, which is ordered oldest first.
+fn outages(history: &[CountedResult], thresholds: &TrendThresholds) -> Vec<Outage> {
     let mut periods: Vec<Outage> = Vec::new();
     let (mut failures, mut passes) = (0, 0);
     let mut is_ongoing = false;
-    for (at, mark) in marks.iter().enumerate() {
-        (failures, passes) = match mark {
-            Mark::Passed => (0, passes + 1),
-            Mark::Retried => (0, 0),
-            Mark::Failed => (failures + 1, 0),
+    for (at, result) in history.iter().enumerate() {
+        (failures, passes) = match result {
+            CountedResult::Passed => (0, passes + 1),
+            CountedResult::Retried => (0, 0),
+            CountedResult::Failed => (failures + 1, 0),
         };
-        if !is_ongoing && failures >= rules.failures.max(1) {
+        if !is_ongoing && failures >= thresholds.failures.max(1) {
             is_ongoing = true;
-            periods.push(Outage { first: at + 1 - failures, end: marks.len() });
-        } else if is_ongoing && passes >= rules.passes.max(1) {
+            periods.push(Outage { first: at + 1 - failures, end: history.len() });
+        } else if is_ongoing && passes >= thresholds.passes.max(1) {
             is_ongoing = false;
             if let Some(outage) = periods.last_mut() {
                 outage.end = at + 1 - passes;
@@ -193,17 +204,17 @@ mod tests {
 
     use super::*;
 
-    fn marks(letters: &str) -> Vec<Mark> {
+    fn marks(letters: &str) -> Vec<CountedResult> {
         let mark = |letter| match letter {
-            'P' => Mark::Passed,
-            'R' => Mark::Retried,
-            _ => Mark::Failed,
+            'P' => CountedResult::Passed,
+            'R' => CountedResult::Retried,
+            _ => CountedResult::Failed,
         };
         letters.chars().map(mark).collect()
     }
 
     fn outage_ranges(letters: &str, failures: usize, passes: usize) -> Vec<(usize, usize)> {
-        let rules = Rules { failures, passes, ..Rules::default() };
+        let rules = TrendThresholds { failures, passes, ..TrendThresholds::default() };
         outages(&marks(letters), &rules).iter().map(|outage| (outage.first, outage.end)).collect()
     }
 
@@ -244,7 +255,9 @@ mod tests {
                 other => (TestObservation::Result(marks(&other.to_string())[0]), 100),
             });
             Vec::from_iter(
-                super::marks(&Vec::from_iter(observation)).into_iter().map(|(_, mark)| mark),
+                super::counted_results(&Vec::from_iter(observation))
+                    .into_iter()
+                    .map(|(_, mark)| mark),
             )
         };
         for (letters, expected) in
@@ -256,13 +269,13 @@ mod tests {
 
     /// A naive reference implementation: there are enough consecutive failures, not followed by enough consecutive
     /// passes.
-    fn has_ongoing_outage(marks: &[Mark], failures: usize, passes: usize) -> bool {
-        let all_are = |part: &[Mark], expected| part.iter().all(|mark| *mark == expected);
+    fn has_ongoing_outage(marks: &[CountedResult], failures: usize, passes: usize) -> bool {
+        let all_are = |part: &[CountedResult], expected| part.iter().all(|mark| *mark == expected);
         (0..=marks.len().saturating_sub(failures)).any(|from| {
             let (row, after) = marks[from..].split_at(failures.min(marks.len() - from));
             row.len() == failures
-                && all_are(row, Mark::Failed)
-                && !after.windows(passes).any(|part| all_are(part, Mark::Passed))
+                && all_are(row, CountedResult::Failed)
+                && !after.windows(passes).any(|part| all_are(part, CountedResult::Passed))
         })
     }
 

@@ -4,9 +4,9 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Component, Path};
 
-use multibeam_text::with_causes;
+use multibeam_text::format_error_chain;
 
-use crate::archive::archive_files;
+use crate::archive::visit_archive_files;
 use crate::layout::ARCHIVE_EXTENSIONS;
 use crate::own::is_run_marker_file;
 
@@ -28,8 +28,8 @@ pub fn may_have_runs(archive: &Path) -> bool {
         has_run |= is_run_marker_file(path);
         has_archive |= has_archive_extension(path);
     };
-    let read = File::open(archive).map(|file| archive_files(file, "", &mut inspect));
-    // Nested archives count only if the outer one is readable: a rejected archive without runs is just unrelated.
+    let read = File::open(archive).map(|file| visit_archive_files(file, "", &mut inspect));
+    // A nested archive may contain runs, but is worth unpacking only if the outer archive could be read without errors.
     has_run || has_archive && matches!(read, Ok(Ok(true)))
 }
 
@@ -53,12 +53,12 @@ impl Unpacker {
     /// If the file is not an archive, is corrupt or too large, or its contents cannot be written.
     pub fn unpack(&mut self, archive: &Path, destination: &Path) -> io::Result<()> {
         let mut write_result = Ok(());
-        let read_result = archive_files(File::open(archive)?, "it", &mut |name, content| {
+        let read_result = visit_archive_files(File::open(archive)?, "it", &mut |name, content| {
             if write_result.is_ok() {
                 write_result = self.write(name, content, destination);
             }
         });
-        if read_result.map_err(|error| io::Error::other(with_causes(&error)))? {
+        if read_result.map_err(|error| io::Error::other(format_error_chain(&error)))? {
             write_result
         } else {
             Err(io::Error::other("expected a directory, or a zip or tar archive"))

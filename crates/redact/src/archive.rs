@@ -8,7 +8,7 @@ use multibeam_files::{read_at_most, read_head};
 use multibeam_model::secrets::internal::RedactionContext;
 use zip::ZipArchive;
 
-use crate::Cleaner;
+use crate::SecretCleaner;
 
 /// How many bytes all archives in a file may unpack to.
 const MAX_UNPACKED_BYTES: u64 = 1 << 30;
@@ -19,7 +19,8 @@ const MAX_NESTED: u8 = 6;
 /// The largest zip file. It is read into memory, because its index is at its end.
 const MAX_ZIP_BYTES: u64 = 256 << 20;
 
-/// Enough to detect the format, and to include the file name in a gzip header.
+/// How many bytes to read from the start of a file: enough to detect the format, and to include the file name in a gzip
+/// header.
 const HEAD_BYTES: u64 = 512;
 
 /// A compression or archive format, which must be unpacked to search its content and file names.
@@ -64,7 +65,8 @@ struct LimitedOutput<'a, R> {
 impl<R: Read> Read for LimitedOutput<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = match self.inner.read(buffer) {
-            // The file is truncated, as when its writer was killed. No other reader can recover more of it.
+            // Treat a truncated file, such as one whose writer was killed, as ending here. That misses no secret,
+            // because no other tool could decompress more of it.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => 0,
             read => read?,
         };
@@ -76,7 +78,7 @@ impl<R: Read> Read for LimitedOutput<'_, R> {
     }
 }
 
-impl Cleaner<'_> {
+impl SecretCleaner<'_> {
     /// Whether a file, or anything that is packed in it, has a secret.
     pub(crate) fn holds_secret(&self, mut file: impl Read + Seek) -> io::Result<bool> {
         // Search the raw bytes too, because decompressors skip comments and padding.
@@ -100,15 +102,15 @@ impl Cleaner<'_> {
         }
         let has_secret_in_names =
             |bytes: &[u8]| !self.redactor.find(bytes, RedactionContext::Name).is_empty();
-        let unpack = |from: &mut dyn Read| {
+        let search_unpacked = |from: &mut dyn Read| {
             self.search(&mut LimitedOutput { inner: from, remaining }, depth + 1, remaining)
         };
         match archive_format {
             ArchiveFormat::Gzip => {
-                Ok(has_secret_in_names(&head) || unpack(&mut MultiGzDecoder::new(file))?)
+                Ok(has_secret_in_names(&head) || search_unpacked(&mut MultiGzDecoder::new(file))?)
             }
-            ArchiveFormat::Zlib => unpack(&mut ZlibDecoder::new(file)),
-            ArchiveFormat::Zstd => unpack(&mut zstd::Decoder::new(file)?),
+            ArchiveFormat::Zlib => search_unpacked(&mut ZlibDecoder::new(file)),
+            ArchiveFormat::Zstd => search_unpacked(&mut zstd::Decoder::new(file)?),
             ArchiveFormat::Tar => {
                 let mut archive = tar::Archive::new(file);
                 archive.set_ignore_zeros(true);
@@ -132,7 +134,7 @@ impl Cleaner<'_> {
                 })?;
                 let mut archive = ZipArchive::new(Cursor::new(&bytes))?;
                 for index in 0..archive.len() {
-                    if unpack(&mut archive.by_index(index)?)? {
+                    if search_unpacked(&mut archive.by_index(index)?)? {
                         return Ok(true);
                     }
                 }

@@ -7,7 +7,7 @@ use multibeam_model::secrets::internal::{RedactionContext, looks_like_timestamp}
 use multibeam_model::secrets::{REDACTED, is_secret};
 
 use crate::text::{Edit, apply_edits, string_if_modified};
-use crate::{Cleaner, RedactionError, json};
+use crate::{RedactionError, SecretCleaner, json};
 
 /// Suffixes of the keys whose values are names, states, or times.
 const NAME_KEYS: [&str; 19] = [
@@ -40,11 +40,11 @@ const MAX_NESTING: u8 = 4;
 
 /// A document, and where the secrets are in its source.
 pub(crate) struct Document<'a> {
-    cleaner: Cleaner<'a>,
+    cleaner: SecretCleaner<'a>,
     pub(crate) source: &'a [u8],
     secrets: Vec<Range<usize>>,
-    /// The matches that cannot be a coincidence, unlike a password that is also an ordinary word. They are redacted
-    /// even in names.
+    /// The matches that are certainly secrets, and so are redacted even in names. Excludes matches that may be a
+    /// coincidence, such as those of a password that is also an ordinary word.
     certain_secrets: Vec<Range<usize>>,
     edits: Vec<Edit>,
 }
@@ -67,8 +67,9 @@ pub(crate) fn classify_value(key: &str, value: &[u8]) -> RedactionContext {
     if is_name && !is_secret(key, "any") { RedactionContext::Name } else { RedactionContext::Text }
 }
 
-impl Cleaner<'_> {
-    /// Redacts a document. `visit` reports the parts that may change, and `parses` validates the result.
+impl SecretCleaner<'_> {
+    /// Redacts a document. `visit` must walk the document and call a `redact_*` method for each part that may change.
+    /// `parses` checks that the result is still valid.
     pub(crate) fn redact_document<'s>(
         &self,
         source: &'s [u8],
@@ -92,7 +93,8 @@ impl Cleaner<'_> {
         if document.edits.is_empty() && document.certain_secrets.is_empty() {
             return Ok(source.into());
         }
-        // Any remaining secret is in a tag or an anchor, where only letters are valid.
+        // A secret that `visit` did not reach is part of the syntax, such as an XML tag or a YAML anchor. `[redacted]`
+        // would be invalid there, so overwrite the secret with letters instead.
         let edited = apply_edits(source, document.edits);
         let mut remaining_edits =
             self.overwriting().redaction_edits(&edited, RedactionContext::Name);
@@ -109,7 +111,8 @@ impl Document<'_> {
         !self.secrets.is_empty()
     }
 
-    /// Replaces a scalar that has a secret by a string in double quotes, which is the same in JSON and YAML.
+    /// Redacts a scalar. The result is written as a double-quoted string, which is valid in both JSON and YAML, unless
+    /// it is still a number.
     pub(crate) fn redact_scalar(&mut self, Scalar { span, text, key }: Scalar<'_>) {
         // A secret can span several scalars if it is itself JSON or YAML.
         let is_within_secret = overlapping(&self.certain_secrets, &span)
@@ -128,14 +131,15 @@ impl Document<'_> {
     fn redact_value(&self, key: &str, text: &str) -> Option<String> {
         let cleaner = self.cleaner;
         let as_text = cleaner.redact_str(text, classify_value(key, text.as_bytes()))?;
-        if cleaner.nesting == MAX_NESTING || !json::is_document(text.as_bytes()) {
+        if cleaner.nesting == MAX_NESTING || !json::is_object_or_array(text.as_bytes()) {
             return Some(as_text);
         }
-        let inner = Cleaner { nesting: cleaner.nesting + 1, ..cleaner };
-        inner.json(text.as_bytes()).map_or(Some(as_text), string_if_modified)
+        let inner = SecretCleaner { nesting: cleaner.nesting + 1, ..cleaner };
+        inner.redact_json(text.as_bytes()).map_or(Some(as_text), string_if_modified)
     }
 
-    /// Redacts a span in which any letters and brackets are valid.
+    /// Redacts the secrets in a span without any quoting. Only for spans in which `[redacted]` cannot break the syntax,
+    /// such as XML text and comments.
     pub(crate) fn redact_span(&mut self, span: Range<usize>, context: RedactionContext) {
         let secrets =
             if context == RedactionContext::Text { &self.secrets } else { &self.certain_secrets };
@@ -143,7 +147,8 @@ impl Document<'_> {
             let part = secret.start.max(span.start)..secret.end.min(span.end);
             if !self.source[part.clone()].trim_ascii().is_empty() {
                 let mut filler = self.cleaner.replacement(&self.source[part.clone()]);
-                // In XML, `]]>` would end a section.
+                // Add a space, so that the `]` of `[redacted]` and the following `]>` do not form `]]>`, which ends an
+                // XML CDATA section.
                 if matches!(self.source[part.end..span.end], [b']', b'>', ..]) {
                     filler.push(' ');
                 }

@@ -7,7 +7,7 @@ use multibeam_files::read_head;
 use multibeam_model::secrets::internal::RedactionContext;
 
 use crate::archive::ArchiveFormat;
-use crate::{Cleaner, RedactionError, json, xml, yaml};
+use crate::{RedactionError, SecretCleaner, json, xml, yaml};
 
 /// The size limit for parsing a file. A larger one is redacted as a stream.
 const MAX_PARSED_BYTES: u64 = 64 << 20;
@@ -15,7 +15,7 @@ const MAX_PARSED_BYTES: u64 = 64 << 20;
 /// Magic bytes of binary formats that may look like text.
 const BINARY_HEADS: [&[u8]; 3] = [b"%PDF-", b"!<arch>\n", b"k8s\0"];
 
-/// Editors of Windows put this in front of UTF-8.
+/// The UTF-8 byte order mark, which some Windows editors write at the start of a file.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 #[derive(PartialEq, Eq)]
@@ -55,9 +55,9 @@ impl FileFormat {
     }
 }
 
-impl Cleaner<'_> {
-    /// Copies a file of any kind and size, with its secrets redacted. If that is impossible, writes nothing and returns
-    /// the inner error.
+impl SecretCleaner<'_> {
+    /// Copies a file of any kind and size, with its secrets redacted. If the file cannot be redacted, writes nothing
+    /// and returns `Ok(Err(_))`.
     ///
     /// # Errors
     /// If it cannot be read or written.
@@ -105,20 +105,21 @@ impl Cleaner<'_> {
         content: &'c [u8],
     ) -> Result<Cow<'c, [u8]>, RedactionError> {
         match kind {
-            FileFormat::Json if json::parses(content) => self.json(content),
-            FileFormat::Xml if xml::parses(content) => self.redact_xml(content),
-            FileFormat::Yaml if yaml::parses(content) => self.redact_yaml(content),
-            // A JSON Lines log may include other lines, and its last line may be truncated.
+            FileFormat::Json if json::is_valid(content) => self.redact_json(content),
+            FileFormat::Xml if xml::is_valid(content) => self.redact_xml(content),
+            FileFormat::Yaml if yaml::is_valid(content) => self.redact_yaml(content),
+            // Not valid JSON as a whole, so treat it as JSON Lines. Lines that are not JSON, such as a truncated last
+            // line, are redacted as text.
             FileFormat::Json => {
                 let mut out = Vec::new();
                 let lines = Vec::from_iter(content.split_inclusive(|byte| *byte == b'\n'));
-                for part in lines
-                    .chunk_by(|line, next| !json::is_document(line) && !json::is_document(next))
-                {
+                for part in lines.chunk_by(|line, next| {
+                    !json::is_object_or_array(line) && !json::is_object_or_array(next)
+                }) {
                     let part = part.concat();
-                    let is_json = json::is_document(&part);
+                    let is_json = json::is_object_or_array(&part);
                     out.extend_from_slice(&if is_json {
-                        self.json(&part)?
+                        self.redact_json(&part)?
                     } else {
                         self.redact_bytes(&part, RedactionContext::Text)
                     });

@@ -8,7 +8,7 @@ use serde::de::IgnoredAny;
 
 use crate::document::{Document, Scalar};
 use crate::text::apply_edits;
-use crate::{Cleaner, RedactionError};
+use crate::{RedactionError, SecretCleaner};
 
 /// Parsing stops beyond this nesting depth.
 const MAX_DEPTH: usize = 1_000;
@@ -17,7 +17,7 @@ const MAX_DEPTH: usize = 1_000;
 pub(crate) struct Level<'a> {
     /// The byte offset of the opening bracket.
     pub(crate) start: usize,
-    /// The most recent key, still escaped. A list inherits its parent's.
+    /// The most recent key in this object, still escaped. For a list, the key under which the list appears.
     pub(crate) key: &'a str,
     is_object: bool,
 }
@@ -77,7 +77,7 @@ pub(crate) fn end_of_token(json: &[u8], start: usize) -> usize {
     json.len()
 }
 
-/// The text of a string, or else the token as it is.
+/// Decodes a string token. Any other token is returned unchanged.
 pub(crate) fn unquote(token: &[u8]) -> Cow<'_, str> {
     serde_json::from_slice(token).map_or_else(|_| String::from_utf8_lossy(token), Cow::Owned)
 }
@@ -87,21 +87,22 @@ pub(crate) fn quote(text: &str) -> String {
 }
 
 /// Whether the text is one JSON value, or several in a row.
-pub(crate) fn parses(json: &[u8]) -> bool {
+pub(crate) fn is_valid(json: &[u8]) -> bool {
     serde_json::Deserializer::from_slice(json).into_iter::<IgnoredAny>().all(|value| value.is_ok())
 }
 
 /// Whether the text is valid JSON that starts with an object or array. A bare scalar could be plain text.
-pub(crate) fn is_document(json: &[u8]) -> bool {
-    matches!(json.trim_ascii_start(), [b'{' | b'[', ..]) && parses(json)
+pub(crate) fn is_object_or_array(json: &[u8]) -> bool {
+    matches!(json.trim_ascii_start(), [b'{' | b'[', ..]) && is_valid(json)
 }
 
-impl Cleaner<'_> {
-    /// Cleans valid JSON of any shape.
+impl SecretCleaner<'_> {
+    /// Redacts valid JSON of any shape.
     ///
     /// # Errors
     /// If it would not parse afterwards.
-    pub fn json<'j>(&self, json: &'j [u8]) -> Result<Cow<'j, [u8]>, RedactionError> {
+    #[doc(hidden)]
+    pub fn redact_json<'j>(&self, json: &'j [u8]) -> Result<Cow<'j, [u8]>, RedactionError> {
         let visit = |document: &mut Document<'_>| {
             if document.has_secrets() {
                 visit_tokens(json, |Token { span, key, .. }| {
@@ -110,13 +111,14 @@ impl Cleaner<'_> {
                 });
             }
         };
-        self.redact_document(json, visit, parses)
+        self.redact_document(json, visit, is_valid)
     }
 
     /// Redacts one of Multibeam's own JSON files, whose free text is already redacted. The values of `name` and `kind`
     /// stay unchanged, so that the file can still be matched to specs.
     #[must_use]
-    pub fn record<'j>(&self, json: &'j [u8]) -> Cow<'j, [u8]> {
+    #[doc(hidden)]
+    pub fn redact_multibeam_json<'j>(&self, json: &'j [u8]) -> Cow<'j, [u8]> {
         let mut edits = Vec::new();
         visit_tokens(json, |Token { span, key, .. }| {
             if json[span.start] == b'"' && !matches!(key, None | Some("name" | "kind")) {

@@ -4,7 +4,7 @@
 //! JSON, YAML, and XML still parse afterwards. Archives and other binary files are never modified: they are copied
 //! whole, or [omitted](RedactionError). This crate opens no file.
 //!
-//! It is only for the other crates of Multibeam, and may change in any release.
+//! This crate is internal to Multibeam, and its API may change in any release.
 
 #![doc(hidden)]
 
@@ -23,12 +23,12 @@ use std::io;
 
 use multibeam_model::secrets::Redactor;
 
-pub use self::masks::Masks;
+pub use self::masks::MaskedValues;
 pub use crate::compat::root_names::*;
 
 /// Redacts a [`Redactor`]'s secrets from reports and files.
 #[derive(Clone, Copy, Debug)]
-pub struct Cleaner<'a> {
+pub struct SecretCleaner<'a> {
     redactor: &'a Redactor,
     /// Whether a secret is overwritten with `x`, or `9` if it is a number, instead of being replaced by a marker.
     overwrites: bool,
@@ -51,8 +51,8 @@ pub enum RedactionError {
     Unsearchable(io::Error),
 }
 
-impl<'a> Cleaner<'a> {
-    /// A cleaner that replaces each secret with `[redacted]`.
+impl<'a> SecretCleaner<'a> {
+    /// Creates a cleaner that replaces each secret with `[redacted]`.
     #[must_use]
     pub fn new(redactor: &'a Redactor) -> Self {
         Self { redactor, overwrites: false, nesting: 0 }
@@ -66,7 +66,8 @@ impl<'a> Cleaner<'a> {
 
     /// Whether there is no secret to look for.
     #[must_use]
-    pub fn is_idle(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_no_secrets(&self) -> bool {
         self.redactor.secrets().is_empty()
     }
 }

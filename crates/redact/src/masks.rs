@@ -10,9 +10,9 @@ const MAX_BYTES: usize = 256 << 10;
 
 /// The values that a suite has asked to mask, oldest first.
 #[derive(Clone, Default)]
-pub struct Masks(Vec<String>);
+pub struct MaskedValues(Vec<String>);
 
-impl Masks {
+impl MaskedValues {
     /// Scans complete output lines for mask commands. Returns whether it found a new value.
     pub fn read_text(&mut self, text: &[u8]) -> bool {
         if !may_have_command(text) {
@@ -51,7 +51,7 @@ impl Masks {
     }
 }
 
-impl std::fmt::Debug for Masks {
+impl std::fmt::Debug for MaskedValues {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Masks({} values)", self.0.len())
     }

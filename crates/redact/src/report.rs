@@ -7,11 +7,11 @@ use std::ops::Range;
 use multibeam_model::secrets::REDACTED;
 use multibeam_model::secrets::internal::RedactionContext;
 
-use crate::Cleaner;
+use crate::SecretCleaner;
 use crate::json::{Token, quote, unquote, visit_tokens};
 use crate::text::{Edit, apply_edits, string_if_modified};
 
-/// The field that the offsets of a timeline refer to.
+/// The field with a spec's GinkgoWriter output. The `Offset` of each timeline event is a byte offset into this text.
 const WRITER_OUTPUT: &str = "CapturedGinkgoWriterOutput";
 
 /// The fields that hold a suite's output and messages.
@@ -27,39 +27,41 @@ const FREE_TEXT: [&str; 9] = [
     "Source",
 ];
 
-impl Cleaner<'_> {
-    /// Cleans the report of a spec, or that of a suite with its specs.
+impl SecretCleaner<'_> {
+    /// Redacts the report of a spec, or that of a suite with its specs.
     #[must_use]
-    pub fn report<'j>(&self, json: &'j [u8]) -> Cow<'j, [u8]> {
-        if self.is_idle() {
+    #[doc(hidden)]
+    pub fn redact_ginkgo_report<'j>(&self, json: &'j [u8]) -> Cow<'j, [u8]> {
+        if self.has_no_secrets() {
             return json.into();
         }
         let mut edits: Vec<Edit> = Vec::new();
-        // The shifts in each spec's output, and the timeline offsets to adjust. A spec is identified by its position in
-        // the JSON.
+        // Redaction changes the length of a spec's output, so the timeline's offsets into it must be adjusted
+        // afterwards. Both collections identify a spec by the position of its opening brace in the JSON.
         let (mut shifts, mut offsets) = (BTreeMap::new(), Vec::new());
-        // The current node event, if any. Its message is a Ginkgo node's name, and must not change.
-        let mut node_event = None;
+        // The position of the current event, if it is the start or end of a Ginkgo node. The `Message` of such an event
+        // is the node's name, and must not change.
+        let mut node_event_start = None;
         visit_tokens(json, |Token { path, span, key }| {
             let (Some(key), Some(parent)) = (key, path.last()) else { return };
             let depth = if path[0].key == "SpecReports" { 2 } else { 0 };
-            let Some(spec) = path.get(depth).map(|level| level.start) else { return };
+            let Some(spec_start) = path.get(depth).map(|level| level.start) else { return };
             let token = &json[span.clone()];
-            let new = match key {
-                "Offset" => return offsets.push((spec, span)),
+            let redacted = match key {
+                "Offset" => return offsets.push((spec_start, span)),
                 _ if token[0] != b'"' => None,
                 "SpecEventType" => {
-                    node_event = token.starts_with(b"\"Node").then_some(parent.start);
+                    node_event_start = token.starts_with(b"\"Node").then_some(parent.start);
                     None
                 }
-                "Message" if node_event == Some(parent.start) => None,
+                "Message" if node_event_start == Some(parent.start) => None,
                 "AsJSON" => self
-                    .json(unquote(token).as_bytes())
+                    .redact_json(unquote(token).as_bytes())
                     .map_or(Some(quote(REDACTED)), string_if_modified),
-                WRITER_OUTPUT if parent.start == spec => {
+                WRITER_OUTPUT if parent.start == spec_start => {
                     let output = unquote(token);
                     let changes = self.redaction_edits(output.as_bytes(), RedactionContext::Text);
-                    shifts.insert(spec, OffsetShifts::new(&changes));
+                    shifts.insert(spec_start, OffsetShifts::new(&changes));
                     string_if_modified(apply_edits(output.as_bytes(), changes))
                 }
                 _ if FREE_TEXT.contains(&key) => {
@@ -67,12 +69,14 @@ impl Cleaner<'_> {
                 }
                 _ => None,
             };
-            edits.extend(new.map(|new| (span, quote(&new))));
+            edits.extend(redacted.map(|redacted| (span, quote(&redacted))));
         });
-        for (spec, span) in offsets {
+        for (spec_start, span) in offsets {
             let offset = unquote(&json[span.clone()]).parse().ok();
-            let shifted =
-                shifts.get(&spec).zip(offset).and_then(|(shifts, offset)| shifts.shift(offset));
+            let shifted = shifts
+                .get(&spec_start)
+                .zip(offset)
+                .and_then(|(shifts, offset)| shifts.shift(offset));
             edits.extend(shifted.map(|offset| (span, offset.to_string())));
         }
         apply_edits(json, edits)

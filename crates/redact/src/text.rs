@@ -7,12 +7,12 @@ use std::ops::Range;
 use multibeam_model::secrets::REDACTED;
 use multibeam_model::secrets::internal::RedactionContext;
 
-use crate::Cleaner;
+use crate::SecretCleaner;
 
 /// How much of a stream is searched at once.
 const CHUNK_BYTES: u64 = 1 << 20;
 
-/// An upper bound for how much escaping lengthens a secret. A character becomes `\u0026` at worst.
+/// An upper bound for the factor by which escaping can lengthen a secret, as when `&` becomes `\u0026`.
 const ESCAPED_GROWTH: usize = 8;
 
 /// A byte range and its replacement.
@@ -36,11 +36,12 @@ pub(crate) fn apply_edits(text: &[u8], mut edits: Vec<Edit>) -> Cow<'_, [u8]> {
     out.into()
 }
 
-impl Cleaner<'_> {
+impl SecretCleaner<'_> {
     /// Redacts a file's name or path. A secret that is also an ordinary word is kept, because the match may be a
     /// coincidence.
     #[must_use]
-    pub fn name(&self, name: &str) -> String {
+    #[doc(hidden)]
+    pub fn redact_file_name(&self, name: &str) -> String {
         self.redact_str(name, RedactionContext::Name).unwrap_or_else(|| name.to_owned())
     }
 

@@ -8,9 +8,9 @@ use quick_xml::Reader;
 use quick_xml::events::Event;
 
 use crate::document::{Document, classify_value};
-use crate::{Cleaner, RedactionError};
+use crate::{RedactionError, SecretCleaner};
 
-pub(crate) fn parses(xml: &[u8]) -> bool {
+pub(crate) fn is_valid(xml: &[u8]) -> bool {
     walk(xml, |_, _| {})
 }
 
@@ -28,15 +28,16 @@ fn walk(xml: &[u8], mut visit: impl FnMut(&Event<'_>, Range<usize>)) -> bool {
     }
 }
 
-impl Cleaner<'_> {
+impl SecretCleaner<'_> {
     pub(crate) fn redact_xml<'x>(&self, xml: &'x [u8]) -> Result<Cow<'x, [u8]>, RedactionError> {
-        self.redact_document(xml, visit, parses)
+        self.redact_document(xml, visit, is_valid)
     }
 }
 
 fn visit(document: &mut Document<'_>) {
     let xml = document.source;
-    // Entity references are separate events, so treat everything between two other events as one text.
+    // The parser splits text at entity references such as `&amp;`, which may be inside a secret. So redact all the text
+    // between two pieces of markup as one span.
     let (mut element, mut text_start) = ("", 0);
     walk(xml, |event, span| {
         if matches!(event, Event::Text(_) | Event::GeneralRef(_)) {
@@ -61,7 +62,7 @@ fn visit(document: &mut Document<'_>) {
     document.redact_span(text_start..xml.len(), RedactionContext::Text);
 }
 
-/// Cleans the attributes of a tag, and returns its name.
+/// Redacts the attribute values of a tag, and returns the tag's name.
 fn redact_tag<'a>(document: &mut Document<'a>, span: Range<usize>) -> &'a str {
     let xml = &document.source[..span.end];
     let words = |part: Range<usize>| {

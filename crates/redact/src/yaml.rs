@@ -8,32 +8,33 @@ use saphyr_parser::{Event, Parser, ScalarStyle};
 
 use crate::document::{Document, Scalar, classify_value};
 use crate::json::end_of_token;
-use crate::{Cleaner, RedactionError};
+use crate::{RedactionError, SecretCleaner};
 
 /// A mapping or a list that is being read.
 #[derive(Default)]
 struct Level {
-    /// The most recent key. A list inherits its parent's.
+    /// The most recent key in this mapping. For a list, the key under which the list appears.
     key: String,
     /// Whether a key comes next. `None` in a list.
     wants_key: Option<bool>,
 }
 
-pub(crate) fn parses(yaml: &[u8]) -> bool {
+pub(crate) fn is_valid(yaml: &[u8]) -> bool {
     let parses = |yaml| Parser::new_from_str(yaml).all(|event| event.is_ok());
     str::from_utf8(yaml).is_ok_and(parses)
 }
 
-impl Cleaner<'_> {
+impl SecretCleaner<'_> {
     pub(crate) fn redact_yaml<'y>(&self, yaml: &'y [u8]) -> Result<Cow<'y, [u8]>, RedactionError> {
         self.redact_document(
             yaml,
             |document| visit(document, str::from_utf8(yaml).unwrap_or("")),
-            parses,
+            is_valid,
         )
     }
 }
 
+/// Walks the YAML document, and redacts each scalar and comment.
 fn visit(document: &mut Document<'_>, yaml: &str) {
     let (mut path, mut last_end) = (Vec::<Level>::new(), 0);
     // The parser reports character offsets. Scalars arrive in source order, so convert to bytes incrementally.
@@ -65,7 +66,8 @@ fn visit(document: &mut Document<'_>, yaml: &str) {
             Event::Scalar(text, ScalarStyle::Plain, ..) if matches!(&*text, "" | "~") => {}
             Event::Scalar(text, style, ..) => {
                 let start = byte_offset(span.start.index());
-                // The parser's span for a quoted scalar includes its trailing comment.
+                // Find the closing quote here, because the parser's span for a quoted scalar includes its trailing
+                // comment.
                 let end = match style {
                     ScalarStyle::DoubleQuoted if start < yaml.len() => {
                         end_of_token(yaml.as_bytes(), start)

@@ -5,13 +5,13 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::input::Outcome;
-use multibeam_compare::message::normalise;
+use multibeam_compare::message::mask_variable_parts;
 use multibeam_evidence::cause::{
     FailureObservations, ProvenCause, ReportedFailure, explain_failure,
 };
 use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_model::Timestamp;
-use multibeam_model::spec_text::squeeze;
+use multibeam_model::spec_text::collapse_white_space;
 use multibeam_reader::outcomes::lost_specs;
 use multibeam_results::TargetJson;
 
@@ -27,7 +27,7 @@ const MAX_PROOF_LINES: usize = 3;
 
 /// Why a spec or suite node did not pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Kind {
+pub enum FailureCategory {
     /// The spec failed.
     Failed,
     /// The spec took too long.
@@ -42,13 +42,13 @@ pub enum Kind {
 #[derive(Clone, Debug)]
 pub struct Cause<'a> {
     /// Why the specs did not pass.
-    pub kind: Kind,
+    pub kind: FailureCategory,
     /// The known cause, if the failures' evidence, messages, or events show one.
     pub known: Option<RecognizedCause>,
-    /// Whether all messages are the same, apart from what differs from run to run.
+    /// Whether all failure messages are the same, once variable parts such as generated names are masked.
     pub is_one_message: bool,
     /// The failed specs and suite nodes, sorted by name.
-    pub members: Vec<Member<'a>>,
+    pub members: Vec<CauseMember<'a>>,
 }
 
 /// A recognized failure cause, with advice on how to fix it.
@@ -66,7 +66,7 @@ pub struct RecognizedCause {
 
 /// A spec or suite node that failed, and where.
 #[derive(Clone, Debug)]
-pub struct Member<'a> {
+pub struct CauseMember<'a> {
     /// The spec's full text.
     pub name: &'a str,
     /// The spec's failures, each with the index of its target. A target can occur more than once for suite nodes, which
@@ -96,18 +96,18 @@ impl LostOrTimedOutSpecs {
     fn from_target(target: &TargetJson) -> Self {
         let lost = lost_specs(target);
         let with_cause = target.failures.iter().filter(|failure| failure.cause.is_some());
-        let over_time = with_cause.map(|failure| squeeze(&failure.spec));
+        let over_time = with_cause.map(|failure| collapse_white_space(&failure.spec));
         Self { over_time: over_time.filter(|spec| !lost.contains(spec)).collect(), lost }
     }
 
-    fn kind(&self, failure: &Failure, outcome: Option<&Outcome>) -> Kind {
-        let name = squeeze(&failure.name);
+    fn kind(&self, failure: &Failure, outcome: Option<&Outcome>) -> FailureCategory {
+        let name = collapse_white_space(&failure.name);
         match failure.state.as_str() {
-            _ if outcome == Some(&Outcome::Interrupted) => Kind::Cancelled,
-            "interrupted" if self.lost.contains(&name) => Kind::Lost,
-            "interrupted" if self.over_time.contains(&name) => Kind::OverTime,
-            "timedout" => Kind::OverTime,
-            _ => Kind::Failed,
+            _ if outcome == Some(&Outcome::Interrupted) => FailureCategory::Cancelled,
+            "interrupted" if self.lost.contains(&name) => FailureCategory::Lost,
+            "interrupted" if self.over_time.contains(&name) => FailureCategory::OverTime,
+            "timedout" => FailureCategory::OverTime,
+            _ => FailureCategory::Failed,
         }
     }
 }
@@ -122,8 +122,8 @@ pub fn known_cause(
         spec,
         cluster,
         unmet: &[],
-        checkups: &[],
-        suspicions: None,
+        requirement_checks: &[],
+        suspected_faults: None,
     });
     find_proven_cause(failure, observations, true)
 }
@@ -141,13 +141,13 @@ fn find_proven_cause(
     explain_failure(&failure.name, failed, &printed_events(failure), observations, is_kubernetes)
 }
 
-/// Groups all failures of a run by cause. Sorted by [`Kind`], then known causes first, then by descending frequency.
+/// Groups all failures of a run by cause. Sorted by [`FailureCategory`], then known causes first, then by descending frequency.
 #[must_use]
-pub fn causes(run: &Run) -> Vec<Cause<'_>> {
+pub fn group_failures_by_cause(run: &Run) -> Vec<Cause<'_>> {
     // The kind, whether the cause is known, and the cause's key or else the normalized message.
-    type Key = (Kind, bool, String);
+    type Key = (FailureCategory, bool, String);
     let outcomes = run.outcomes();
-    let mut members: BTreeMap<(Key, &str), Member<'_>> = BTreeMap::new();
+    let mut members: BTreeMap<(Key, &str), CauseMember<'_>> = BTreeMap::new();
     let mut messages: BTreeMap<Key, BTreeSet<String>> = BTreeMap::new();
     let mut known_causes: BTreeMap<Key, RecognizedCause> = BTreeMap::new();
     for (index, target) in run.targets.iter().enumerate() {
@@ -159,19 +159,19 @@ pub fn causes(run: &Run) -> Vec<Cause<'_>> {
             let (kind, evidence) =
                 (lost_or_timed_out.kind(failure, outcome), target.evidence.observations(failure));
             let diagnosis = match kind {
-                Kind::Failed => find_proven_cause(failure, evidence, is_kubernetes),
+                FailureCategory::Failed => find_proven_cause(failure, evidence, is_kubernetes),
                 // A timeout counts as a failure if cluster evidence shows what the spec was waiting for.
-                Kind::OverTime => {
+                FailureCategory::OverTime => {
                     let timeout = Failure { message: "timed out".to_owned(), ..failure.clone() };
                     find_proven_cause(&timeout, evidence, is_kubernetes)
                         .filter(|diagnosis| !diagnosis.proof.is_empty())
                 }
-                Kind::Lost | Kind::Cancelled => None,
+                FailureCategory::Lost | FailureCategory::Cancelled => None,
             };
-            let normalized = normalise(&failure.message);
+            let normalized = mask_variable_parts(&failure.message);
             let key = match &diagnosis {
-                _ if kind == Kind::Cancelled => (kind, false, String::new()),
-                Some(diagnosis) => (Kind::Failed, true, diagnosis.key.clone()),
+                _ if kind == FailureCategory::Cancelled => (kind, false, String::new()),
+                Some(diagnosis) => (FailureCategory::Failed, true, diagnosis.key.clone()),
                 None => (kind, false, normalized.clone()),
             };
             if let Some(ProvenCause { title, advice, proof, nodes, .. }) = diagnosis {
@@ -179,15 +179,17 @@ pub fn causes(run: &Run) -> Vec<Cause<'_>> {
                     RecognizedCause { title, advice, proof: Vec::new(), nodes: BTreeSet::new() };
                 let merged = known_causes.entry(key.clone()).or_insert(initial);
                 merged.nodes.extend(nodes);
-                let is_new =
-                    merged.proof.iter().all(|existing| normalise(existing) != normalise(&proof));
+                let is_new_proof = merged
+                    .proof
+                    .iter()
+                    .all(|existing| mask_variable_parts(existing) != mask_variable_parts(&proof));
                 merged.proof.extend(
-                    (is_new && !proof.is_empty() && merged.proof.len() < MAX_PROOF_LINES)
+                    (is_new_proof && !proof.is_empty() && merged.proof.len() < MAX_PROOF_LINES)
                         .then_some(proof),
                 );
             }
             messages.entry(key.clone()).or_default().insert(normalized);
-            let initial = || Member { name: &failure.name, failures: Vec::new() };
+            let initial = || CauseMember { name: &failure.name, failures: Vec::new() };
             let member = members.entry((key, &failure.name)).or_insert_with(initial);
             member.failures.push((index, failure));
         }

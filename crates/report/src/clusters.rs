@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use multibeam_model::compat::Round;
 use multibeam_model::run::RunMode;
-use multibeam_model::spec_text::squeeze;
+use multibeam_model::spec_text::collapse_white_space;
 use multibeam_results::summary::Interruption;
 use multibeam_results::triage::UncheckedSkips;
 use multibeam_results::{RunJson, TargetJson};
-use multibeam_text::{count, list};
+use multibeam_text::{count, join_with_and};
 use serde::Serialize;
 
 use crate::reading::{ExecutionOutcome, SpecExecution};
@@ -39,7 +39,7 @@ pub struct ClusterRow {
     pub failed: u32,
     /// How many of the target's skipped specs were attempted on this cluster.
     pub skipped: u32,
-    /// How many attempts were lost.
+    /// How many spec executions ended there without a result, for example because the process died.
     pub lost: u32,
     /// `used`, or a human-readable reason why the cluster was never or is no longer used.
     pub state: String,
@@ -87,12 +87,12 @@ impl ClusterBreakdown {
             .failures
             .iter()
             .filter(|entry| interruption.was_merely_interrupted(&entry.spec, entry.state));
-        let interrupted = BTreeSet::from_iter(interrupted.map(|entry| squeeze(&entry.spec)));
-        let executions = Vec::from_iter(
-            executions
-                .iter()
-                .filter(|executions| !interrupted.contains(&squeeze(&executions.name))),
-        );
+        let interrupted =
+            BTreeSet::from_iter(interrupted.map(|entry| collapse_white_space(&entry.spec)));
+        let executions =
+            Vec::from_iter(executions.iter().filter(|executions| {
+                !interrupted.contains(&collapse_white_space(&executions.name))
+            }));
         let mut seen = BTreeSet::new();
         let names = target.clusters.iter().filter(|name| seen.insert(*name));
         let clusters =
@@ -106,7 +106,8 @@ impl ClusterBreakdown {
         self.clusters.len() > 1
     }
 
-    /// Counts a skipped spec for every cluster that attempted it, not only for the cluster whose report was kept.
+    /// A spec that skips itself is retried on the other clusters, but only one report is kept. This counts the skip for
+    /// every cluster that attempted the spec. `unchecked` says how many skipped specs each cluster never attempted.
     pub fn count_skips_per_cluster(
         &mut self,
         unchecked: &[UncheckedSkips],
@@ -126,7 +127,7 @@ impl ClusterBreakdown {
     /// The clusters on which a spec or suite node failed.
     #[must_use]
     pub fn failing_clusters(&self, name: &str) -> Vec<&str> {
-        let name = squeeze(name);
+        let name = collapse_white_space(name);
         let failing = self.clusters.iter().filter(|row| row.failures.contains(&name));
         failing.map(|row| row.name.as_str()).collect()
     }
@@ -134,14 +135,14 @@ impl ClusterBreakdown {
     /// A sentence for each cluster that has far more than its share of the failures.
     #[must_use]
     pub fn describe_concentrated_failures(&self) -> Vec<String> {
-        let finding = |row: &ClusterRow| {
+        let describe_if_concentrated = |row: &ClusterRow| {
             let others = || self.clusters.iter().filter(|other| other.name != row.name);
             let sum = |count_of: fn(&ClusterRow) -> u32| {
                 others().map(|row| u64::from(count_of(row))).sum::<u64>()
             };
             let (failed_here, failed_elsewhere, ran_elsewhere) =
                 (u64::from(row.failed), sum(|row| row.failed), sum(ClusterRow::executed_count));
-            // Assume one extra failure elsewhere, so that clusters that ran few specs prove nothing.
+            // Add one to the other clusters' failures, so that a few passes there do not look like a perfect record.
             let stands_out = failed_here * ran_elsewhere
                 >= MIN_FAILURE_RATE_RATIO
                     * (failed_elsewhere + 1)
@@ -158,41 +159,45 @@ impl ClusterBreakdown {
                 format!(
                     "{part} {total} were on cluster {}; {} passed {} of {}",
                     row.name,
-                    list(&Vec::from_iter(names)),
+                    join_with_and(&Vec::from_iter(names)),
                     ran_elsewhere - failed_elsewhere,
                     count(ran_elsewhere as usize, "spec")
                 )
             })
         };
-        self.clusters.iter().filter_map(finding).collect()
+        self.clusters.iter().filter_map(describe_if_concentrated).collect()
     }
 }
 
 impl ClusterRow {
     fn for_cluster(name: &str, target: &TargetJson, ran: &[&SpecExecution]) -> Self {
         let mut row = Self { name: name.to_owned(), ..Self::default() };
-        let mut has_failed_node = false;
+        let mut has_failed_suite_node = false;
         for ran in ran.iter().filter(|ran| cluster_of(target, ran) == Some(name)) {
             match (ran.is_node, ran.how) {
-                (true, outcome) => has_failed_node |= outcome == ExecutionOutcome::Failed,
+                (true, outcome) => has_failed_suite_node |= outcome == ExecutionOutcome::Failed,
                 (false, ExecutionOutcome::Passed) => row.passed += 1,
                 (false, ExecutionOutcome::Skipped) => row.skipped += 1,
                 (false, ExecutionOutcome::Failed) => row.failed += 1,
             }
-            row.failures.extend((ran.how == ExecutionOutcome::Failed).then(|| squeeze(&ran.name)));
+            row.failures.extend(
+                (ran.how == ExecutionOutcome::Failed).then(|| collapse_white_space(&ran.name)),
+            );
         }
         for lost in target.lost_attempts.iter().filter(|lost| lost.cluster.as_deref() == Some(name))
         {
             row.lost += 1;
-            row.failures.extend(lost.specs.iter().filter(|_| lost.last).map(|spec| squeeze(spec)));
+            row.failures.extend(
+                lost.specs.iter().filter(|_| lost.last).map(|spec| collapse_white_space(spec)),
+            );
         }
         let has_session =
             target.sessions.iter().any(|entry| entry.cluster == name && entry.lost != Some(true));
-        row.has_run_suite = row.executed_count() > 0 || has_session && !has_failed_node;
+        row.has_run_suite = row.executed_count() > 0 || has_session && !has_failed_suite_node;
         let refused = target.refused_workers.iter().rfind(|refused| refused.cluster == name);
         row.state = match refused {
             Some(refused) => refused.reason.lines().next().unwrap_or_default().to_owned(),
-            None if has_failed_node => "a suite node failed".to_owned(),
+            None if has_failed_suite_node => "a suite node failed".to_owned(),
             None if row.has_run_suite || row.skipped + row.lost > 0 => "used".to_owned(),
             None if target.sessions.iter().any(|entry| entry.cluster == name) => {
                 "no result".to_owned()
@@ -213,7 +218,7 @@ mod tests {
 
     use super::*;
 
-    /// East and west with these results, and north without any.
+    /// The breakdown of three clusters: `east` and `west` with these results, and `north` without any.
     fn by_cluster(east: &[ExecutionOutcome], west: &[ExecutionOutcome]) -> ClusterBreakdown {
         let target = serde_json::from_value(json!({
             "name": "t", "dir": "t", "labels": {}, "clusters": ["east", "west", "north"], "failures": [],

@@ -1,5 +1,7 @@
 //! Backward compatibility with the API and the stored values of earlier releases.
 
+mod methods;
+
 use std::ops::Deref;
 use std::sync::LazyLock;
 
@@ -9,7 +11,7 @@ use multibeam_results::plugins::PluginJson;
 use crate::causes::Cause;
 use crate::input::Run;
 use crate::page::{TargetDetails, render_standalone};
-use crate::signs::Sign;
+use crate::signs::FailureSignature;
 
 /// Renders the HTML report. It stays within a few megabytes, however much the specs have printed.
 #[must_use]
@@ -38,7 +40,7 @@ pub(crate) fn describe_cancellation(by: &str) -> String {
 #[non_exhaustive]
 pub struct Signed {
     /// The failure signature of [`Cause::known`]; `None` for causes that only cluster evidence can reveal.
-    pub sign: Option<&'static Sign>,
+    pub sign: Option<&'static FailureSignature>,
 }
 
 // Adding a field would break callers that build a `Cause` with a struct literal.
@@ -46,8 +48,9 @@ impl Deref for Cause<'_> {
     type Target = Signed;
 
     fn deref(&self) -> &Signed {
-        static ALL: LazyLock<Vec<Signed>> =
-            LazyLock::new(|| signs::all().map(|sign| Signed { sign: Some(sign) }).collect());
+        static ALL: LazyLock<Vec<Signed>> = LazyLock::new(|| {
+            signs::all_signatures().map(|sign| Signed { sign: Some(sign) }).collect()
+        });
         let title = self.known.as_ref().map(|known| known.title.as_str());
         let matching = ALL.iter().find(|signed| signed.sign.map(|sign| sign.title) == title);
         matching.unwrap_or(&Signed { sign: None })
@@ -57,6 +60,9 @@ impl Deref for Cause<'_> {
 // Released names of renamed items, grouped by the module that exports them.
 
 pub(crate) mod causes_names {
+    pub use crate::causes::{
+        CauseMember as Member, FailureCategory as Kind, group_failures_by_cause as causes,
+    };
     pub use crate::causes::{RecognizedCause as Known, known_cause as known};
 }
 
@@ -66,9 +72,11 @@ pub(crate) mod evidence_names {
 
 pub(crate) mod foreign_names {
     pub use crate::foreign::ForeignResults as Read;
+    pub use crate::foreign::{results_from_outcomes as reported, synthesize_run_json as summary};
 }
 
 pub(crate) mod input_names {
+    pub use crate::input::ConformanceAnswer as Answer;
     pub use crate::input::ConformanceListEntry as Listed;
 }
 
@@ -84,4 +92,19 @@ pub(crate) mod reading_names {
 
 pub(crate) mod timeline_names {
     pub use crate::timeline::critical_sessions as waited_for;
+    pub use crate::timeline::{
+        PhaseDurations as Phases, SessionTimeline as Session, session_timelines as sessions,
+    };
+}
+
+pub(crate) mod junit_names {
+    pub use crate::junit::add_failure_details as add_details;
+}
+
+pub(crate) mod signs_names {
+    pub use crate::signs::FailureSignature as Sign;
+}
+
+pub(crate) mod source_names {
+    pub use crate::source::github_url as address;
 }

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_evidence::SECOND;
+use multibeam_evidence::NANOS_PER_SECOND;
 use multibeam_evidence::cause::FailureObservations;
-use multibeam_evidence::record::{Evidence, EvidenceFile, Incident, RequirementEvidence, Spec};
+use multibeam_evidence::record::{
+    Evidence, EvidenceFile, FailedSpecEvidence, Incident, RequirementEvidence,
+};
 use multibeam_model::attachment::OmittedFiles;
-use multibeam_model::spec_text::squeeze;
-use multibeam_text::{count, size};
+use multibeam_model::spec_text::collapse_white_space;
+use multibeam_text::{count, format_byte_size};
 
 pub use crate::compat::evidence_names::*;
 use crate::reading::Failure;
@@ -19,8 +21,8 @@ pub struct TargetEvidence {
     clusters: BTreeMap<String, Evidence>,
     /// Per-spec evidence, by the spec's text with whitespace collapsed.
     specs: BTreeMap<String, Vec<FailedSpecRecord>>,
-    /// For each cluster name: the results of its requirement checks (checkups), and the latest faults that were
-    /// suspected but not proven (suspicions).
+    /// For each cluster name: the results of its requirement checks, and the latest faults that were suspected but not
+    /// proven.
     requirements: BTreeMap<String, RequirementEvidence>,
     /// The evidence files that were lost because only a coordinator had a copy.
     pub(crate) lost_files: Option<OmittedFiles>,
@@ -31,7 +33,7 @@ pub struct TargetEvidence {
 struct FailedSpecRecord {
     directory: String,
     cluster: String,
-    spec: Spec,
+    spec: FailedSpecEvidence,
     requirements: RequirementEvidence,
 }
 
@@ -41,7 +43,7 @@ pub struct FailureEvidence<'a> {
     /// The evidence directory, relative to the target's directory.
     pub folder: &'a str,
     /// The spec's resources in the cluster.
-    pub spec: &'a Spec,
+    pub spec: &'a FailedSpecEvidence,
     /// Observations of that cluster over the whole run.
     pub cluster: &'a Evidence,
 }
@@ -54,7 +56,7 @@ pub fn describe_lost_files(lost: &OmittedFiles) -> String {
         "the ledger did not keep {} of workers ({}), and the coordinator that did has no copy any \
          more; the first is {}",
         count(usize::try_from(lost.files).unwrap_or(usize::MAX), "file"),
-        size(lost.bytes),
+        format_byte_size(lost.bytes),
         lost.paths.first().map_or("not known", String::as_str)
     )
 }
@@ -71,7 +73,7 @@ impl TargetEvidence {
     pub fn add(&mut self, directory: &str, evidence: Evidence) {
         self.add_evidence_file(
             directory,
-            EvidenceFile { evidence, needs: RequirementEvidence::default() },
+            EvidenceFile { evidence, requirements: RequirementEvidence::default() },
         );
     }
 
@@ -81,37 +83,41 @@ impl TargetEvidence {
     pub fn add_evidence_file(
         &mut self,
         directory: &str,
-        EvidenceFile { evidence, needs: mut requirements }: EvidenceFile,
+        EvidenceFile { evidence, mut requirements }: EvidenceFile,
     ) {
         let cluster_name = &evidence.cluster;
-        let RequirementEvidence { checkups, suspicions, .. } =
+        let RequirementEvidence { requirement_checks, suspected_faults, .. } =
             self.requirements.entry(cluster_name.clone()).or_default();
-        for checkup in requirements.checkups.drain(..) {
-            if !checkups.contains(&checkup) {
-                checkups.push(checkup);
+        for check in requirements.requirement_checks.drain(..) {
+            if !requirement_checks.contains(&check) {
+                requirement_checks.push(check);
             }
         }
-        checkups.sort_by_key(|checkup| checkup.at);
-        *suspicions = suspicions
+        requirement_checks.sort_by_key(|check| check.at);
+        *suspected_faults = suspected_faults
             .take()
             .into_iter()
-            .chain(requirements.suspicions.take())
-            .max_by_key(|candidate| candidate.at);
+            .chain(requirements.suspected_faults.take())
+            .max_by_key(|candidate| candidate.updated_at);
         let empty = || Evidence { cluster: cluster_name.clone(), ..Evidence::default() };
-        self.clusters.entry(cluster_name.clone()).or_insert_with(empty).add(&evidence);
+        self.clusters.entry(cluster_name.clone()).or_insert_with(empty).merge(&evidence);
         if let Some(spec) = evidence.spec {
-            self.specs.entry(squeeze(&spec.name)).or_default().push(FailedSpecRecord {
-                directory: directory.to_owned(),
-                cluster: evidence.cluster,
-                spec,
-                requirements,
-            });
+            self.specs.entry(collapse_white_space(&spec.name)).or_default().push(
+                FailedSpecRecord {
+                    directory: directory.to_owned(),
+                    cluster: evidence.cluster,
+                    spec,
+                    requirements,
+                },
+            );
         }
     }
 
-    /// Returns the evidence of a failure. Matches by time as well as by name, to exclude lost attempts.
+    /// Returns the evidence of a failure. Matches by time as well as by name, because an earlier execution of the same
+    /// spec may have left evidence too.
     #[must_use]
-    pub fn of(&self, failure: &Failure) -> Option<FailureEvidence<'_>> {
+    #[doc(hidden)]
+    pub fn for_failure(&self, failure: &Failure) -> Option<FailureEvidence<'_>> {
         let FailedSpecRecord { directory, cluster, spec, .. } = self.find(failure)?;
         Some(FailureEvidence { folder: directory, spec, cluster: self.clusters.get(cluster)? })
     }
@@ -119,24 +125,30 @@ impl TargetEvidence {
     /// All observations from which the cause of a failure is diagnosed.
     pub(crate) fn observations(&self, failure: &Failure) -> Option<FailureObservations<'_>> {
         let FailedSpecRecord { cluster, spec, requirements, .. } = self.find(failure)?;
-        let RequirementEvidence { checkups, suspicions, .. } = self.requirements.get(cluster)?;
-        let (suspicions, cluster) = (suspicions.as_ref(), self.clusters.get(cluster)?);
+        let RequirementEvidence { requirement_checks, suspected_faults, .. } =
+            self.requirements.get(cluster)?;
+        let (suspected_faults, cluster) = (suspected_faults.as_ref(), self.clusters.get(cluster)?);
         Some(FailureObservations {
             spec,
             cluster,
             unmet: &requirements.unmet,
-            checkups,
-            suspicions,
+            requirement_checks,
+            suspected_faults,
         })
     }
 
     fn find(&self, failure: &Failure) -> Option<&FailedSpecRecord> {
-        let name = squeeze(&failure.name);
+        let name = collapse_white_space(&failure.name);
         // The name of a suite node is prefixed with its type.
-        let text = || name.strip_prefix('[')?.split_once(']').map(|(_, text)| text.trim_start());
-        let mut candidates = self.specs.get(&name).or_else(|| self.specs.get(text()?))?.iter();
+        let name_without_node_type = || {
+            name.strip_prefix('[')?
+                .split_once(']')
+                .map(|(_, name_without_node_type)| name_without_node_type.trim_start())
+        };
+        let mut candidates =
+            self.specs.get(&name).or_else(|| self.specs.get(name_without_node_type()?))?.iter();
         candidates.find(|FailedSpecRecord { spec, .. }| {
-            (spec.from.0.saturating_sub(SECOND)..=spec.to.0).contains(&failure.at)
+            (spec.from.0.saturating_sub(NANOS_PER_SECOND)..=spec.to.0).contains(&failure.at)
         })
     }
 

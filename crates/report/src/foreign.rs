@@ -5,15 +5,15 @@ use std::path::Path;
 
 use multibeam_compare::gaps::skipped_by_reason;
 use multibeam_compare::input::{Outcome, Target as Outcomes};
-use multibeam_evidence::message::fold;
+use multibeam_evidence::message::condense_object_dumps;
 use multibeam_ginkgo::render::MemorySource;
 use multibeam_ginkgo::report::{GoTime, ReportError, SpecSummary};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
 use multibeam_model::{SpecState, Timestamp};
-use multibeam_reader::roster::Omissions;
+use multibeam_reader::roster::OmittedSpecs;
 use multibeam_reader::{
-    End, ReadError, ReportedRunStatus, TargetRun, Test, Warning, read_observed,
+    ReadError, ReportedRunStatus, TargetRun, TargetRunStatus, Test, Warning, read_with_observer,
 };
 use multibeam_results::run_json::SpecsJson;
 use multibeam_results::{RunJson, TargetJson};
@@ -21,7 +21,7 @@ use serde_json::value::RawValue;
 
 pub use crate::compat::foreign_names::*;
 use crate::input::{Run, Target};
-use crate::junit::add_details;
+use crate::junit::add_failure_details;
 use crate::reading::{Failure, ReportCollector, ReportedResults, read_memory};
 
 /// Another tool's results.
@@ -36,7 +36,7 @@ pub struct ForeignResults {
     pub warnings: Vec<Warning>,
     /// For each target, the specs that skipped themselves.
     #[doc(hidden)]
-    pub omissions: Vec<Omissions>,
+    pub omissions: Vec<OmittedSpecs>,
 }
 
 /// Reads the results of another tool at the time `now`.
@@ -48,11 +48,13 @@ pub fn read(path: &Path, now: Timestamp) -> Result<ForeignResults, ReadError> {
     let mut observer = |directory: &str, summary: &SpecSummary, raw: &RawValue| {
         collectors.entry(directory.to_owned()).or_default().record_spec(summary, raw);
     };
-    let results = read_observed(path, now, Some(&mut observer))?.require_readable()?;
-    let (mut reports, mut directories, mut ends_and_versions) =
+    let results = read_with_observer(path, now, Some(&mut observer))?.require_readable()?;
+    let (mut reports, mut directories, mut statuses_and_versions) =
         (Vec::new(), Vec::new(), Vec::new());
     let skipped = results.targets.iter().map(|target| skipped_by_reason(&target.roster));
-    let omissions = skipped.map(|skipped| Omissions { skipped, unmatched: Vec::new() }).collect();
+    let omissions = skipped
+        .map(|skipped| OmittedSpecs { skipped, unmatched_term_warnings: Vec::new() })
+        .collect();
     for mut target in results.targets {
         let mut reported = ReportedResults::default();
         for collector in target.directories.iter().filter_map(|path| collectors.remove(path)) {
@@ -63,12 +65,13 @@ pub fn read(path: &Path, now: Timestamp) -> Result<ForeignResults, ReadError> {
             reported.failures.extend(part.failures);
         }
         directories.push(std::mem::take(&mut target.directories));
-        ends_and_versions.push((target.end.clone(), target.version.take()));
+        statuses_and_versions.push((target.end.clone(), target.version.take()));
         reports.push(with_tests(reported, target));
     }
-    let ends = ends_and_versions.iter().map(|(end, _)| end.clone());
-    let summary = summary_with_ends(&path.to_string_lossy(), results.started, &reports, ends);
-    let targets = reports.into_iter().zip(ends_and_versions);
+    let statuses = statuses_and_versions.iter().map(|(status, _)| status.clone());
+    let summary =
+        run_json_with_statuses(&path.to_string_lossy(), results.started, &reports, statuses);
+    let targets = reports.into_iter().zip(statuses_and_versions);
     let targets =
         targets.map(|(reported, (_, version))| Target { reported, version, ..Target::default() });
     let (timeline, earlier) = (Timeline::default(), Vec::new());
@@ -80,7 +83,7 @@ pub fn read(path: &Path, now: Timestamp) -> Result<ForeignResults, ReadError> {
 #[doc(hidden)]
 pub fn run_from_memory_report(report: &MemorySource) -> Result<Run, ReportError> {
     let reported = read_memory(report)?;
-    let summary = summary("", 0, std::slice::from_ref(&reported));
+    let summary = synthesize_run_json("", 0, std::slice::from_ref(&reported));
     let targets = vec![Target { reported, ..Target::default() }];
     Ok(Run { summary, timeline: Timeline::default(), targets, earlier: Vec::new(), commands: None })
 }
@@ -98,9 +101,9 @@ fn with_tests(mut reported: ReportedResults, mut target: TargetRun) -> ReportedR
         if let Some(printed) = test.printed.take() {
             // Tools other than Ginkgo put the stack trace or the output in the failure's text.
             let has_details_in_failure_text = printed.output.text.is_empty()
-                && fold(printed.failure.text.trim()) != failure.message;
+                && condense_object_dumps(printed.failure.text.trim()) != failure.message;
             let log = if has_details_in_failure_text { &printed.failure } else { &printed.output };
-            add_details(&mut failure, &printed.failure.text, &log.text, log.left_out);
+            add_failure_details(&mut failure, &printed.failure.text, &log.text, log.left_out);
         }
         reported.failures.push(failure);
     }
@@ -125,7 +128,7 @@ pub fn add_tests(reported: &mut ReportedResults, tests: Vec<Test>) {
 
 /// Builds a target's results from outcomes alone: names, states, and messages.
 #[must_use]
-pub fn reported(outcomes: Outcomes) -> ReportedResults {
+pub fn results_from_outcomes(outcomes: Outcomes) -> ReportedResults {
     let failures =
         outcomes.specs.iter().filter_map(|(name, outcome)| failure_from_outcome(name, outcome));
     ReportedResults { failures: failures.collect(), outcomes, ..ReportedResults::default() }
@@ -133,31 +136,32 @@ pub fn reported(outcomes: Outcomes) -> ReportedResults {
 
 fn failure_from_outcome(name: &str, outcome: &Outcome) -> Option<Failure> {
     let Outcome::Failed { state, message } = outcome else { return None };
-    let (name, state, message) = (name.to_owned(), state.to_string(), fold(message).into_owned());
+    let (name, state, message) =
+        (name.to_owned(), state.to_string(), condense_object_dumps(message).into_owned());
     Some(Failure { name, state, message, ..Failure::default() })
 }
 
 /// Synthesizes a `run.json` for another tool's run. Its targets are named after the results.
 #[must_use]
-pub fn summary(name: &str, started: i64, targets: &[ReportedResults]) -> RunJson {
-    let end = |target: &ReportedResults| {
-        target
-            .outcomes
-            .end(ReportedRunStatus::of_suites(target.suite.iter().chain(&target.more_suites)))
+pub fn synthesize_run_json(name: &str, started: i64, targets: &[ReportedResults]) -> RunJson {
+    let final_status = |target: &ReportedResults| {
+        target.outcomes.final_status(ReportedRunStatus::of_suites(
+            target.suite.iter().chain(&target.more_suites),
+        ))
     };
-    summary_with_ends(
+    run_json_with_statuses(
         name,
         (started > 0).then_some(Timestamp(started)),
         targets,
-        targets.iter().map(end),
+        targets.iter().map(final_status),
     )
 }
 
-fn summary_with_ends(
+fn run_json_with_statuses(
     name: &str,
     started: Option<Timestamp>,
     targets: &[ReportedResults],
-    ends: impl Iterator<Item = End>,
+    statuses: impl Iterator<Item = TargetRunStatus>,
 ) -> RunJson {
     let start_time =
         |results: &ReportedResults| results.suite.as_ref().map(|suite| suite.start_time);
@@ -167,13 +171,17 @@ fn summary_with_ends(
     let recorded_start = started.map(|time| GoTime::from_unix_nanos(time.0));
     let targets_json: Vec<TargetJson> = targets
         .iter()
-        .zip(ends)
-        .map(|(results, end)| TargetJson {
+        .zip(statuses)
+        .map(|(results, status)| TargetJson {
             name: results.outcomes.name.clone(),
             labels: results.outcomes.labels.clone(),
             clusters: vec![results.outcomes.name.clone()],
-            verdict: verdict(&end),
-            cause: if let End::Incomplete(reason) = end { Some(reason.to_string()) } else { None },
+            verdict: verdict(&status),
+            cause: if let TargetRunStatus::Incomplete(reason) = status {
+                Some(reason.to_string())
+            } else {
+                None
+            },
             started: start_time(results),
             ended: end_time(results),
             specs: Some(count_specs(results)),
@@ -190,12 +198,12 @@ fn summary_with_ends(
     }
 }
 
-fn verdict(end: &End) -> Option<Verdict> {
-    match end {
-        End::Running => None,
-        End::Passed | End::NoFailure => Some(Verdict::Passed),
-        End::Failed => Some(Verdict::Failed),
-        End::Incomplete(_) => Some(Verdict::Incomplete),
+fn verdict(status: &TargetRunStatus) -> Option<Verdict> {
+    match status {
+        TargetRunStatus::Running => None,
+        TargetRunStatus::Passed | TargetRunStatus::NoFailure => Some(Verdict::Passed),
+        TargetRunStatus::Failed => Some(Verdict::Failed),
+        TargetRunStatus::Incomplete(_) => Some(Verdict::Incomplete),
     }
 }
 
@@ -226,9 +234,9 @@ mod tests {
         outcomes.add("a".to_owned(), Outcome::Passed);
         outcomes.add("b".to_owned(), failed);
         outcomes.add_suite_node("[BeforeSuite]".to_owned(), Outcome::Passed);
-        let reported = [reported(outcomes)];
+        let reported = [results_from_outcomes(outcomes)];
         assert_eq!((reported[0].failures.len(), &*reported[0].failures[0].message), (1, "no"));
-        let summary = summary("old.tar.gz", 1_000_000_000, &reported);
+        let summary = synthesize_run_json("old.tar.gz", 1_000_000_000, &reported);
         assert_eq!((summary.verdict, summary.started.to_unix().0), (Some(Verdict::Failed), 1));
         let specs = summary.targets[0].specs.as_ref().unwrap();
         assert_eq!((specs.selected, specs.states[&SpecState::Passed]), (2, 1));

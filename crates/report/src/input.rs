@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use multibeam_compare::input::{Run as Outcomes, Target as TargetOutcomes};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
-use multibeam_reader::{End, ReportedRunStatus};
+use multibeam_reader::{ReportedRunStatus, TargetRunStatus};
 use multibeam_results::RunJson;
 
 use crate::clusters::ClusterBreakdown;
@@ -55,7 +55,7 @@ pub struct Commands {
 
 /// Whether results prove conformance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Answer {
+pub enum ConformanceAnswer {
     /// The results prove conformance.
     Yes,
     /// Information needed to decide is missing.
@@ -68,7 +68,7 @@ pub enum Answer {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Certificate {
     /// Whether the results prove conformance.
-    pub answer: Answer,
+    pub answer: ConformanceAnswer,
     /// The Kubernetes release that was checked against; empty if unknown.
     pub release: String,
     /// How many tests the release requires.
@@ -104,8 +104,9 @@ pub struct Problem {
 }
 
 impl Run {
-    /// Corrects the verdicts of results that come without Multibeam's final evaluation. By the reader crate's rules, a
-    /// target without failures is incomplete if all its specs were skipped, or if its verdict is nevertheless `failed`.
+    /// Changes a target's verdict to incomplete if its results do not support the stored verdict: it "passed" although
+    /// all specs were skipped, or "failed" although no failure was reported. For results that Multibeam has not
+    /// evaluated itself.
     pub(crate) fn with_corrected_verdicts(&self) -> Cow<'_, Self> {
         let mut run = Cow::Borrowed(self);
         for (index, (summary, target)) in self.summary.targets.iter().zip(&self.targets).enumerate()
@@ -117,7 +118,9 @@ impl Run {
                 }
                 _ => continue,
             };
-            if let End::Incomplete(reason) = target.reported.outcomes.end(stated) {
+            if let TargetRunStatus::Incomplete(reason) =
+                target.reported.outcomes.final_status(stated)
+            {
                 let summary = &mut run.to_mut().summary;
                 summary.targets[index].verdict = Some(Verdict::Incomplete);
                 summary.targets[index].cause.get_or_insert_with(|| reason.to_string());

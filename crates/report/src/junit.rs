@@ -5,10 +5,12 @@ use std::sync::LazyLock;
 pub use multibeam_reader::formats::message::message;
 use regex::Regex;
 
+pub use crate::compat::junit_names::*;
 use crate::log::{MAX_LOG, append_lines, parse_printed_events};
 use crate::reading::Failure;
 
-/// Patterns for two source locations: the failure's, on the line after its message, and that of the spec's `It`.
+/// Two patterns that find source locations in Ginkgo's text: where the failure happened, and where the spec's `It` is
+/// defined.
 static LOCATION_PATTERNS: LazyLock<[Regex; 2]> = LazyLock::new(|| {
     [r"(?m)^In \[[^\n]*\] at: (\S+:\d+).*\n?", r"(?m)^> Enter \[It\] .* - (\S+:\d+) @ "].map(
         |pattern| Regex::new(pattern).expect("the pattern is a constant, and a test compiles it"),
@@ -17,7 +19,7 @@ static LOCATION_PATTERNS: LazyLock<[Regex; 2]> = LazyLock::new(|| {
 
 /// Fills in a failure's source locations, events, and log, from the text of a JUnit `failure` element and the log of
 /// its test case. `truncated_bytes` were cut from the end of the log.
-pub fn add_details(failure: &mut Failure, text: &str, log: &str, truncated_bytes: usize) {
+pub fn add_failure_details(failure: &mut Failure, text: &str, log: &str, truncated_bytes: usize) {
     let [failure_pattern, spec_pattern] = &*LOCATION_PATTERNS;
     let find_location =
         |pattern: &Regex, text| pattern.captures(text).map(|captures| captures[1].to_owned());

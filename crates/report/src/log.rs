@@ -98,17 +98,18 @@ pub(crate) fn spec_steps(report: &SpecReport) -> (Vec<Step>, usize) {
     (steps.collect(), omitted)
 }
 
-/// The timeline positions of trailing steps that did not lead to the failure.
+/// The range of timeline positions (`order`) of the steps that Ginkgo lists before the failure, but that really ran
+/// after it.
 ///
-/// Ginkgo timestamps a failure only after deferred calls have run, and those calls often have steps of their own. So
-/// the stack trace decides: for each frame, take the nearest step above that frame's line in the source. The latest of
-/// these steps led to the failure.
+/// Ginkgo records a failure only after deferred calls have run, and those calls often have steps of their own. The real
+/// failing step is found from the stack trace: for each frame, take the nearest `By()` above that line in the same
+/// file, and choose the most recent of those steps. All later steps are unrelated.
 fn unrelated_steps(report: &SpecReport) -> Range<i64> {
     let failure = &report.failure;
     let failure_order = failure.timeline_location.order;
     let lines = failure.location.full_stack_trace.lines().take(MAX_STACK_LINES);
     let frames: Vec<(&str, i64)> = lines.filter_map(parse_stack_frame).collect();
-    // A timeout or an interrupt is timestamped when it happens.
+    // Timeouts and interrupts are recorded immediately, so they need no correction.
     if frames.is_empty() || !matches!(report.state, SpecState::Failed | SpecState::Panicked) {
         return 0..0;
     }
@@ -170,7 +171,7 @@ pub(crate) fn spec_log(report: &SpecReport) -> Log {
                     .min(end.max(cursor));
                 append_lines(buffer, &output[cursor..offset]);
                 cursor = offset;
-                let time = step.timeline_location.time.console();
+                let time = step.timeline_location.time.format_for_console();
                 append_lines(buffer, &format!("STEP: {} @ {time}\n", step.message));
             }
             append_lines(buffer, &output[cursor..end.max(cursor)]);
@@ -216,7 +217,7 @@ fn truncate_line(text: &str) -> String {
 
 /// A time in nanoseconds since 1970.
 pub(crate) fn unix_nanos(time: &GoTime) -> i64 {
-    multibeam_results::run_json::timestamp(time).0
+    multibeam_results::run_json::timestamp_from_go(time).0
 }
 
 impl Log {

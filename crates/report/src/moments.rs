@@ -53,8 +53,8 @@ pub fn find_outages<'a>(ran: impl IntoIterator<Item = &'a SpecExecution>) -> Vec
     outages
 }
 
-/// Finds the longest prefix of `specs` that starts and ends with a failure and has few passes. Returns its number of
-/// failures and its length.
+/// Finds the longest prefix of `specs` that starts and ends with a failure and has few passes. Each spec is
+/// `(end time, has failed)`. Returns the prefix's number of failures and its length.
 fn longest_failing_prefix(specs: &[(i64, bool)]) -> Option<(usize, usize)> {
     let (mut failed, mut best) = (0, None);
     for (index, (_, has_failed)) in specs.iter().enumerate() {

@@ -18,9 +18,9 @@ use std::collections::BTreeMap;
 
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
-use multibeam_pages::{Markup, Page, State, badge, html, visible};
-use multibeam_reader::roster::Omissions;
-use multibeam_reader::{End, ReportedRunStatus};
+use multibeam_pages::{Markup, Page, State, badge, escape_unprintable, html};
+use multibeam_reader::roster::OmittedSpecs;
+use multibeam_reader::{ReportedRunStatus, TargetRunStatus};
 use multibeam_results::Conclusion;
 use multibeam_results::plugins::PluginJson;
 use multibeam_results::summary::{RunState, Summary};
@@ -28,33 +28,35 @@ use multibeam_results::triage::Triage;
 use multibeam_text::internal::to_sentence;
 use multibeam_text::shorten;
 
-use crate::causes::{Cause, Kind, causes};
+use crate::causes::{Cause, FailureCategory, group_failures_by_cause};
 use crate::clusters::ClusterBreakdown;
 use crate::compat;
 pub use crate::compat::{page, page_with_plugins};
 use crate::input::Run;
-use formatting::{count, format_date_time, format_duration, list, render_message};
+use formatting::{count, format_date_time, format_duration, join_with_and, render_message};
 
 /// CSS specific to this report.
 const STYLE: &str = include_str!("page/style.css");
 
-/// How many failures are linked to. Each link in a chart repeats the name of its spec.
+/// The maximum number of failures that get links. This bounds the page size, since each link in a chart repeats its
+/// spec's name.
 const MAX_LINKS: usize = 500;
 
 /// The link to each failure's details, by spec name.
-type Links<'a> = BTreeMap<&'a str, String>;
+type FailureLinks<'a> = BTreeMap<&'a str, String>;
 
 /// Per-target data that supplements [`Run::targets`], in the same order.
 #[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct TargetDetails {
     /// The specs that did not run.
-    pub omissions: Vec<Omissions>,
-    /// The list of required tests and its source; empty if there is none.
+    pub omissions: Vec<OmittedSpecs>,
+    /// A description of the list of required conformance tests that was used, including its source; empty if there is
+    /// none.
     pub required_test_lists: Vec<String>,
 }
 
-/// Renders the HTML report for results that have no files besides their test reports.
+/// Renders the HTML report from test reports alone, without the live status or triage data of a run directory.
 #[doc(hidden)]
 #[must_use]
 pub fn render_standalone(
@@ -79,8 +81,8 @@ pub fn render_report(
     details: &TargetDetails,
     by_cluster: &[ClusterBreakdown],
 ) -> String {
-    let causes = causes(run);
-    let mut links = Links::new();
+    let causes = group_failures_by_cause(run);
+    let mut links = FailureLinks::new();
     for (member, number) in causes.iter().flat_map(|cause| &cause.members).zip(1..=MAX_LINKS) {
         // A spec with different causes in different targets links to the first.
         links.entry(member.name).or_insert_with(|| format!("#{}", failure_id(number)));
@@ -126,7 +128,7 @@ fn display_name(run: &Run) -> String {
     let suite = run.targets.iter().find_map(|target| target.reported.suite.as_ref());
     let suite = suite.map(|suite| suite.suite_description.as_str()).filter(|text| !text.is_empty());
     let targets = match &summary.targets[..] {
-        [only_target] => list(&only_target.clusters),
+        [only_target] => join_with_and(&only_target.clusters),
         several => count(several.len(), "target"),
     };
     match (suite, &run.commands) {
@@ -141,7 +143,7 @@ fn failure_id(number: usize) -> String {
 }
 
 fn failures_title(summary: &Summary<'_>, causes: &[Cause<'_>]) -> String {
-    let failing = causes.iter().filter(|cause| cause.kind != Kind::Cancelled);
+    let failing = causes.iter().filter(|cause| cause.kind != FailureCategory::Cancelled);
     match failing.map(|cause| cause.members.len()).sum::<usize>() {
         0 if has_not_passed(summary) => format!("The run is {}", summary.outcome_text()),
         0 => "Nothing failed".to_owned(),
@@ -163,20 +165,20 @@ fn introduction(run: &Run, summary: &Summary<'_>) -> Markup {
     html! {
         p {
             (badge(verdict_badge_state(summary.verdict), &summary.outcome_text())) (summary.verdict_caveat()) " "
-            (visible(&run_json.run))
+            (escape_unprintable(&run_json.run))
             @if !run_json.started.is_zero() { ", started " (format_date_time(&run_json.started)) }
             @if let Some(ended) = &run_json.ended { ", took " (format_duration(ended.since(&run_json.started))) }
-            (visible(&by))
+            (escape_unprintable(&by))
         }
         @if let Some(remark) = summary.state_explanation() { p { (render_message(&to_sentence(&remark))) } }
         @for (target, results) in run_json.targets.iter().zip(&run.targets).filter(|(target_json, _)| target_json.verdict == Some(Verdict::Passed)) {
-            @if let End::Incomplete(reason) = results.reported.outcomes.end(ReportedRunStatus::Passed) {
-                p { strong { (visible(&target.name)) ": " } (visible(&reason.to_string())) ", so a gate is inconclusive." }
+            @if let TargetRunStatus::Incomplete(reason) = results.reported.outcomes.final_status(ReportedRunStatus::Passed) {
+                p { strong { (escape_unprintable(&target.name)) ": " } (escape_unprintable(&reason.to_string())) ", so a gate is inconclusive." }
             }
         }
         @for resumed in &run_json.resumed { p { "Resumed " (format_date_time(resumed)) "." } }
-        @if let Some(by) = &run_json.cancelled_by { p { (visible(&compat::describe_cancellation(by))) } }
-        @if let Some(other) = &run_json.rerun_of { p { "Repeats the failures of run " (visible(other)) "." } }
+        @if let Some(by) = &run_json.cancelled_by { p { (escape_unprintable(&compat::describe_cancellation(by))) } }
+        @if let Some(other) = &run_json.rerun_of { p { "Repeats the failures of run " (escape_unprintable(other)) "." } }
     }
 }
 

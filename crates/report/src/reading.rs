@@ -3,15 +3,15 @@
 use std::io::Read;
 
 use multibeam_compare::input::Target;
-use multibeam_compare::message::{normalise, without_colours};
-use multibeam_compare::report::{add, conclude, name};
-use multibeam_evidence::message::fold;
+use multibeam_compare::message::{mask_variable_parts, without_colours};
+use multibeam_compare::report::{add, finish_target, spec_name};
+use multibeam_evidence::message::condense_object_dumps;
 use multibeam_ginkgo::render::{MemorySource, ReportSource as _};
 use multibeam_ginkgo::report::{
     Location, ReportError, SpecReport, SpecSummary, SuiteHeader, read_reports,
 };
 use multibeam_ginkgo::spec::SpecState;
-use multibeam_reader::roster::Roster;
+use multibeam_reader::roster::SpecRoster;
 use serde_json::value::RawValue;
 
 pub use crate::compat::reading_names::*;
@@ -78,7 +78,8 @@ pub struct Failure {
     pub name: String,
     /// The Ginkgo state, such as `failed` or `timedout`.
     pub state: String,
-    /// The failure message, with object dumps reduced to their state. For a panic, it includes the panic value.
+    /// The failure message, in which dumps of Kubernetes objects are condensed to their status. For a panic, it
+    /// includes the panic value.
     pub message: String,
     /// The file and line of the failure; empty if unknown.
     pub place: String,
@@ -131,10 +132,10 @@ pub(crate) fn read_memory(report: &MemorySource) -> Result<ReportedResults, Repo
         collector.add_execution(summary, index);
         if summary.state.is_failure() {
             let Ok(json) = report.load(index);
-            collector.add_failure(name(summary), &SpecReport::parse(&json)?);
+            collector.add_failure(spec_name(summary), &SpecReport::parse(&json)?);
         }
     }
-    conclude(&mut collector.reported.outcomes);
+    finish_target(&mut collector.reported.outcomes);
     Ok(ReportedResults { suite: Some(report.suite().clone()), ..collector.reported })
 }
 
@@ -146,13 +147,14 @@ pub fn read(report: impl Read) -> Result<ReportedResults, ReportError> {
     Ok(read_with_roster(report)?.0)
 }
 
-/// Like [`read`], but also returns the suite's [`Roster`], which includes the specs that did not run.
+/// Like [`read`], but also returns the list of all the suite's specs ([`SpecRoster`]), including those that did not
+/// run.
 ///
 /// # Errors
 /// As [`read`].
 #[doc(hidden)]
-pub fn read_with_roster(report: impl Read) -> Result<(ReportedResults, Roster), ReportError> {
-    let (mut collector, mut roster) = (ReportCollector::default(), Roster::default());
+pub fn read_with_roster(report: impl Read) -> Result<(ReportedResults, SpecRoster), ReportError> {
+    let (mut collector, mut roster) = (ReportCollector::default(), SpecRoster::default());
     let suites = read_reports(report, |raw: Box<RawValue>| {
         match SpecSummary::parse(raw.get().as_bytes()) {
             Ok(summary) => {
@@ -164,7 +166,7 @@ pub fn read_with_roster(report: impl Read) -> Result<(ReportedResults, Roster), 
         }
     })?;
     let mut reported = collector.finish()?;
-    conclude(&mut reported.outcomes);
+    finish_target(&mut reported.outcomes);
     roster.add_suites(&suites);
     let mut suites = suites.into_iter();
     reported.suite = suites.next();
@@ -191,7 +193,7 @@ impl ReportCollector {
         self.position += 1;
         if summary.state.is_failure() {
             match SpecReport::parse(raw.get().as_bytes()) {
-                Ok(report) => self.add_failure(name(summary), &report),
+                Ok(report) => self.add_failure(spec_name(summary), &report),
                 Err(error) => self.record_error(error),
             }
         }
@@ -216,7 +218,7 @@ impl ReportCollector {
             return;
         }
         let execution = SpecExecution {
-            name: name(summary),
+            name: spec_name(summary),
             position,
             process: u32::try_from(summary.parallel_process).unwrap_or_default(),
             from: unix_nanos(&summary.start_time),
@@ -230,9 +232,9 @@ impl ReportCollector {
 
     fn add_failure(&mut self, name: String, report: &SpecReport) {
         let failure = &report.failure;
-        let is_new = self.messages.insert(normalise(&failure.message));
-        let keep_log =
-            self.log_bytes < SOFT_LOG_LIMIT || is_new && self.log_bytes < 2 * SOFT_LOG_LIMIT;
+        let is_new_message = self.messages.insert(mask_variable_parts(&failure.message));
+        let keep_log = self.log_bytes < SOFT_LOG_LIMIT
+            || is_new_message && self.log_bytes < 2 * SOFT_LOG_LIMIT;
         let failure_time = &failure.timeline_location.time;
         let mut details = Failure {
             name,
@@ -265,7 +267,7 @@ fn failure_message(report: &SpecReport) -> String {
     let parts = [&report.failure.message, &report.failure.forwarded_panic].into_iter();
     let parts = parts.map(|part| part.trim_end()).filter(|part| !part.is_empty());
     let full_text = parts.collect::<Vec<_>>().join("\n");
-    let full_text = fold(&full_text);
+    let full_text = condense_object_dumps(&full_text);
     let end = full_text.floor_char_boundary(MAX_MESSAGE_BYTES);
     let mut message = without_colours(&full_text[..end]).into_owned();
     if end < full_text.len() {

@@ -1,11 +1,13 @@
 //! Builds GitHub links to lines of Kubernetes' source, at the tag that the suite was built from.
 
+pub use crate::compat::source_names::*;
+
 const SOURCE_BASE_URL: &str = "https://github.com/kubernetes/kubernetes/blob";
 
 /// The URL of a location such as `k8s.io/kubernetes/test/e2e/network/dns.go:52`; `None` if it is not in Kubernetes'
 /// repository.
 #[must_use]
-pub fn address(location: &str, tag: &str) -> Option<String> {
+pub fn github_url(location: &str, tag: &str) -> Option<String> {
     let (file, line) = location.rsplit_once(':')?;
     let is_path_char = |c: char| c.is_ascii_alphanumeric() || "._-/".contains(c);
     if !file.ends_with(".go") || !file.chars().all(is_path_char) || file.contains("..") {
@@ -31,7 +33,7 @@ mod tests {
 
     #[test]
     fn only_files_of_kubernetes_have_an_address() {
-        let url_of = |location| address(location, "v1.36.2");
+        let url_of = |location| github_url(location, "v1.36.2");
         let expected_url = |path: &str| Some(format!("{SOURCE_BASE_URL}/v1.36.2/{path}"));
         assert_eq!(url_of("k8s.io/kubernetes/test/e2e/a.go:52"), expected_url("test/e2e/a.go#L52"));
         assert_eq!(

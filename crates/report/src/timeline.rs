@@ -10,8 +10,8 @@ use crate::reading::SpecExecution;
 
 /// The timeline of one session: a Ginkgo run on one cluster.
 #[derive(Clone, Debug)]
-pub struct Session<'a> {
-    /// The cluster's name; all names if it is not known which of them ran what.
+pub struct SessionTimeline<'a> {
+    /// The cluster's name. If the results do not say where specs ran, the names of all the target's clusters.
     pub cluster: String,
     /// Whether the session was lost.
     pub lost: bool,
@@ -22,7 +22,7 @@ pub struct Session<'a> {
     /// The processes, by number.
     pub lanes: Vec<Lane<'a>>,
     /// How the session's time was spent.
-    pub phases: Phases<'a>,
+    pub phases: PhaseDurations<'a>,
 }
 
 /// The timeline of one Ginkgo process.
@@ -38,7 +38,7 @@ pub struct Lane<'a> {
 
 /// How the time of a session was spent, in nanoseconds.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Phases<'a> {
+pub struct PhaseDurations<'a> {
     /// Time before the first spec, in `BeforeSuite`.
     pub start: i64,
     /// Duration of the parallel phase.
@@ -59,7 +59,10 @@ pub struct Phases<'a> {
 
 /// The sessions of a target, sorted by cluster and start time.
 #[must_use]
-pub fn sessions<'a>(target: &'a TargetJson, ran: &'a [SpecExecution]) -> Vec<Session<'a>> {
+pub fn session_timelines<'a>(
+    target: &'a TargetJson,
+    ran: &'a [SpecExecution],
+) -> Vec<SessionTimeline<'a>> {
     let mut sessions = Vec::new();
     let report_count: usize = target.sessions.iter().filter_map(|session| session.reports).sum();
     if report_count == 0 {
@@ -94,10 +97,11 @@ pub fn sessions<'a>(target: &'a TargetJson, ran: &'a [SpecExecution]) -> Vec<Ses
 
 /// The indices of the sessions on the targets' critical paths. `sessions` pairs each session with its target's name.
 ///
-/// A path runs backward from a target's last session, each time to the latest session that ended before the current one
-/// started: a session opens when its cluster becomes free, or when another session returns work.
+/// Each path is traced backward from a target's last session. A session's predecessor is the latest one that ended
+/// before it started, on the same cluster or for the same target. Such a session either freed the cluster or handed
+/// over work.
 #[must_use]
-pub fn critical_sessions(sessions: &[(&str, &Session<'_>)]) -> BTreeSet<usize> {
+pub fn critical_sessions(sessions: &[(&str, &SessionTimeline<'_>)]) -> BTreeSet<usize> {
     let latest_matching = |predicate: &dyn Fn(usize) -> bool| {
         (0..sessions.len())
             .filter(|index| predicate(*index))
@@ -124,11 +128,12 @@ fn build_session<'a>(
     lost: bool,
     mut ran: Vec<&'a SpecExecution>,
     attempts: &[&'a LostAttemptJson],
-) -> Session<'a> {
+) -> SessionTimeline<'a> {
     ran.sort_by_key(|ran| (ran.process, ran.from, ran.to));
     let mut lanes: Vec<Lane<'a>> = Vec::new();
     for execution in ran.iter().copied() {
-        // If it is unknown which cluster ran what, specs with the same process number can overlap.
+        // If the results do not record clusters, specs with the same process number can overlap in time, and need
+        // separate lanes.
         let is_free = |lane: &&mut Lane<'_>| {
             lane.process == execution.process
                 && lane.ran.last().is_none_or(|last| last.to <= execution.from)
@@ -155,7 +160,7 @@ fn build_session<'a>(
     let from = ran.iter().map(|ran| ran.from).min().unwrap_or_default();
     let to = ran.iter().map(|ran| ran.to).max().unwrap_or_default();
     let phases = phases(&lanes, from, to);
-    Session { cluster, lost, from, to, lanes, phases }
+    SessionTimeline { cluster, lost, from, to, lanes, phases }
 }
 
 /// The number in a process's name, such as `s0p3` or `s0p1.2`.
@@ -165,15 +170,17 @@ fn process_number(process: &str) -> u32 {
     digits.parse().unwrap_or_default()
 }
 
-fn phases<'a>(lanes: &[Lane<'a>], from: i64, to: i64) -> Phases<'a> {
+/// Splits a session's time, `from` to `to`, into its phases, and finds its critical path.
+fn phases<'a>(lanes: &[Lane<'a>], from: i64, to: i64) -> PhaseDurations<'a> {
     let specs_of = |lane: &Lane<'a>| -> Vec<&'a SpecExecution> {
         lane.ran.iter().copied().filter(|execution| !execution.is_node).collect()
     };
     let mut specs: Vec<Vec<&SpecExecution>> = lanes.iter().map(specs_of).collect();
     let Some(first_start) = specs.iter().flatten().map(|execution| execution.from).min() else {
-        return Phases { start: to - from, ..Phases::default() };
+        return PhaseDurations { start: to - from, ..PhaseDurations::default() };
     };
-    let last = specs.iter().flatten().map(|execution| execution.to).max().unwrap_or(first_start);
+    let last_spec_end =
+        specs.iter().flatten().map(|execution| execution.to).max().unwrap_or(first_start);
     // Process 1 runs the serial specs when all others have ended.
     let others_end =
         lanes.iter().zip(&specs).filter(|(lane, _)| lane.process != 1).flat_map(|(_, specs)| specs);
@@ -187,29 +194,31 @@ fn phases<'a>(lanes: &[Lane<'a>], from: i64, to: i64) -> Phases<'a> {
     }
     let parallel_end =
         specs.iter().flatten().map(|execution| execution.to).max().unwrap_or(first_start);
-    let busy: i64 = specs.iter().flatten().map(|execution| execution.to - execution.from).sum();
+    let busy_time: i64 =
+        specs.iter().flatten().map(|execution| execution.to - execution.from).sum();
     let process_ends: Vec<i64> =
         specs.iter().filter_map(|specs| specs.iter().map(|execution| execution.to).max()).collect();
     let parallel = parallel_end - first_start;
     let total_process_time = parallel as f64 * process_ends.len() as f64;
-    let mut ends = process_ends;
-    ends.sort_unstable();
+    let mut sorted_ends = process_ends;
+    sorted_ends.sort_unstable();
     let last_parallel_spec = specs.iter().flatten().copied().max_by_key(|execution| execution.to);
-    let lane_entry =
-        last_parallel_spec.and_then(|last| specs.iter().find(|specs| specs.contains(&last)));
+    let lane_entry = last_parallel_spec
+        .and_then(|last_spec_end| specs.iter().find(|specs| specs.contains(&last_spec_end)));
     let critical = serial
         .iter()
         .rev()
         .chain(lane_entry.into_iter().flat_map(|lane_entry| lane_entry.iter().rev()));
-    let median_end = ends.get(ends.len().saturating_sub(1) / 2).copied().unwrap_or(parallel_end);
-    Phases {
+    let median_end =
+        sorted_ends.get(sorted_ends.len().saturating_sub(1) / 2).copied().unwrap_or(parallel_end);
+    PhaseDurations {
         start: first_start - from,
         parallel,
-        busy: if total_process_time > 0.0 { busy as f64 / total_process_time } else { 1.0 },
-        waited: if ends.len() > 1 { parallel_end - median_end } else { 0 },
-        serial: if serial.is_empty() { 0 } else { last - parallel_end },
+        busy: if total_process_time > 0.0 { busy_time as f64 / total_process_time } else { 1.0 },
+        waited: if sorted_ends.len() > 1 { parallel_end - median_end } else { 0 },
+        serial: if serial.is_empty() { 0 } else { last_spec_end - parallel_end },
         serial_specs: serial.len(),
-        end: to - last,
+        end: to - last_spec_end,
         critical: critical.copied().collect(),
     }
 }
@@ -265,7 +274,7 @@ mod tests {
             ran(4, 1, 5, 15),
         ];
         executions.push(SpecExecution { is_node: true, ..ran(0, 1, 8, 9) });
-        let timelines = sessions(&target, &executions);
+        let timelines = session_timelines(&target, &executions);
         let clusters: Vec<_> =
             timelines.iter().map(|session| (&*session.cluster, session.lanes.len())).collect();
         assert_eq!(clusters, [("a", 2), ("b", 2)]);
@@ -288,7 +297,7 @@ mod tests {
                 SpecExecution { is_serial, ..ran(0, 1, 10, 20) },
                 SpecExecution { is_serial: true, ..ran(1, 1, 20, 50) },
             ];
-            let phases = &sessions(&target, &executions)[0].phases;
+            let phases = &session_timelines(&target, &executions)[0].phases;
             assert_eq!(
                 (phases.parallel / SECOND, phases.serial / SECOND, phases.serial_specs),
                 expected
@@ -300,7 +309,7 @@ mod tests {
     fn without_report_counts_overlapping_specs_get_separate_lanes() {
         let target = target(&json!([{"session": 0, "cluster": "a", "lost": null}]));
         let executions = [ran(0, 1, 0, 9), ran(1, 1, 3, 5), ran(2, 1, 5, 7)];
-        let timelines = sessions(&target, &executions);
+        let timelines = session_timelines(&target, &executions);
         assert_eq!((timelines.len(), &*timelines[0].cluster), (1, "a, b"));
         let lanes: Vec<usize> = timelines[0].lanes.iter().map(|lane| lane.ran.len()).collect();
         assert_eq!(lanes, [1, 2, 0], "the last one is that of the lost attempt");
@@ -308,7 +317,7 @@ mod tests {
 
     #[test]
     fn the_critical_path_includes_sessions_before_a_short_last_one() {
-        let span = |cluster: &str, from, to| Session {
+        let span = |cluster: &str, from, to| SessionTimeline {
             from,
             to,
             ..build_session(cluster.to_owned(), false, Vec::new(), &[])

@@ -6,7 +6,7 @@ use flate2::write::GzEncoder;
 use flate2::{Compression, GzBuilder};
 
 use crate::error::ExportError;
-use crate::input::Input;
+use crate::input::ArchiveInput;
 
 /// An archive that is being written. Files appear in the order in which they are added.
 pub struct Archive<W: Write> {
@@ -27,7 +27,12 @@ impl<W: Write> Archive<W> {
     ///
     /// # Errors
     /// When the output cannot be written.
-    pub fn json(&mut self, path: &str, content: &impl serde::Serialize) -> Result<(), ExportError> {
+    #[doc(hidden)]
+    pub fn add_json(
+        &mut self,
+        path: &str,
+        content: &impl serde::Serialize,
+    ) -> Result<(), ExportError> {
         let mut bytes = serde_json::to_vec_pretty(content)?;
         bytes.push(b'\n');
         let length = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
@@ -38,7 +43,8 @@ impl<W: Write> Archive<W> {
     ///
     /// # Errors
     /// When the file cannot be read or does not have the expected length, or the output cannot be written.
-    pub fn file(&mut self, path: &str, input: Input<'_>) -> Result<(), ExportError> {
+    #[doc(hidden)]
+    pub fn add_file(&mut self, path: &str, input: ArchiveInput<'_>) -> Result<(), ExportError> {
         let mut bytes_read = 0;
         let content = CountingReader {
             inner: (&mut *input.content).take(input.bytes),

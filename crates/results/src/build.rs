@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
+pub use crate::compat::build_names::*;
 use crate::export::testgrid::RESERVED_KEYS;
 
 /// The keys that can hold the tested version, in order of preference.
@@ -12,7 +13,7 @@ const VERSION_KEYS: [&str; 4] = ["job-version", "repo-version", "revision", "rep
 
 /// A Prow build's metadata. Missing values are `None` or empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Build {
+pub struct ProwBuild {
     /// When the build started, in seconds since 1970.
     pub started: Option<i64>,
     /// When the build finished, in seconds since 1970.
@@ -31,7 +32,7 @@ pub struct Build {
     pub labels: BTreeMap<String, String>,
 }
 
-impl Build {
+impl ProwBuild {
     /// Parses whichever of the two files exist. An unfinished build has no `finished.json`.
     ///
     /// # Errors
@@ -66,8 +67,8 @@ impl Build {
             version: VERSION_KEYS.iter().find_map(version),
             target: text(metadata, "multibeam-target"),
             verdict: text(metadata, "multibeam-verdict"),
-            // Other tools' metadata has values that differ in every build, such as a pod name, so it is not used as
-            // labels.
+            // Only builds that Multibeam exported have labels. Other tools' metadata is unsuitable as labels, because
+            // it has values that differ in every build, such as a pod name.
             labels: if run.is_some() { labels(metadata) } else { BTreeMap::new() },
             run,
         })
@@ -88,16 +89,16 @@ fn labels(metadata: &Map<String, Value>) -> BTreeMap<String, String> {
 
 #[cfg(test)]
 mod tests {
-    use multibeam_ginkgo::render::Dialect;
+    use multibeam_ginkgo::render::ReportDialect;
     use multibeam_model::outcome::Verdict;
 
     use super::*;
-    use crate::export::{Subject, testgrid};
+    use crate::export::{ExportMetadata, testgrid};
 
     #[test]
     fn an_exported_target_is_read_back() {
         let labels = [("cni", "cilium"), ("repo", "mine")].map(|(k, v)| (k.into(), v.into()));
-        let subject = Subject {
+        let metadata = ExportMetadata {
             run: "20260101-000000-aaaa".to_owned(),
             target: "v1.36 cilium".to_owned(),
             labels: BTreeMap::from(labels),
@@ -106,24 +107,24 @@ mod tests {
             verdict: Some(Verdict::Failed),
             cancelled: false,
             suite_version: Some("v1.36.2".to_owned()),
-            ginkgo: Dialect::OLDEST,
+            ginkgo: ReportDialect::OLDEST,
             arguments: Vec::new(),
         };
-        let started = testgrid::started(&subject).unwrap();
-        let finished = testgrid::finished(&subject).unwrap();
-        let expected = Build {
+        let started = testgrid::started_json(&metadata).unwrap();
+        let finished = testgrid::finished_json(&metadata).unwrap();
+        let expected = ProwBuild {
             started: Some(5),
             ended: Some(9),
             passed: Some(false),
-            version: subject.suite_version,
-            run: Some(subject.run),
-            target: Some(subject.target),
+            version: metadata.suite_version,
+            run: Some(metadata.run),
+            target: Some(metadata.target),
             verdict: Some("failed".to_owned()),
-            labels: subject.labels,
+            labels: metadata.labels,
         };
-        assert_eq!(Build::read(Some(&started), Some(&finished)).unwrap(), expected);
-        let running = Build { started: Some(5), ..Build::default() };
-        assert_eq!(Build::read(Some(&started), None).unwrap(), running);
+        assert_eq!(ProwBuild::read(Some(&started), Some(&finished)).unwrap(), expected);
+        let running = ProwBuild { started: Some(5), ..ProwBuild::default() };
+        assert_eq!(ProwBuild::read(Some(&started), None).unwrap(), running);
     }
 
     #[test]
@@ -131,15 +132,15 @@ mod tests {
         let started =
             br#"{"timestamp":7,"repo-commit":"0123abc","repos":{"a/b":"main"},"pull":null}"#;
         let finished = br#"{"timestamp":8,"result":"SUCCESS","metadata":{"pod":"x-1","links":{}}}"#;
-        let expected = Build {
+        let expected = ProwBuild {
             started: Some(7),
             ended: Some(8),
             passed: Some(true),
             version: Some("0123abc".to_owned()),
-            ..Build::default()
+            ..ProwBuild::default()
         };
-        assert_eq!(Build::read(Some(started), Some(finished)).unwrap(), expected);
-        assert!(Build::read(Some(b"[]"), None).is_err());
-        assert_eq!(Build::read(None, None).unwrap(), Build::default());
+        assert_eq!(ProwBuild::read(Some(started), Some(finished)).unwrap(), expected);
+        assert!(ProwBuild::read(Some(b"[]"), None).is_err());
+        assert_eq!(ProwBuild::read(None, None).unwrap(), ProwBuild::default());
     }
 }

@@ -1,16 +1,17 @@
-//! Parses facts that two result files store only inside messages or names: `run.json` (the run's summary) and
-//! `triage.json` (retries and known failures). The wording of every Multibeam release is accepted.
+//! Recovers information that has no field of its own in `run.json` (the run's summary) or `triage.json` (retries and
+//! known failures), by parsing the messages and names in those files. The wording of every Multibeam release is
+//! accepted.
 //!
 //! A *target* is one cluster configuration under test. *Certification* is CNCF conformance certification.
 
 mod methods;
 
 use multibeam_model::LossCause;
-use multibeam_model::compat::{Round, has_rounds, idle_waits};
-use multibeam_model::outcome::Cause;
+use multibeam_model::compat::{Round, idle_waits, is_repeat_mode};
+use multibeam_model::outcome::NotRunCause;
 
 use crate::conclusion::Conclusion;
-use crate::plugins::ONLY_PLUGINS;
+use crate::plugins::ONLY_PLUGINS_REASON;
 use crate::problem::{Problem, ProblemKind};
 use crate::run_json::{RunJson, TargetJson};
 use crate::summary::{RunState, Summary};
@@ -30,22 +31,23 @@ pub const REQUIRED_TESTS_UNKNOWN_NOTE: &str =
 /// The `cause` of a target whose run was stopped.
 pub(crate) const STOPPED_CAUSE: &str = "the run was stopped";
 
-/// Parses a target's `cause` into a [`Cause`], which does not distinguish a stop from a cancellation.
-pub(crate) fn parse_cause(text: &str) -> Cause {
-    if text == STOPPED_CAUSE { Cause::Cancelled } else { Cause::of_text(text) }
+/// Parses a target's `cause` into a [`NotRunCause`], which does not distinguish a stop from a cancellation.
+pub(crate) fn parse_cause(text: &str) -> NotRunCause {
+    if text == STOPPED_CAUSE { NotRunCause::Cancelled } else { NotRunCause::of_text(text) }
 }
 
 /// Whether a target's `cause` mentions a stop or a cancellation. This searches for substrings, because a merged run
 /// concatenates the causes of its CI jobs.
-pub(crate) fn names_stop_or_cancel(cause: &str) -> bool {
-    cause.contains(STOPPED_CAUSE) || cause.contains(&Cause::Cancelled.to_string())
+pub(crate) fn mentions_stop_or_cancel(cause: &str) -> bool {
+    cause.contains(STOPPED_CAUSE) || cause.contains(&NotRunCause::Cancelled.to_string())
 }
 
 impl Summary<'_> {
-    /// The `state` in `runs --json`. The value `left` means unfinished: scripts resume such runs, even from a copy of
-    /// the results.
+    /// The `state` value in the output of `multibeam runs --json`. Scripts resume runs whose state is `left` (left
+    /// unfinished), so every run that has a resume command gets that value, even if its directory is only a copy of the
+    /// results.
     #[must_use]
-    pub fn listed_state(&self) -> &'static str {
+    pub fn state_for_runs_json(&self) -> &'static str {
         match self.state {
             RunState::Starting | RunState::Finishing => RunState::Running.as_str(),
             RunState::Cancelled | RunState::NotStarted => RunState::Ended.as_str(),
@@ -55,7 +57,7 @@ impl Summary<'_> {
     }
 }
 
-/// Whether this cause of a lost attempt is [`LossCause::Killed`].
+/// Whether `cause`, the stored reason why a spec's attempt has no result, is the text of [`LossCause::Killed`].
 pub(crate) fn is_forced_stop(cause: &str) -> bool {
     cause == LossCause::Killed.to_string()
 }
@@ -63,17 +65,18 @@ pub(crate) fn is_forced_stop(cause: &str) -> bool {
 /// The problems in an older `triage.json`, which stores them only as messages.
 #[must_use]
 pub fn legacy_problems(comparison: Option<&KnownFailureComparison>) -> Vec<Problem> {
-    let messages = comparison.iter().flat_map(|comparison| &comparison.not_covered);
-    messages.map(|reason| Problem::new(ProblemKind::Stated).with_subject(reason)).collect()
+    let messages = comparison.iter().flat_map(|comparison| &comparison.job_failure_reasons);
+    messages.map(|reason| Problem::new(ProblemKind::LegacyMessage).with_subject(reason)).collect()
 }
 
-/// A conclusion's known-failure results, with the summary keys that scripts read filled in.
+/// The conclusion's comparison with the known failures, with `only_known_failures` and `job_failure_reasons` filled in.
+/// Both are derived values that scripts read.
 pub(crate) fn known_failures_with_summary(
     conclusion: &Conclusion,
 ) -> Option<KnownFailureComparison> {
-    conclusion.triage().notes.clone().map(|comparison| KnownFailureComparison {
+    conclusion.triage().known_failures.clone().map(|comparison| KnownFailureComparison {
         only_known_failures: conclusion.has_only_known_failures(),
-        not_covered: conclusion.reasons(),
+        job_failure_reasons: conclusion.reasons(),
         ..comparison
     })
 }
@@ -82,7 +85,7 @@ impl Triage {
     /// Whether the file records that all failures were known. [`Conclusion`] computes this value.
     #[must_use]
     pub fn has_only_known_failures(&self) -> bool {
-        self.notes.as_ref().is_some_and(|notes| notes.only_known_failures)
+        self.known_failures.as_ref().is_some_and(|comparison| comparison.only_known_failures)
     }
 }
 
@@ -91,7 +94,7 @@ impl RunJson {
     #[doc(hidden)]
     #[must_use]
     pub fn is_repeated(&self) -> bool {
-        has_rounds(self.mode.as_ref())
+        is_repeat_mode(self.mode.as_ref())
     }
 
     /// Whether the run is a rerun or a `--repeat`, which only investigate failures. Histories and merges omit such
@@ -105,7 +108,7 @@ impl RunJson {
     /// Splits a target's name into the name that the user gave it and its `--repeat` round.
     #[doc(hidden)]
     #[must_use]
-    pub fn round<'a>(&self, target: &'a TargetJson) -> Round<'a> {
+    pub fn target_round<'a>(&self, target: &'a TargetJson) -> Round<'a> {
         Round::parse(self.mode.as_ref(), &target.name)
     }
 
@@ -119,7 +122,7 @@ impl RunJson {
     /// Whether the run is meant for certification: neither its mode nor its settings say otherwise.
     #[doc(hidden)]
     #[must_use]
-    pub fn asks_for_certificate(&self) -> bool {
+    pub fn requests_certification(&self) -> bool {
         self.mode.as_ref().is_none_or(|mode| mode.cannot_certify.is_none())
             && !self
                 .not_certifiable
@@ -128,8 +131,8 @@ impl RunJson {
                 .any(|reason| reason.contains(UNCERTIFIED_MARKER))
     }
 
-    /// Sets whether a run must have requested certification to be certifiable. If not, a missing request is only a
-    /// note.
+    /// Moves the [`UNCERTIFIED_REASON`] lines to `not_certifiable` if `is_required`, where they block certification, or
+    /// else to `notes`, where they do not.
     #[doc(hidden)]
     pub fn require_certification_request(&mut self, is_required: bool) {
         let (mut from, mut to) = (&mut self.not_certifiable, &mut self.notes);
@@ -167,8 +170,8 @@ impl RunJson {
     /// Whether a target was configured to run only Sonobuoy-style plugins, and no suite.
     #[must_use]
     pub fn has_only_plugins(&self, target: &TargetJson) -> bool {
-        let merged_line = format!("{}: {ONLY_PLUGINS}", target.name);
-        let is_marker = |line: &String| line == ONLY_PLUGINS || *line == merged_line;
+        let merged_line = format!("{}: {ONLY_PLUGINS_REASON}", target.name);
+        let is_marker = |line: &String| line == ONLY_PLUGINS_REASON || *line == merged_line;
         target.suite.is_none() && self.not_certifiable.iter().any(is_marker)
     }
 
@@ -197,4 +200,55 @@ impl TargetJson {
     pub fn strip_name_prefix<'a>(&self, line: &'a str) -> Option<&'a str> {
         line.strip_prefix(&self.name)?.strip_prefix(": ")
     }
+}
+
+// Released names of renamed items, grouped by the module that exports them.
+
+pub(crate) mod root_names {
+    pub use crate::input::ArchiveInput as Input;
+}
+
+pub(crate) mod build_names {
+    pub use crate::build::ProwBuild as Build;
+}
+
+pub(crate) mod export_names {
+    pub use crate::export::ExportMetadata as Subject;
+}
+
+pub(crate) mod export_sonobuoy_names {
+    pub use crate::export::sonobuoy::{
+        CLUSTER_HEALTH_PATH as HEALTH, E2E_PLUGIN as E2E, INFO_PATH as INFO,
+        RESULTS_FILE as RESULTS, SONOBUOY_VERSION as LAYOUT, SonobuoyItem as Item,
+    };
+}
+
+pub(crate) mod export_testgrid_names {
+    pub use crate::export::testgrid::{
+        BUILD_FILE_PATHS as PLACES, build_number as build, finished_json as finished,
+        started_json as started,
+    };
+}
+
+pub(crate) mod layout_names {
+    pub use crate::layout::{
+        E2E_LOG as LOG, HTML_REPORT as PAGE, REPORT_JSON as REPORT,
+        is_single_path_component as is_plain_name,
+    };
+}
+
+pub(crate) mod plugins_names {
+    pub use crate::plugins::{
+        JOB_NODE_NAME as GLOBAL, ONLY_PLUGINS_REASON as ONLY_PLUGINS,
+        PARTIAL_RESULTS_DIR as PARTIAL, PLUGIN_RESULTS_DIR as RESULTS, PluginState as State,
+        apply_plugin_verdicts as conclude, latest_time as latest, worst_verdict as worst,
+    };
+}
+
+pub(crate) mod run_json_names {
+    pub use crate::run_json::{ForecastJson as PlannedJson, timestamp_from_go as timestamp};
+}
+
+pub(crate) mod status_names {
+    pub use crate::status::{final_status as end_status, status_from_run_json as status_of};
 }

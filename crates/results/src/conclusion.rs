@@ -1,13 +1,13 @@
 //! Decides whether a job (one invocation of `multibeam run` or `merge`) passes, and with which exit status.
 //!
 //! The *verdict* is the raw result of the tests. The *conclusion* also considers the *triage*: retries, and the user's
-//! list of known failures, which is stored as `notes`. A *target* is one cluster configuration under test. All commands
-//! and reports get the conclusion from [`Conclusion::new`].
+//! list of known failures. A *target* is one cluster configuration under test. All commands and reports get the
+//! conclusion from [`Conclusion::new`].
 
 use std::collections::BTreeSet;
 
 use multibeam_model::outcome::Verdict;
-use multibeam_model::spec_text::squeeze;
+use multibeam_model::spec_text::collapse_white_space;
 use multibeam_text::count;
 use serde::Serialize;
 
@@ -40,14 +40,14 @@ pub struct Conclusion {
 }
 
 impl Conclusion {
-    /// Draws the conclusion from the stored facts of a run.
+    /// Computes the conclusion from a run's stored summary (`run.json`) and triage.
     #[doc(hidden)]
     #[must_use]
     pub fn new(run: &RunJson, mut triage: Triage) -> Self {
         let verdict = run.verdict.unwrap_or(Verdict::Incomplete);
         if verdict > Verdict::Failed {
             triage.problems = vec![Problem::new(ProblemKind::Incomplete)];
-        } else if triage.problems.iter().all(|problem| problem.kind != ProblemKind::Stated) {
+        } else if triage.problems.iter().all(|problem| problem.kind != ProblemKind::LegacyMessage) {
             let from_summary =
                 run.targets.iter().flat_map(|target| target_problems(run, target, &triage));
             let all_problems: BTreeSet<Problem> =
@@ -55,22 +55,25 @@ impl Conclusion {
             triage.problems = all_problems.into_iter().collect();
         }
         let has_problem = |kind| triage.problems.iter().any(|problem| problem.kind == kind);
-        let has_known_failures = triage.notes.as_ref().is_some_and(|notes| !notes.known.is_empty());
+        let has_known_failures =
+            triage.known_failures.as_ref().is_some_and(|comparison| !comparison.matched.is_empty());
         let has_failed = verdict == Verdict::Failed && !has_known_failures
-            || triage.problems.iter().any(|problem| problem.kind != ProblemKind::Inherited);
+            || triage.problems.iter().any(|problem| problem.kind != ProblemKind::FromOriginalRun);
         let exit_status = match verdict {
             Verdict::Incomplete | Verdict::Environment => verdict.exit_status(),
             _ if has_problem(ProblemKind::JobError) => Verdict::Environment.exit_status(),
-            _ if has_problem(ProblemKind::Missing) || has_problem(ProblemKind::AllSkipped) => {
+            _ if has_problem(ProblemKind::RerunSpecMissing)
+                || has_problem(ProblemKind::AllSkipped) =>
+            {
                 INVALID_INPUT_EXIT_STATUS
             }
-            _ if has_problem(ProblemKind::Unexamined) => Verdict::Incomplete.exit_status(),
+            _ if has_problem(ProblemKind::TriageUnfinished) => Verdict::Incomplete.exit_status(),
             _ if has_failed => Verdict::Failed.exit_status(),
-            _ if has_problem(ProblemKind::Inherited) => Verdict::Incomplete.exit_status(),
+            _ if has_problem(ProblemKind::FromOriginalRun) => Verdict::Incomplete.exit_status(),
             _ => Verdict::Passed.exit_status(),
         };
         let targets: BTreeSet<&str> =
-            run.targets.iter().map(|target| run.round(target).target).collect();
+            run.targets.iter().map(|target| run.target_round(target).target).collect();
         if exit_status != 0 {
             triage.test_main_unchecked.clear();
         }
@@ -81,7 +84,7 @@ impl Conclusion {
             triage,
             has_several_targets: targets.len() > 1,
         };
-        conclusion.triage.notes = compat::known_failures_with_summary(&conclusion);
+        conclusion.triage.known_failures = compat::known_failures_with_summary(&conclusion);
         conclusion
     }
 
@@ -152,10 +155,10 @@ impl Conclusion {
             reason: "",
             failures: &tally.failures,
         };
-        let known_failure_row = |note: &'a KnownFailureSpec| TriageRow {
-            finding: format!("line {}", note.line),
-            subject: subject(&note.spec, &note.target),
-            reason: &note.reason,
+        let known_failure_row = |entry: &'a KnownFailureSpec| TriageRow {
+            finding: format!("line {}", entry.line),
+            subject: subject(&entry.spec, &entry.target),
+            reason: &entry.reason,
             failures: &[],
         };
         let section = |title: &str, rows| TriageSection {
@@ -163,15 +166,24 @@ impl Conclusion {
             rows,
             remarks: Vec::new(),
         };
-        let Triage { alone, repeated, notes, test_main_unchecked, skips_unchecked, .. } =
-            &self.triage;
+        let Triage {
+            isolated_retries,
+            repeated,
+            known_failures,
+            test_main_unchecked,
+            skips_unchecked,
+            ..
+        } = &self.triage;
         let mut sections = vec![
-            section("Failed specs, retried in isolation", alone.iter().map(tally_row).collect()),
+            section(
+                "Failed specs, retried in isolation",
+                isolated_retries.iter().map(tally_row).collect(),
+            ),
             section("Failure rates", repeated.iter().map(tally_row).collect()),
         ];
         let differs_from_verdict = self.exit_status != self.verdict.exit_status();
         let reasons =
-            self.reasons().into_iter().filter(|_| notes.is_some() || differs_from_verdict);
+            self.reasons().into_iter().filter(|_| known_failures.is_some() || differs_from_verdict);
         let failure_remarks = reasons.map(|reason| format!("The job fails: {reason}."));
         let pass_remark =
             self.has_only_known_failures().then_some("The job passes: all failures are known.");
@@ -188,19 +200,22 @@ impl Conclusion {
             .chain(test_main_remarks)
             .chain(skip_remarks)
             .collect();
-        if let Some(notes) = notes {
+        if let Some(known_failures) = known_failures {
             sections.extend([
                 section(
                     "Known failures that match no spec",
-                    notes.unmatched.iter().map(known_failure_row).collect(),
+                    known_failures.unmatched.iter().map(known_failure_row).collect(),
                 ),
                 section(
                     "Known failures that pass",
-                    notes.passing.iter().map(known_failure_row).collect(),
+                    known_failures.passing.iter().map(known_failure_row).collect(),
                 ),
                 TriageSection {
                     remarks,
-                    ..section("Known failures", notes.known.iter().map(known_failure_row).collect())
+                    ..section(
+                        "Known failures",
+                        known_failures.matched.iter().map(known_failure_row).collect(),
+                    )
                 },
             ]);
         } else {
@@ -213,32 +228,36 @@ impl Conclusion {
 
 /// The problems that a target's entry in `run.json` shows, apart from known failures.
 fn target_problems(run: &RunJson, target: &TargetJson, triage: &Triage) -> Vec<Problem> {
-    let round = run.round(target);
+    let round = run.target_round(target);
     let problem = |kind| Problem::in_round(kind, round);
     let specs = target.specs.clone().unwrap_or_default();
-    // A known failure or a stop can mask a failure of Go's `TestMain`. If the triage uncovers one, `run.json` records
-    // it as a failed process without a name.
+    // A known failure or a stop can hide that Go's `TestMain` failed too. If the triage detects such a masked failure,
+    // it has a problem for it, and `run.json` lists a failed process with an empty name. Do not report that process as
+    // a second problem.
     let is_masked_failure = |stored_problem: &Problem| {
         stored_problem.is_masked_failure() && stored_problem.target == round.target
     };
-    let is_explained = triage.problems.iter().any(is_masked_failure)
+    let is_covered_by_triage = triage.problems.iter().any(is_masked_failure)
         && target.failed_processes.iter().all(|failed| failed.process.is_empty());
     let conditions = [
         (specs.failed_suite_nodes > 0, ProblemKind::SuiteNode),
-        (!target.failed_processes.is_empty() && !is_explained, ProblemKind::Process),
+        (!target.failed_processes.is_empty() && !is_covered_by_triage, ProblemKind::Process),
         (specs.lost > 0 || specs.not_run > 0, ProblemKind::NoResult),
     ];
     let mut problems: Vec<_> =
         conditions.into_iter().filter(|(holds, _)| *holds).map(|(_, kind)| problem(kind)).collect();
     if target.verdict != Some(Verdict::Passed) {
-        let is_unexplained = problems.is_empty() && target.failures.is_empty() && !is_explained;
-        let cause = target.cause.as_deref().or(is_unexplained.then_some("no spec says why"));
+        let has_no_visible_cause =
+            problems.is_empty() && target.failures.is_empty() && !is_covered_by_triage;
+        let cause = target.cause.as_deref().or(has_no_visible_cause.then_some("no spec says why"));
         problems.extend(cause.map(|cause| problem(ProblemKind::Suite).with_subject(cause)));
     }
-    let notes = triage.notes.iter().flat_map(|notes| &notes.known);
-    let known_failures: BTreeSet<_> =
-        notes.filter(|note| note.target == round.target).map(|note| squeeze(&note.spec)).collect();
-    let failed = target.failures.iter().map(|failure| squeeze(&failure.spec));
+    let known = triage.known_failures.iter().flat_map(|known| &known.matched);
+    let known_failures: BTreeSet<_> = known
+        .filter(|entry| entry.target == round.target)
+        .map(|entry| collapse_white_space(&entry.spec))
+        .collect();
+    let failed = target.failures.iter().map(|failure| collapse_white_space(&failure.spec));
     problems.extend(
         failed
             .filter(|spec| !known_failures.contains(spec))

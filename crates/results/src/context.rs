@@ -14,7 +14,7 @@ pub const CONTEXT_JSON_FORMAT: u32 = 1;
 /// The label of a target that has only one shard of its specs.
 pub const SHARD_LABEL: &str = "multibeam.dev/shard";
 
-/// The prefix of the directories in which a merged target keeps its shards' remaining files.
+/// The name prefix of a merged target's per-shard subdirectories, which keep the files that are not merged.
 pub const SHARD_DIRECTORY_PREFIX: &str = "shard-";
 
 /// The prefix that distinguishes cluster properties from a run's other properties, where both are listed together.
@@ -30,7 +30,8 @@ pub struct TargetContext {
     /// The format version; see [`CONTEXT_JSON_FORMAT`].
     pub format: u32,
     /// The versions and components of the target's clusters when the run started.
-    pub cluster: ClusterFacts,
+    #[serde(rename = "cluster")]
+    pub cluster_facts: ClusterFacts,
     /// The skips that the run file adds for this target.
     pub skips: Vec<SkipWithReason>,
     /// Whether the run took the suite from the conformance image in Kubernetes' own registry.
@@ -57,13 +58,13 @@ impl TargetContext {
     /// Whether there is nothing to record.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.cluster.is_empty() && self.skips.is_empty() && !self.has_official_suite
+        self.cluster_facts.is_empty() && self.skips.is_empty() && !self.has_official_suite
     }
 
-    /// Adds the facts of another cluster of the same target.
+    /// Merges in the properties of another cluster of the same target.
     pub fn add_cluster(&mut self, facts: ClusterFacts) {
         for (name, values) in facts {
-            self.cluster.entry(name).or_default().extend(values);
+            self.cluster_facts.entry(name).or_default().extend(values);
         }
     }
 }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::run_json::{RunJson, TargetJson};
 
-/// The file in the directory of a run. Reruns, and runs before version 0.6, have none.
+/// The file's name in a run's directory. Reruns, and runs before Multibeam 0.6, do not have the file.
 pub const EXPECTED_JSON: &str = "expected.json";
 
 /// The version of the file.
@@ -31,30 +31,33 @@ pub struct ExpectedResults {
     /// The targets that need results, by name.
     pub targets: BTreeMap<String, ExpectedTarget>,
     /// The text of the file with known failures.
-    pub notes: Option<String>,
+    #[serde(rename = "notes")]
+    pub known_failures_text: Option<String>,
     /// The name of the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// The SHA-256 of the targets' filters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub selection: Option<String>,
+    #[serde(rename = "selection")]
+    pub filters_digest: Option<String>,
     /// The job's pipeline or workflow run, if the CI system provides it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pipeline: Option<String>,
     /// Why the run did not start. Such a run has no other result file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub not_started: Option<String>,
+    #[serde(rename = "notStarted")]
+    pub not_started_reason: Option<String>,
 }
 
 impl ExpectedResults {
-    /// Whether another run was meant to have the same specs in the same targets. Filters are not compared for files of
-    /// version 0.6, which lack `selection`.
+    /// Whether another run was meant to have the same specs in the same targets. Filters are compared only if both
+    /// files have a `filters_digest`, which Multibeam 0.6 did not write.
     #[must_use]
     pub fn has_same_selection(&self, other: &Self) -> bool {
-        let selections = self.selection.as_ref().zip(other.selection.as_ref());
+        let digests = self.filters_digest.as_ref().zip(other.filters_digest.as_ref());
         (self.scope == MatrixScope::Merged) == (other.scope == MatrixScope::Merged)
             && self.targets == other.targets
-            && selections.is_none_or(|(ours, theirs)| ours == theirs)
+            && digests.is_none_or(|(ours, theirs)| ours == theirs)
     }
 
     /// A placeholder for a missing `run.json`: all targets are incomplete with this cause, and have no directory.
@@ -106,5 +109,6 @@ pub struct ExpectedTarget {
     pub labels: BTreeMap<String, String>,
     /// In a merge, the IDs of the runs that make up the target.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub jobs: BTreeSet<String>,
+    #[serde(rename = "jobs")]
+    pub merged_run_ids: BTreeSet<String>,
 }

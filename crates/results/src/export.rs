@@ -1,8 +1,10 @@
 //! Results in the formats of other tools: the tarball of [`sonobuoy`], and the directory of a build for
 //! [`testgrid`] and Prow's Spyglass.
 
+mod metadata;
 pub mod sonobuoy;
-mod subject;
 pub mod testgrid;
 
-pub use subject::Subject;
+pub use metadata::ExportMetadata;
+
+pub use crate::compat::export_names::*;

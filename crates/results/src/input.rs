@@ -5,7 +5,7 @@ use std::io::Read;
 use crate::error::ExportError;
 
 /// A file to read, and its length.
-pub struct Input<'a> {
+pub struct ArchiveInput<'a> {
     /// The file's name, for messages.
     pub name: &'static str,
     /// The file's length in bytes.
@@ -14,7 +14,7 @@ pub struct Input<'a> {
     pub content: &'a mut dyn Read,
 }
 
-impl Input<'_> {
+impl ArchiveInput<'_> {
     /// Checks that the file had the expected length, given that the caller has read `bytes_read` bytes. Tries to read
     /// one more byte, to detect a file that has grown.
     pub(crate) fn check_length(self, bytes_read: u64) -> Result<(), ExportError> {

@@ -3,11 +3,13 @@
 
 use std::path::{Component, Path, PathBuf};
 
+pub use crate::compat::layout_names::*;
+
 /// The summary of a run, see [`run_json`](crate::run_json).
 pub const RUN_JSON: &str = "run.json";
 
 /// A run's HTML report, with its failures and timeline.
-pub const PAGE: &str = "index.html";
+pub const HTML_REPORT: &str = "index.html";
 
 /// The run's schedule, and the times at which problems occurred.
 pub const TIMELINE: &str = "timeline.json";
@@ -15,23 +17,24 @@ pub const TIMELINE: &str = "timeline.json";
 /// One JUnit file for all targets of a run, if the run file asks for it.
 pub const MATRIX_JUNIT: &str = "junit_matrix.xml";
 
-/// The run as it was submitted. It can be fetched, but is not written to disk.
+/// The run's configuration, as it was submitted. It can be fetched under this name like a result file, but is not
+/// stored in the results directory.
 pub const SPEC_JSON: &str = "spec.json";
 
 /// The log of a target, as a single run of the suite would have printed it.
-pub const LOG: &str = "e2e.log";
+pub const E2E_LOG: &str = "e2e.log";
 
 /// A target's JUnit file.
 pub const JUNIT: &str = "junit_01.xml";
 
 /// Ginkgo's own report of a target.
-pub const REPORT: &str = "report.json";
+pub const REPORT_JSON: &str = "report.json";
 
 /// The tests that the suite's release requires. Only suites with such a list have this file.
 pub const REQUIRED_TESTS: &str = "conformance.yaml";
 
 /// The files of a target.
-pub const TARGET_FILES: [&str; 4] = [LOG, JUNIT, REPORT, REQUIRED_TESTS];
+pub const TARGET_FILES: [&str; 4] = [E2E_LOG, JUNIT, REPORT_JSON, REQUIRED_TESTS];
 
 /// The files of a run.
 pub const RUN_FILES: [&str; 3] = [RUN_JSON, MATRIX_JUNIT, SPEC_JSON];
@@ -75,68 +78,76 @@ impl RunDirectory {
 
     /// The path of `run.json`.
     #[must_use]
-    pub fn summary(&self) -> PathBuf {
+    #[doc(hidden)]
+    pub fn run_json_path(&self) -> PathBuf {
         self.path.join(RUN_JSON)
     }
 
     /// The directory with Multibeam's internal files.
     #[must_use]
-    pub fn hidden(&self) -> PathBuf {
+    #[doc(hidden)]
+    pub fn internal_dir(&self) -> PathBuf {
         self.path.join(".multibeam")
     }
 
     /// The run's ledger: the on-disk record of each scheduling decision and result.
     #[must_use]
     pub fn ledger(&self) -> PathBuf {
-        self.hidden().join("ledger")
+        self.internal_dir().join("ledger")
     }
 
     /// The control socket of the `multibeam` process that owns the run.
     #[must_use]
     pub fn socket(&self) -> PathBuf {
-        self.hidden().join("control.sock")
+        self.internal_dir().join("control.sock")
     }
 
     /// The output of the run's suite processes.
     #[must_use]
     pub fn workers(&self) -> PathBuf {
-        self.hidden().join("workers")
+        self.internal_dir().join("workers")
     }
 
     /// A file that is locked while any of the run's suite processes is running.
     #[must_use]
-    pub fn alive(&self) -> PathBuf {
-        self.hidden().join("alive.lock")
+    #[doc(hidden)]
+    pub fn suite_processes_lock_path(&self) -> PathBuf {
+        self.internal_dir().join("alive.lock")
     }
 
     /// A file that the owning `multibeam` process keeps locked.
     #[must_use]
-    pub fn owner(&self) -> PathBuf {
-        self.hidden().join("owner.lock")
+    #[doc(hidden)]
+    pub fn owner_lock_path(&self) -> PathBuf {
+        self.internal_dir().join("owner.lock")
     }
 
-    /// A marker file that releases before 0.6 keep until the ledger has recorded the run.
+    /// A marker file that says that the run is starting, and is not in its ledger yet. Only releases before 0.6 write
+    /// it.
     #[must_use]
-    pub fn starting(&self) -> PathBuf {
-        self.hidden().join("starting")
+    #[doc(hidden)]
+    pub fn starting_marker_path(&self) -> PathBuf {
+        self.internal_dir().join("starting")
     }
 
     /// The validated run configuration, for the background process that will start the run.
     #[must_use]
-    pub fn prepared(&self) -> PathBuf {
-        self.hidden().join("prepared.json")
+    #[doc(hidden)]
+    pub fn prepared_config_path(&self) -> PathBuf {
+        self.internal_dir().join("prepared.json")
     }
 
     /// A file with the run's name. The ledger also has the name, but only one process at a time can open the ledger.
     #[must_use]
-    pub fn title(&self) -> PathBuf {
-        self.hidden().join("name")
+    #[doc(hidden)]
+    pub fn name_file_path(&self) -> PathBuf {
+        self.internal_dir().join("name")
     }
 }
 
 /// Whether a path is a single name: not absolute, not `..`, and without a subdirectory.
 #[must_use]
-pub fn is_plain_name(name: &str) -> bool {
+pub fn is_single_path_component(name: &str) -> bool {
     let mut parts = Path::new(name).components();
     matches!((parts.next(), parts.next()), (Some(Component::Normal(_)), None))
 }
@@ -147,9 +158,9 @@ mod tests {
 
     #[test]
     fn only_a_single_path_component_is_a_plain_name() {
-        assert!(is_plain_name("v1.36-cilium"));
+        assert!(is_single_path_component("v1.36-cilium"));
         for other in ["", ".", "..", "/a", "a/b", "../a"] {
-            assert!(!is_plain_name(other), "{other:?}");
+            assert!(!is_single_path_component(other), "{other:?}");
         }
     }
 }

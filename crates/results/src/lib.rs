@@ -37,5 +37,7 @@ mod tests;
 
 pub use conclusion::Conclusion;
 pub use error::ExportError;
-pub use input::Input;
+pub use input::ArchiveInput;
 pub use run_json::{RunJson, TargetJson};
+
+pub use crate::compat::root_names::*;

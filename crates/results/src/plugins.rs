@@ -12,13 +12,14 @@ use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
 use serde::{Deserialize, Serialize};
 
+pub use crate::compat::plugins_names::*;
 use crate::run_json::RunJson;
 
 /// The subdirectory of a target that holds one directory per plugin.
 pub const PLUGINS: &str = "plugins";
 
 /// Why a run without a suite cannot be certified. In `run.json`, this text is also what marks such a run.
-pub const ONLY_PLUGINS: &str = "only plugins ran";
+pub const ONLY_PLUGINS_REASON: &str = "only plugins ran";
 
 /// The summary of a plugin.
 pub const PLUGIN_JSON: &str = "plugin.json";
@@ -26,19 +27,19 @@ pub const PLUGIN_JSON: &str = "plugin.json";
 /// The version of [`PluginJson`].
 pub const PLUGIN_JSON_FORMAT: u32 = 1;
 
-/// The directory with the results of each pod. Only complete results are stored there.
-pub const RESULTS: &str = "results";
+/// The directory with the results of each pod that delivered complete results.
+pub const PLUGIN_RESULTS_DIR: &str = "results";
 
-/// The directory with the files of pods that have no results.
-pub const PARTIAL: &str = "partial";
+/// The directory with any files collected from pods that did not deliver complete results.
+pub const PARTIAL_RESULTS_DIR: &str = "partial";
 
 /// The directory with the logs of each pod.
 pub const LOGS: &str = "logs";
 
 /// The placeholder node name for a Job plugin.
-pub const GLOBAL: &str = "global";
+pub const JOB_NODE_NAME: &str = "global";
 
-/// A plugin on a target.
+/// The content of `plugin.json`: the settings and outcome of one plugin on one target.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PluginJson {
@@ -57,7 +58,7 @@ pub struct PluginJson {
     /// The cluster that the plugin ran on.
     pub cluster: Option<String>,
     /// The plugin's lifecycle state.
-    pub state: State,
+    pub state: PluginState,
     /// When the plugin started.
     pub started: Option<GoTime>,
     /// When the plugin ended.
@@ -76,10 +77,10 @@ pub struct PluginJson {
     pub pods: Vec<PodJson>,
 }
 
-/// The pod of a Job, or that of a DaemonSet on one node.
+/// One pod of a plugin. A Job plugin has a single pod, and a DaemonSet plugin has one per node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PodJson {
-    /// The pod's node, or [`GLOBAL`].
+    /// The pod's node, or [`JOB_NODE_NAME`].
     pub node: String,
     /// The pod's name.
     pub pod: String,
@@ -115,7 +116,8 @@ pub enum ResultFormat {
 /// A plugin's lifecycle state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum State {
+#[serde(rename = "State")]
+pub enum PluginState {
     /// Not started yet.
     #[default]
     Waiting,
@@ -128,7 +130,7 @@ pub enum State {
 }
 
 impl ResultFormat {
-    /// The format with this name in a definition.
+    /// Parses the `result-format` value of a plugin definition.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         match name {
@@ -156,37 +158,41 @@ impl PluginJson {
 
     /// Whether the plugin has all of its results.
     #[must_use]
-    pub fn is_whole(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_complete_results(&self) -> bool {
         self.verdict.is_some_and(|verdict| verdict <= Verdict::Failed)
     }
 
     /// The plugin's verdict within this run. An unfinished plugin is incomplete if the run was stopped or cancelled.
     #[must_use]
     pub fn verdict_in(&self, run: &RunJson) -> Option<Verdict> {
-        let is_halted = run.resumable || run.cancelled_by.is_some() || self.state == State::Stopped;
+        let is_halted =
+            run.resumable || run.cancelled_by.is_some() || self.state == PluginState::Stopped;
         self.verdict.or(is_halted.then_some(Verdict::Incomplete))
     }
 }
 
 /// The worst of some verdicts; `None` while one of them is missing.
-pub fn worst(verdicts: impl IntoIterator<Item = Option<Verdict>>) -> Option<Verdict> {
+pub fn worst_verdict(verdicts: impl IntoIterator<Item = Option<Verdict>>) -> Option<Verdict> {
     verdicts.into_iter().try_fold(Verdict::Passed, |worst, verdict| Some(worst.max(verdict?)))
 }
 
 /// The latest of some times.
-pub fn latest(times: impl IntoIterator<Item = Option<GoTime>>) -> Option<GoTime> {
+pub fn latest_time(times: impl IntoIterator<Item = Option<GoTime>>) -> Option<GoTime> {
     times.into_iter().flatten().max_by(GoTime::cmp_instant)
 }
 
 /// Recomputes a run's verdict and end time from its targets and all its plugins. Targets are unchanged, so that a
 /// plugin cannot affect certification.
-pub fn conclude(run: &mut RunJson, plugins: &[PluginJson]) {
-    run.resumable |= plugins.iter().any(|plugin| plugin.state == State::Stopped);
+pub fn apply_plugin_verdicts(run: &mut RunJson, plugins: &[PluginJson]) {
+    run.resumable |= plugins.iter().any(|plugin| plugin.state == PluginState::Stopped);
     let target_verdicts = run.targets.iter().map(|target| target.verdict);
-    run.verdict = worst(target_verdicts.chain(plugins.iter().map(|plugin| plugin.verdict_in(run))));
+    run.verdict =
+        worst_verdict(target_verdicts.chain(plugins.iter().map(|plugin| plugin.verdict_in(run))));
     let target_ends = run.targets.iter().map(|target| target.ended);
     let ends = target_ends.chain(plugins.iter().map(|plugin| plugin.ended));
-    run.ended = latest(ends.chain([run.ended])).filter(|_| run.verdict.is_some() && !run.resumable);
+    run.ended =
+        latest_time(ends.chain([run.ended])).filter(|_| run.verdict.is_some() && !run.resumable);
 }
 
 #[cfg(test)]
@@ -207,16 +213,19 @@ mod tests {
         .unwrap();
         let with = |mut run: RunJson, state, verdict: Option<Verdict>| {
             let ended = verdict.map(|_| time(3));
-            conclude(&mut run, &[PluginJson { state, verdict, ended, ..PluginJson::default() }]);
+            apply_plugin_verdicts(
+                &mut run,
+                &[PluginJson { state, verdict, ended, ..PluginJson::default() }],
+            );
             assert_eq!(run.targets, suite.targets);
             (run.verdict, run.ended, run.resumable)
         };
         let (failed, incomplete) = (Some(Verdict::Failed), Some(Verdict::Incomplete));
-        assert_eq!(with(suite.clone(), State::Running, None), (None, None, false));
-        assert_eq!(with(suite.clone(), State::Stopped, None), (incomplete, None, true));
-        assert_eq!(with(suite.clone(), State::Ended, failed), (failed, Some(time(3)), false));
+        assert_eq!(with(suite.clone(), PluginState::Running, None), (None, None, false));
+        assert_eq!(with(suite.clone(), PluginState::Stopped, None), (incomplete, None, true));
+        assert_eq!(with(suite.clone(), PluginState::Ended, failed), (failed, Some(time(3)), false));
         let cancelled = RunJson { cancelled_by: Some("me".to_owned()), ..suite.clone() };
-        assert_eq!(with(cancelled, State::Waiting, None), (incomplete, Some(time(2)), false));
+        assert_eq!(with(cancelled, PluginState::Waiting, None), (incomplete, Some(time(2)), false));
     }
 
     #[test]

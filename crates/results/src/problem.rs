@@ -1,8 +1,8 @@
 //! The reasons why a job (one invocation of `multibeam run` or `merge`) can fail, and their messages.
 //!
-//! A *known failure* is a spec that the user lists as allowed to fail. A known failure or a stop makes a suite process
-//! exit with an error, which can mask a failure of Go's `TestMain`. Multibeam reruns the process's other specs to
-//! detect that.
+//! A *known failure* is a spec that the user lists as allowed to fail. A suite process exits with an error if it runs
+//! such a spec, or if it is stopped early. That error can mask a failure of Go's `TestMain`, which shows only in the
+//! exit status. To detect a masked failure, Multibeam reruns the process's other specs in a new process.
 
 use std::fmt;
 
@@ -29,20 +29,24 @@ pub enum ProblemKind {
     /// The verdict is neither passed nor failed.
     Incomplete,
     /// `multibeam` exited before it had finished checking the results, such as against the known failures.
-    Unexamined,
+    #[serde(rename = "unexamined")]
+    TriageUnfinished,
     /// `multibeam` exited with an error.
     JobError,
     /// A suite node failed.
     SuiteNode,
     /// A suite process failed outside of specs and suite nodes.
     Process,
-    /// The specs that shared a process with a known failure do not pass when rerun without it.
-    Masked,
-    /// The specs of a stopped or lost process do not pass when rerun in a process that finishes.
+    /// A known failure masked another failure: the suite still fails when the process's other specs are rerun without
+    /// the known failure.
+    #[serde(rename = "masked")]
+    MaskedByKnownFailure,
+    /// A stop masked a failure: the suite fails when the specs of a stopped or lost process are rerun to completion.
     MaskedByStop,
-    /// A spec shared a process with a known failure, and no filter can select it without that failure.
+    /// The check for masked failures is impossible: a passing spec has the same text and labels as a known failure, so
+    /// no filter can rerun it alone.
     Inseparable,
-    /// The suite failed for a reason of its own.
+    /// The suite as a whole failed, for a reason other than a failed spec.
     Suite,
     /// A plugin did not pass.
     Plugin,
@@ -57,13 +61,16 @@ pub enum ProblemKind {
     /// A spec that is not a known failure failed.
     Failure,
     /// A spec to be rerun is not in the suite.
-    Missing,
+    #[serde(rename = "missing")]
+    RerunSpecMissing,
     /// All specs to be rerun skipped themselves.
     AllSkipped,
     /// This run is a rerun, and the original run has a problem that rerunning specs cannot fix.
-    Inherited,
+    #[serde(rename = "inherited")]
+    FromOriginalRun,
     /// A problem that an earlier release stored only as a message.
-    Stated,
+    #[serde(rename = "stated")]
+    LegacyMessage,
 }
 
 impl Problem {
@@ -82,7 +89,7 @@ impl Problem {
     /// Whether this is a `TestMain` failure that a stop or a known failure had masked.
     #[must_use]
     pub fn is_masked_failure(&self) -> bool {
-        matches!(self.kind, ProblemKind::Masked | ProblemKind::MaskedByStop)
+        matches!(self.kind, ProblemKind::MaskedByKnownFailure | ProblemKind::MaskedByStop)
     }
 
     /// Adds the subject.
@@ -102,13 +109,13 @@ impl fmt::Display for Problem {
         }
         match kind {
             ProblemKind::Incomplete => write!(f, "the run is incomplete"),
-            ProblemKind::Unexamined => {
+            ProblemKind::TriageUnfinished => {
                 write!(f, "the results are not examined yet (hint: resume the run)")
             }
             ProblemKind::JobError => write!(f, "the run exited with an error"),
             ProblemKind::SuiteNode => write!(f, "a suite node failed"),
             ProblemKind::Process => write!(f, "a suite process failed outside of its specs"),
-            ProblemKind::Masked => {
+            ProblemKind::MaskedByKnownFailure => {
                 write!(f, "the suite fails without its known failures too: {subject}")
             }
             ProblemKind::MaskedByStop => write!(
@@ -131,15 +138,15 @@ impl fmt::Display for Problem {
                 "a failure in its Ordered container kept {subject:?} from running, which is not listed as known"
             ),
             ProblemKind::Failure => write!(f, "{subject:?} failed"),
-            ProblemKind::Missing => write!(f, "the suite lacks or leaves out {subject:?}"),
+            ProblemKind::RerunSpecMissing => write!(f, "the suite lacks or leaves out {subject:?}"),
             ProblemKind::AllSkipped => write!(
                 f,
                 "this run shows nothing, because it has skipped all specs (hint: give the suite the arguments of the earlier run, and a cluster of the same kind)"
             ),
-            ProblemKind::Inherited => {
+            ProblemKind::FromOriginalRun => {
                 write!(f, "the earlier run lacks more than specs can make up for: {subject}")
             }
-            ProblemKind::Stated => write!(f, "{subject}"),
+            ProblemKind::LegacyMessage => write!(f, "{subject}"),
         }
     }
 }

@@ -13,7 +13,8 @@ use multibeam_model::{SpecState, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::compat::STOPPED_CAUSE;
-use crate::layout::is_plain_name;
+pub use crate::compat::run_json_names::*;
+use crate::layout::is_single_path_component;
 
 /// The format version of `run.json`. It is increased when existing readers would misread a new file.
 pub const RUN_JSON_FORMAT: u32 = 1;
@@ -85,18 +86,18 @@ pub struct TargetJson {
     pub started: Option<GoTime>,
     /// When the target ended.
     pub ended: Option<GoTime>,
-    /// The forecast and actual durations; absent if the target was not planned.
+    /// The forecast and actual durations; absent if no forecast was made.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub planned: Option<PlannedJson>,
-    /// The suite; absent if it was not discovered.
+    pub planned: Option<ForecastJson>,
+    /// The suite; absent if its specs were never listed.
     pub suite: Option<SuiteJson>,
-    /// Spec counts; absent if the suite was not discovered.
+    /// Spec counts; absent if the suite's specs were never listed.
     pub specs: Option<SpecsJson>,
     /// Selected specs that neither passed nor skipped themselves.
     pub failures: Vec<SpecStateJson>,
     /// The target's sessions: each is one Ginkgo run on one cluster.
     pub sessions: Vec<SessionJson>,
-    /// Attempts that were lost, and why.
+    /// Attempts to run specs that ended without a complete result, and why.
     pub lost_attempts: Vec<LostAttemptJson>,
     /// Suite processes that failed without reporting a failure.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -112,19 +113,20 @@ pub struct TargetJson {
 /// The forecast for a target at its start.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct PlannedJson {
+#[serde(rename = "PlannedJson")]
+pub struct ForecastJson {
     /// The expected duration.
     pub expected_seconds: f64,
-    /// The 10th percentile of the forecast. 0 if the plan [is a guess](Self::is_guess).
+    /// The 10th percentile of the forecast, or 0 if the forecast [is a guess](Self::is_guess).
     pub low_seconds: f64,
     /// The 90th percentile of the forecast.
     pub high_seconds: f64,
-    /// The actual duration. Absent if the target has not ended, or if it was resumed: it is not known how much of the
-    /// time before a resume was work.
+    /// The actual duration. Absent if the target has not ended. Also absent after a resume, because the elapsed time
+    /// then includes a pause of unknown length.
     pub actual_seconds: Option<f64>,
 }
 
-impl PlannedJson {
+impl ForecastJson {
     /// Whether most of the spec durations behind the forecast are guesses, which makes the forecast meaningless.
     #[must_use]
     pub fn is_guess(&self) -> bool {
@@ -214,8 +216,8 @@ pub struct LostAttemptJson {
     pub cluster: Option<String>,
     /// Why the attempt was lost.
     pub cause: String,
-    /// The results reported before the loss. Failures always count. Other results count only if this was the last
-    /// attempt.
+    /// The spec results reported before the attempt was lost. A failure among them always becomes the spec's result.
+    /// Other results are used only if no further attempt was made.
     pub reported: Vec<SpecStateJson>,
     /// Whether no further attempt was made.
     #[serde(rename = "final")]
@@ -329,7 +331,8 @@ impl RunJson {
             format: u32,
         }
         let summary: Self = serde_json::from_slice(bytes).map_err(|error| {
-            // Another format may have other keys.
+            // A different format version may have different keys. If that is why parsing failed, report the version
+            // instead of the JSON error.
             match serde_json::from_slice(bytes) {
                 Ok(FormatHeader { format: stored_format }) if stored_format != RUN_JSON_FORMAT => {
                     RunJsonError::Format { found: stored_format }
@@ -340,7 +343,7 @@ impl RunJson {
         if summary.format != RUN_JSON_FORMAT {
             return Err(RunJsonError::Format { found: summary.format });
         }
-        match summary.targets.iter().find(|target| !is_plain_name(&target.dir)) {
+        match summary.targets.iter().find(|target| !is_single_path_component(&target.dir)) {
             Some(target) => Err(RunJsonError::Directory { dir: target.dir.clone() }),
             None => Ok(summary),
         }
@@ -364,7 +367,7 @@ impl RunJson {
     /// Whether a cancellation or a stop may have interrupted specs. Such specs are not failures.
     #[doc(hidden)]
     #[must_use]
-    pub fn is_cut_short(&self) -> bool {
+    pub fn is_cancelled_or_unfinished(&self) -> bool {
         self.cancelled_by.is_some() || self.ended.is_none()
     }
 
@@ -404,7 +407,7 @@ impl TargetJson {
 
 /// Converts a Go time to a [`Timestamp`].
 #[must_use]
-pub fn timestamp(time: &GoTime) -> Timestamp {
+pub fn timestamp_from_go(time: &GoTime) -> Timestamp {
     let (seconds, nanos) = time.to_unix();
     Timestamp(seconds.saturating_mul(1_000_000_000).saturating_add(i64::from(nanos)))
 }

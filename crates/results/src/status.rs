@@ -10,13 +10,14 @@ use multibeam_model::outcome::SpecState;
 use multibeam_model::plan::InitialForecast;
 use multibeam_model::status::{Failure, RefusedWorker, RunStatus, TargetStatus};
 
+pub use crate::compat::status_names::*;
 use crate::compat::{is_forced_stop, parse_cause};
-use crate::run_json::{PlannedJson, RunJson, timestamp};
+use crate::run_json::{ForecastJson, RunJson, timestamp_from_go};
 
 /// The placeholder name for a failed suite node, such as `BeforeSuite`. `run.json` only counts such failures.
 pub const SUITE_NODE: &str = "suite node";
 
-fn forecast_from_json(json: PlannedJson) -> InitialForecast {
+fn forecast_from_json(json: ForecastJson) -> InitialForecast {
     let time = |seconds| Duration::try_from_secs_f64(seconds).unwrap_or_default();
     InitialForecast {
         expected: time(json.expected_seconds),
@@ -28,12 +29,14 @@ fn forecast_from_json(json: PlannedJson) -> InitialForecast {
 /// The run's last status according to `run.json`. If the run has not ended, the time of its last activity is unknown,
 /// and [`RunStatus::updated`] is zero.
 #[must_use]
-pub fn status_of(summary: &RunJson) -> RunStatus {
-    let resumed = summary.resumed.last().map(timestamp);
+pub fn status_from_run_json(summary: &RunJson) -> RunStatus {
+    let resumed = summary.resumed.last().map(timestamp_from_go);
     let targets = summary.targets.iter().map(|target| {
-        let (started, ended) =
-            (target.started.as_ref().map(timestamp), target.ended.as_ref().map(timestamp));
-        // For a target that ended before the resume, the resume does not matter.
+        let (started, ended) = (
+            target.started.as_ref().map(timestamp_from_go),
+            target.ended.as_ref().map(timestamp_from_go),
+        );
+        // The resume affects only a target that had started, but not ended, at that time.
         let resumed = resumed.filter(|resumed| ended.is_none_or(|ended| ended > *resumed));
         let resumed = resumed.filter(|resumed| started.is_some_and(|started| started < *resumed));
         let specs = target.specs.clone().unwrap_or_default();
@@ -93,9 +96,9 @@ pub fn status_of(summary: &RunJson) -> RunStatus {
         run: summary.run.clone(),
         name: summary.name.clone(),
         certified: summary.not_certifiable.is_empty(),
-        started: resumed.unwrap_or_else(|| timestamp(&summary.started)),
+        started: resumed.unwrap_or_else(|| timestamp_from_go(&summary.started)),
         resumed: resumed.is_some(),
-        updated: summary.ended.as_ref().map(timestamp).unwrap_or_default(),
+        updated: summary.ended.as_ref().map(timestamp_from_go).unwrap_or_default(),
         targets: targets.collect(),
         cancelling: summary.cancelled_by.is_some(),
         verdict: summary.verdict,
@@ -103,11 +106,12 @@ pub fn status_of(summary: &RunJson) -> RunStatus {
     }
 }
 
-/// The final status of a run whose events were watched. Counts come from `run.json`, because events do not say how lost
-/// specs ended, and a resumed run's events start at the resume. Messages come from the events.
+/// The final status of a run, from its summary and from `live_status`, which was built from its events. Failure
+/// messages come from the events. Counts come from `run.json`, because the events are incomplete: they lack the final
+/// state of specs whose process was lost, and everything before a resume.
 #[must_use]
-pub fn end_status(summary: &RunJson, live_status: &RunStatus) -> RunStatus {
-    let mut status = status_of(summary);
+pub fn final_status(summary: &RunJson, live_status: &RunStatus) -> RunStatus {
+    let mut status = status_from_run_json(summary);
     status.warnings.clone_from(&live_status.warnings);
     for (target, live_status) in status.targets.iter_mut().zip(&live_status.targets) {
         if live_status.cause.is_some() {
@@ -122,8 +126,8 @@ pub fn end_status(summary: &RunJson, live_status: &RunStatus) -> RunStatus {
                 failure.message.clone_from(&from_events.message);
             }
         }
-        // `node_failures` may include specs: if `live_status` was itself built from `run.json`, none of its failures
-        // has an attempt.
+        // Failures without an attempt are normally those of suite nodes. But if `live_status` was itself built from
+        // `run.json`, no failure has an attempt, so drop the specs and processes that are already listed.
         let listed_specs = BTreeSet::from_iter(target.failures.iter().map(|failure| &failure.spec));
         let is_new = |node: &&Failure| {
             node.spec != FailedProcess::NAME && !listed_specs.contains(&node.spec)
@@ -140,7 +144,7 @@ pub fn end_status(summary: &RunJson, live_status: &RunStatus) -> RunStatus {
 
 #[cfg(test)]
 mod tests {
-    use multibeam_model::outcome::{Cause, LossCause, Verdict};
+    use multibeam_model::outcome::{LossCause, NotRunCause, Verdict};
     use multibeam_model::{AttemptId, GroupId, TargetId, Timestamp};
     use serde_json::json;
 
@@ -184,19 +188,19 @@ mod tests {
         target.ended = Some(time("2026-01-01T00:00:08Z"));
         let planned = json!({"expectedSeconds": 5.0, "lowSeconds": 4.0, "highSeconds": 6.0});
         target.planned = Some(serde_json::from_value(planned).unwrap());
-        let status = status_of(&summary);
+        let status = status_from_run_json(&summary);
         assert_eq!((status.started, status.resumed), (at(0), false));
         assert_eq!(status.targets[0].prepared_at, at(1));
         assert!(status.targets[0].planned.is_some());
 
         summary.resumed = vec![time("2026-01-01T00:00:05Z")];
-        let status = status_of(&summary);
+        let status = status_from_run_json(&summary);
         assert_eq!((status.started, status.resumed), (at(5), true));
         assert_eq!(status.targets[0].prepared_at, at(5));
         assert_eq!(status.targets[0].planned, None, "the plan was of the whole");
 
         summary.targets[0].ended = Some(time("2026-01-01T00:00:04Z"));
-        let status = status_of(&summary);
+        let status = status_from_run_json(&summary);
         assert_eq!(status.targets[0].prepared_at, at(1), "it was over before");
     }
 
@@ -204,7 +208,7 @@ mod tests {
     fn specs_interrupted_by_a_kill_are_not_lost() {
         let mut summary = summary();
         let lost = |summary: &RunJson| {
-            status_of(summary).targets[0]
+            status_from_run_json(summary).targets[0]
                 .failures
                 .iter()
                 .map(|failure| failure.lost)
@@ -231,7 +235,7 @@ mod tests {
             targets: vec![TargetStatus {
                 selected: 3,
                 done: 1,
-                cause: Some(Cause::Cancelled),
+                cause: Some(NotRunCause::Cancelled),
                 failures: vec![
                     failure("fails", Some(attempt), "expected 1"),
                     failure("AfterSuite", None, "expected 2"),
@@ -240,12 +244,12 @@ mod tests {
             }],
             ..RunStatus::default()
         };
-        let end = end_status(&summary(), &watched);
+        let end = final_status(&summary(), &watched);
         assert_eq!((end.verdict, end.warnings.len()), (Some(Verdict::Incomplete), 1));
         let target = &end.targets[0];
         assert_eq!((target.selected, target.done), (3, 2), "one was not run");
         assert_eq!(target.states[&SpecState::Interrupted], 1);
-        assert_eq!(target.cause, Some(Cause::Cancelled));
+        assert_eq!(target.cause, Some(NotRunCause::Cancelled));
         let failures =
             target.failures.iter().map(|failure| (failure.spec.as_str(), failure.message.as_str()));
         assert_eq!(

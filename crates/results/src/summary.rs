@@ -14,7 +14,7 @@ use std::fmt;
 use std::time::Duration;
 
 use multibeam_model::Timestamp;
-use multibeam_model::outcome::{Cause, Verdict};
+use multibeam_model::outcome::{NotRunCause, Verdict};
 use multibeam_model::status::{Failure, RunStatus, TargetStatus};
 
 pub use self::counts::SpecResultCounts;
@@ -23,14 +23,15 @@ pub use self::state::RunState;
 use crate::compat::STOPPED_CAUSE;
 use crate::conclusion::Conclusion;
 use crate::run_json::RunJson;
-use crate::status::end_status;
+use crate::status::final_status;
 
 /// A snapshot of a run, for display.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Summary<'a> {
     /// The run's lifecycle state.
     pub state: RunState,
-    /// The verdict, once the run's process has nothing left to do. It is `passed` only if the job passes.
+    /// The verdict to display; `None` while the run is under way. If the tests passed but the job does not,
+    /// [`Self::with_conclusion`] downgrades it.
     pub verdict: Option<Verdict>,
     /// Whether the job passes, if that is known.
     pub conclusion: Option<Conclusion>,
@@ -57,10 +58,10 @@ pub struct TargetSummary {
 /// Why a target did not run all of its specs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HaltCause {
-    /// The run was stopped. Events and statuses report this as [`Cause::Cancelled`].
+    /// The run was stopped. Events and statuses report this as [`NotRunCause::Cancelled`].
     Stopped,
     /// Any other cause.
-    Other(Cause),
+    Other(NotRunCause),
 }
 
 impl fmt::Display for HaltCause {
@@ -75,8 +76,8 @@ impl fmt::Display for HaltCause {
 impl<'a> Summary<'a> {
     /// The summary of a run from its live status.
     #[must_use]
-    pub fn live(status: Cow<'a, RunStatus>) -> Self {
-        let interruptions = status.targets.iter().map(Interruption::live).collect();
+    pub fn from_live_status(status: Cow<'a, RunStatus>) -> Self {
+        let interruptions = status.targets.iter().map(Interruption::from_live_status).collect();
         Self::new(RunState::from_status(&status), status, interruptions)
     }
 
@@ -84,7 +85,7 @@ impl<'a> Summary<'a> {
     /// the file lacks.
     #[must_use]
     pub fn from_run_json(run: &RunJson, state: RunState, live_status: &RunStatus) -> Self {
-        let mut status = end_status(run, live_status);
+        let mut status = final_status(run, live_status);
         if state.is_under_way() {
             status.updated = status.updated.max(live_status.updated);
         }
@@ -104,7 +105,7 @@ impl<'a> Summary<'a> {
         let target = |(target, interruption): (&TargetStatus, Interruption)| TargetSummary {
             counts: SpecResultCounts::from_status(target, &interruption),
             cause: target.cause.clone().map(|cause| match cause {
-                Cause::Cancelled if !status.cancelling && state != RunState::Ended => {
+                NotRunCause::Cancelled if !status.cancelling && state != RunState::Ended => {
                     HaltCause::Stopped
                 }
                 other => HaltCause::Other(other),
@@ -124,7 +125,8 @@ impl<'a> Summary<'a> {
         }
     }
 
-    /// Adds the conclusion, if the suite has a verdict. `None` means that the conclusion could not be read.
+    /// Attaches the conclusion, provided that the run has a verdict. Downgrades a `passed` verdict if the job does not
+    /// pass, or if `conclusion` is `None` because it could not be read.
     #[must_use]
     pub fn with_conclusion(mut self, conclusion: Option<Conclusion>) -> Self {
         let job_verdict = match conclusion.as_ref().map(Conclusion::exit_status) {
@@ -183,11 +185,11 @@ impl<'a> Summary<'a> {
     #[must_use]
     pub fn has_lost_cluster(&self) -> bool {
         let has_no_cluster =
-            |target: &TargetStatus| matches!(target.cause, Some(Cause::NoCluster(_)));
+            |target: &TargetStatus| matches!(target.cause, Some(NotRunCause::NoCluster(_)));
         self.state == RunState::Ended && self.status.targets.iter().any(has_no_cluster)
     }
 
-    /// An explanation for users, if the state's name is not enough, with the command to resume.
+    /// Explains to users why the run is unfinished, and how to resume it. `None` for states that need no explanation.
     #[must_use]
     pub fn state_explanation(&self) -> Option<String> {
         let (explanation, condition) = match self.state {

@@ -20,9 +20,9 @@ pub const TRIAGE_FORMAT: u32 = 1;
 
 /// The run's subdirectory for the logs and evidence of specs that also failed in isolation. The name cannot collide
 /// with a target's directory.
-pub const CONFIRM_DIRECTORY: &str = "_confirm";
+pub const ISOLATED_RETRY_DIRECTORY: &str = "_confirm";
 
-/// Maximum number of entries in `notCovered`.
+/// Maximum length of [`KnownFailureComparison::job_failure_reasons`].
 pub(crate) const MAX_FAILURE_REASONS: usize = 10_000;
 
 /// The analysis of a run's failures.
@@ -30,15 +30,18 @@ pub(crate) const MAX_FAILURE_REASONS: usize = 10_000;
 #[serde(rename_all = "camelCase")]
 pub struct Triage {
     /// The failed specs, with their results when retried in isolation.
-    pub alone: Vec<PassFailTally>,
+    #[serde(rename = "alone")]
+    pub isolated_retries: Vec<PassFailTally>,
     /// All specs of a repeated run, the highest rate of failure first.
     pub repeated: Vec<PassFailTally>,
     /// The comparison with the user's known failures, if there is a notes file that lists them.
-    pub notes: Option<KnownFailureComparison>,
+    #[serde(rename = "notes")]
+    pub known_failures: Option<KnownFailureComparison>,
     /// Reasons why the job does not pass that are not in `run.json`.
     #[serde(default)]
     pub problems: Vec<Problem>,
-    /// The targets in which a known failure, a stop, or a lost process may hide a failure of `TestMain`.
+    /// The targets for which it is unknown whether Go's `TestMain` passed, because a known failure, a stop, or a lost
+    /// process obscured the suite's exit status.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub test_main_unchecked: BTreeSet<String>,
     /// Skipped specs that could not be tried on one of their target's clusters.
@@ -46,7 +49,8 @@ pub struct Triage {
     pub skips_unchecked: Vec<UncheckedSkips>,
 }
 
-/// Specs that skipped themselves on one of a target's clusters, and could not be tried on another.
+/// A spec that skips itself on one of a target's clusters is normally tried on the others. This counts the specs that
+/// could not be tried on one particular cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UncheckedSkips {
     /// The target's name, without its `--repeat` round.
@@ -92,12 +96,14 @@ pub struct KnownFailureComparison {
     pub only_known_failures: bool,
     /// Why the job fails even with known failures excluded.
     #[serde(deserialize_with = "reasons")]
-    pub not_covered: Vec<String>,
-    /// The failures that the file lists.
-    pub known: Vec<KnownFailureSpec>,
-    /// The entries whose specs all passed, each with one of its specs.
+    #[serde(rename = "notCovered")]
+    pub job_failure_reasons: Vec<String>,
+    /// The failed specs that the notes file lists.
+    #[serde(rename = "known")]
+    pub matched: Vec<KnownFailureSpec>,
+    /// The notes file's entries whose specs all passed. `spec` is one example for each entry.
     pub passing: Vec<KnownFailureSpec>,
-    /// The entries that match no spec in the suite, each with its own text.
+    /// The notes file's entries that match no spec in the suite. `spec` holds the entry's text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unmatched: Vec<KnownFailureSpec>,
 }
@@ -139,7 +145,8 @@ pub struct TriageRow<'a> {
     pub failures: &'a [FailedRound],
 }
 
-/// Deserializes `notCovered`, checking its length first: an empty string takes eight times as much memory as its JSON.
+/// Deserializes the job's failure reasons. Counts them before allocating, because a damaged file could exhaust memory:
+/// an empty `String` takes eight times as many bytes as its JSON.
 fn reasons<'de, D: Deserializer<'de>>(input: D) -> Result<Vec<String>, D::Error> {
     let raw = Box::<RawValue>::deserialize(input)?;
     let entries: Vec<IgnoredAny> = serde_json::from_str(raw.get()).map_err(D::Error::custom)?;

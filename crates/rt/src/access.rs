@@ -20,21 +20,22 @@ use crate::tls::ConnectInfo;
 pub enum Peer {
     /// A call from the holder of a certificate that the TLS handshake has accepted.
     Certified(Identity),
-    /// A call from a client that this process launched, over a connection that this process opened to it (see
-    /// [`crate::reverse`]).
+    /// A call over a reverse connection: this process launched the client and opened the connection to it, and so knows
+    /// its identity (see [`crate::reverse`]).
     Reached(Identity),
     /// A call from this process.
     Embedded,
     /// A call from a process of the same user, over a Unix socket: it acts as a user of the service.
     Local,
-    /// A call from this machine in plain text, because the server was told to accept that.
+    /// A call over loopback without TLS. Only possible after [`RequireRole::accept_plaintext`].
     Plaintext,
 }
 
 impl Peer {
     /// Whether the peer may act in this role.
     #[must_use]
-    pub fn may_be(&self, role: Role) -> bool {
+    #[doc(hidden)]
+    pub fn may_act_as(&self, role: Role) -> bool {
         match self {
             Self::Certified(identity) | Self::Reached(identity) => identity.role == role,
             Self::Local => role == Role::User,
@@ -42,10 +43,11 @@ impl Peer {
         }
     }
 
-    /// Whether the peer may act for the cluster called `name`: a worker's certificate names the
-    /// only one it may serve.
+    /// Whether the peer may act as a worker of the cluster called `name`. A worker's certificate is valid for exactly
+    /// one cluster.
     #[must_use]
-    pub fn may_serve(&self, name: &str) -> bool {
+    #[doc(hidden)]
+    pub fn may_serve_cluster(&self, name: &str) -> bool {
         match self {
             Self::Certified(identity) | Self::Reached(identity) => {
                 identity.role == Role::Worker && identity.name == name
@@ -94,7 +96,7 @@ impl RequireRole {
         let Some(roles) = roles else {
             return Err(Status::unimplemented("no such method is served here"));
         };
-        if roles.iter().any(|role| peer.may_be(*role)) {
+        if roles.iter().any(|role| peer.may_act_as(*role)) {
             Ok(peer)
         } else {
             Err(Status::permission_denied(format!(

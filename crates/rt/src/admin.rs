@@ -4,8 +4,8 @@
 //! that times out would only make things worse. The endpoints are read-only and expose no secrets, only component
 //! names, numbers, and the version. They may be served beyond loopback, because Kubernetes probes need that.
 //!
-//! The server is hyper's and not that of axum, which limits neither the number of connections nor how long they
-//! may stay idle.
+//! This uses hyper directly, because axum's server limits neither the number of connections nor how long they may stay
+//! idle.
 
 mod readiness;
 mod server;
@@ -16,7 +16,7 @@ use std::thread::JoinHandle;
 
 use tokio::sync::oneshot;
 
-pub use readiness::{Latch, Readiness, UnreadyComponent};
+pub use readiness::{Readiness, ReadinessLatch, UnreadyComponent};
 
 pub use crate::compat::admin_names::*;
 use crate::metrics::Metrics;
@@ -40,13 +40,13 @@ pub enum AdminError {
 
 /// The server of the admin endpoints. Dropping it shuts it down.
 #[derive(Debug)]
-pub struct Admin {
+pub struct AdminServer {
     address: SocketAddr,
     shutdown_tx: oneshot::Sender<()>,
     thread: JoinHandle<()>,
 }
 
-impl Admin {
+impl AdminServer {
     /// Serves the endpoints on `address`; with port 0 the system picks one. `readiness` appears among the metrics as
     /// `multibeam_ready`.
     ///
@@ -86,8 +86,8 @@ impl Admin {
         self.address
     }
 
-    /// Stops accepting connections, lets responses that have started finish (for up to a second), and shuts
-    /// down. Call this at the very end of a service: probes are answered while it drains.
+    /// Stops accepting connections, lets responses that have started finish (for up to a second), and shuts down. Call
+    /// this last, so that Kubernetes probes are still answered while the service drains.
     pub fn shutdown(self) {
         drop(self.shutdown_tx);
         if self.thread.join().is_err() {

@@ -44,7 +44,7 @@ pub async fn in_background<T: Send + 'static>(
     thread.spawn(move || {
         priority.apply();
         let result = work();
-        // A thread's clock starts with the thread.
+        // The thread is new, so all of its CPU time was spent on `work`.
         let cpu_time = clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default();
         let _ = sender.send((result, cpu_time));
     })?;
@@ -54,7 +54,7 @@ pub async fn in_background<T: Send + 'static>(
 // === impl Priority ===
 
 impl Priority {
-    /// Lowers the priority of the calling thread. If that fails, its work only disturbs others more.
+    /// Lowers the priority of the calling thread. Errors are ignored: the work then simply runs at normal priority.
     fn apply(self) {
         match self {
             // Each thread has its own niceness.

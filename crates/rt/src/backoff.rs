@@ -44,8 +44,8 @@ impl Backoff {
     pub const SERVICE: Self =
         Self { min: Duration::from_millis(100), max: Duration::from_secs(5), jitter: 0.5 };
 
-    /// The waits start at `min` and double each time up to `max`. Each is lengthened by up to `jitter` (0 to
-    /// 1) times itself.
+    /// Creates a backoff whose waits start at `min` and double each time up to `max`. Each wait is randomly lengthened
+    /// by a fraction of at most `jitter`, so 0.5 adds up to 50%.
     ///
     /// # Errors
     /// Bounds that contradict each other, a `min` of zero, or a `jitter` that is not between 0 and 1.
@@ -70,7 +70,7 @@ impl Backoff {
     }
 }
 
-/// A random number in `0.0..1.0`: good enough to spread clients out, and for nothing else.
+/// A low-quality random number in `0.0..1.0`, suitable only for jitter.
 #[must_use]
 pub fn random() -> f64 {
     // The standard library seeds each `RandomState` differently.
@@ -148,8 +148,8 @@ pub fn is_timeout_status(status: &Status) -> bool {
         })
 }
 
-/// The innermost cause of a failed call, which is the one to act on. The outer ones only say that there was
-/// no connection.
+/// The message of the innermost error of a failed call. That error has the actionable detail, while the errors that
+/// wrap it only say that the connection failed.
 #[must_use]
 pub fn root_cause_message(status: &Status) -> String {
     match causes(status).skip(1).last() {
@@ -158,7 +158,7 @@ pub fn root_cause_message(status: &Status) -> String {
     }
 }
 
-/// `error` and its causes, including those inside of I/O errors, which hide what they wrap.
+/// `error` and its chain of causes. Includes an error that is wrapped in an `io::Error`, which `source()` would skip.
 fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
     std::iter::successors(Some(error), |&error| match error.downcast_ref::<std::io::Error>() {
         Some(io) => io.get_ref().map(|inner| inner as &(dyn Error + 'static)),

@@ -31,7 +31,8 @@ pub fn wall_ns() -> i64 {
 
 /// Measures elapsed time, excluding periods in which this process was suspended, as after Ctrl-Z.
 ///
-/// The owner has to read it at least once a second: a longer gap between two readings is taken for a pause.
+/// Call [`Self::elapsed`] about once a second. If more than two seconds pass between two calls, the excess is treated
+/// as a suspension, and is not counted.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Stopwatch {
@@ -40,7 +41,7 @@ pub struct Stopwatch {
 }
 
 impl Stopwatch {
-    /// How much of a gap between two readings counts.
+    /// The most that the time between two readings can add to the total.
     const MAX_GAP: Duration = Duration::from_secs(2);
 
     /// Starts at zero.
@@ -50,7 +51,7 @@ impl Stopwatch {
     }
 
     /// The time since the start, without pauses.
-    pub fn read(&mut self) -> Duration {
+    pub fn elapsed(&mut self) -> Duration {
         let before = std::mem::replace(&mut self.read_at, Instant::now());
         self.elapsed += (self.read_at - before).min(Self::MAX_GAP);
         self.elapsed
@@ -66,7 +67,7 @@ mod tests {
         let mut watch = Stopwatch::start();
         for (gap, reading) in [(1, 1), (1, 2), (600, 4), (1, 5)] {
             tokio::time::advance(Duration::from_secs(gap)).await;
-            assert_eq!(watch.read(), Duration::from_secs(reading));
+            assert_eq!(watch.elapsed(), Duration::from_secs(reading));
         }
     }
 

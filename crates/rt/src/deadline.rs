@@ -12,8 +12,8 @@ use tonic::Status;
 use crate::layer::{CallFuture, CallResult, wrapping_layer};
 use crate::limits;
 
-/// A layer that ends calls that are not answered in time with `DEADLINE_EXCEEDED`. The handler is dropped.
-/// Whether it had already done its work is unknown, as after a broken connection.
+/// A layer that returns `DEADLINE_EXCEEDED` for calls that are not answered in time, and drops their handler. As after
+/// a broken connection, the client cannot know whether the call took effect.
 ///
 /// A streamed response only has to start in time. It may then continue for as long as the connection lives. A
 /// streamed request has to be complete in time, so methods with large requests get a deadline of their own,
@@ -42,14 +42,16 @@ impl Deadlines {
     /// Removes the deadline of one method, for a stream that lasts as long as its connection. Pings
     /// ([`limits::KEEP_ALIVE_INTERVAL`]) detect a broken connection.
     #[must_use]
-    pub fn without(mut self, path: &'static str) -> Self {
+    #[doc(hidden)]
+    pub fn without_deadline(mut self, path: &'static str) -> Self {
         Arc::make_mut(&mut self.table).insert(path, None);
         self
     }
 
     /// Whether a method overrides or disables the default deadline.
     #[must_use]
-    pub fn has_own(&self, path: &str) -> bool {
+    #[doc(hidden)]
+    pub fn has_override(&self, path: &str) -> bool {
         self.table.contains_key(path)
     }
 

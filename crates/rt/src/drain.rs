@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use crate::admin::Latch;
+use crate::admin::ReadinessLatch;
 use crate::clock;
 pub use crate::compat::drain_names::*;
 use crate::tasks::{TaskGroup, TaskPanicked};
@@ -98,16 +98,16 @@ pub enum DrainOutcome {
 /// outcome is logged.
 ///
 /// # Errors
-/// If a task has panicked, during the shutdown or before. All tasks have ended then, too.
+/// If a task has panicked, during the shutdown or before. Even in that case, all tasks have ended when this returns.
 pub async fn drain(
     asked: ShutdownSignal,
     signals: &mut Signals,
-    latch: &Latch,
+    latch: &ReadinessLatch,
     tasks: TaskGroup,
     grace: Duration,
 ) -> Result<DrainOutcome, TaskPanicked> {
     let started_us = clock::now_us();
-    latch.unready(format!("draining after {asked}"));
+    latch.set_unready(format!("draining after {asked}"));
     // At the second signal the group is dropped, which aborts its tasks.
     let outcome = tokio::select! {
         result = tasks.shutdown(grace) => match result? {

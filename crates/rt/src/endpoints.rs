@@ -18,13 +18,14 @@ use tonic::body::Body;
 use tonic::transport::Channel;
 use tower::Service;
 
-/// In responses: the URL of a server that can answer the same call without forwarding it.
+/// The response header in which a server that had to forward a call gives the leader's URL, so that the client can call
+/// the leader directly.
 const LEADER_HEADER: &str = "multibeam-leader";
 
 /// Makes a channel that connects when it is first used.
 pub type Dial = Arc<dyn Fn() -> Channel + Send + Sync>;
 
-/// A client's channels to several servers, one of which is used. Clones share the choice.
+/// A client's channels to several servers, of which one is in use at a time. A failover applies to all clones.
 #[derive(Clone)]
 pub struct Endpoints {
     servers: Arc<[Server]>,
@@ -33,7 +34,7 @@ pub struct Endpoints {
     ready: Option<(ChannelId, Channel)>,
 }
 
-/// One address.
+/// One server address, and the channel to it.
 struct Server {
     url: String,
     /// The server's channel, and its generation, which each redial increments.
@@ -78,12 +79,14 @@ impl Endpoints {
         Self::from_servers(servers.into_iter().map(|(url, channel)| (url, channel, None)))
     }
 
-    /// Creates endpoints from addresses that may stand for several servers each.
+    /// Like [`Self::new`], but makes a new connection after each failure. Use this for load-balanced addresses, where a
+    /// new connection may reach another server.
     ///
     /// # Panics
     /// If `servers` is empty.
     #[must_use]
-    pub fn dialling(servers: impl IntoIterator<Item = (String, Dial)>) -> Self {
+    #[doc(hidden)]
+    pub fn from_dialers(servers: impl IntoIterator<Item = (String, Dial)>) -> Self {
         Self::from_servers(servers.into_iter().map(|(url, dial)| (url, dial(), Some(dial))))
     }
 
@@ -94,14 +97,16 @@ impl Endpoints {
         Self { servers, current: Arc::default(), ready: None }
     }
 
-    /// The URL of the server in use; empty for one without a URL.
+    /// The URL of the server in use; empty if these endpoints were made from a bare [`Channel`].
     #[must_use]
-    pub fn current(&self) -> &str {
+    #[doc(hidden)]
+    pub fn current_url(&self) -> &str {
         self.servers.get(self.current.load(Ordering::Relaxed)).map_or("", |server| &server.url)
     }
 
     /// Switches to the next server. Callers need this for streams, whose end does not trigger a failover.
-    pub fn next(&self) {
+    #[doc(hidden)]
+    pub fn switch_to_next(&self) {
         self.fail_over(self.current_channel().0);
     }
 
@@ -155,7 +160,7 @@ impl From<Channel> for Endpoints {
 
 impl fmt::Debug for Endpoints {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Endpoints").field("current", &self.current()).finish_non_exhaustive()
+        f.debug_struct("Endpoints").field("current", &self.current_url()).finish_non_exhaustive()
     }
 }
 
@@ -215,7 +220,7 @@ mod tests {
                 Err(error) => Err(error),
             };
             assert!(response.is_err(), "nothing listens there");
-            assert_eq!(endpoints.current(), expected);
+            assert_eq!(endpoints.current_url(), expected);
         }
     }
 
@@ -227,13 +232,13 @@ mod tests {
         };
         let channel_id = |server_index| ChannelId { server_index, generation: 0 };
         endpoints.follow_response(channel_id(0), &header(LEADER_HEADER, "http://127.0.0.1:3"));
-        assert_eq!(endpoints.current(), "http://127.0.0.1:3");
+        assert_eq!(endpoints.current_url(), "http://127.0.0.1:3");
         endpoints.follow_response(channel_id(2), &header(LEADER_HEADER, "http://elsewhere"));
-        assert_eq!(endpoints.current(), "http://127.0.0.1:3");
+        assert_eq!(endpoints.current_url(), "http://127.0.0.1:3");
         endpoints.follow_response(channel_id(2), &header("grpc-status", "14"));
-        assert_eq!(endpoints.current(), "http://127.0.0.1:1");
+        assert_eq!(endpoints.current_url(), "http://127.0.0.1:1");
         endpoints.follow_response(channel_id(2), &header("grpc-status", "14"));
-        assert_eq!(endpoints.current(), "http://127.0.0.1:1", "somebody was faster");
+        assert_eq!(endpoints.current_url(), "http://127.0.0.1:1", "somebody was faster");
     }
 
     #[tokio::test]
@@ -244,9 +249,9 @@ mod tests {
             count.fetch_add(1, Ordering::Relaxed);
             tonic::transport::Endpoint::from_static("http://127.0.0.1:1").connect_lazy()
         });
-        let endpoints = Endpoints::dialling([("http://127.0.0.1:1".to_owned(), dial)]);
+        let endpoints = Endpoints::from_dialers([("http://127.0.0.1:1".to_owned(), dial)]);
         let (first, _) = endpoints.current_channel();
-        endpoints.next();
+        endpoints.switch_to_next();
         let (second, _) = endpoints.current_channel();
         assert_ne!(first, second);
         endpoints.fail_over(first);

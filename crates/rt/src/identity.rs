@@ -26,7 +26,7 @@ impl Role {
     /// All roles.
     pub const ALL: [Self; 4] = [Self::Coordinator, Self::Aggregator, Self::Worker, Self::User];
 
-    /// The role's word in certificates and file names.
+    /// The role's name in certificates and file names.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -51,11 +51,11 @@ impl fmt::Display for Role {
     }
 }
 
-/// A word that is not a role.
+/// The error for a string that is not the name of a role.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown role `{word}`, expected coordinator, aggregator, worker, or user")]
 pub struct UnknownRole {
-    /// The word.
+    /// The string that could not be parsed.
     pub word: String,
 }
 
@@ -182,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_survive_the_certificate() {
+    fn identities_round_trip_through_their_uri() {
         for role in Role::ALL {
             for name in ["v1-36-a", "a/b c%", "Köln", "../.."] {
                 let identity = Identity { role, name: name.to_owned() };

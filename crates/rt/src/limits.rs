@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-/// How long a unary call may take on the server, unless its method has its own limit. Longer than a leader election
-/// among the aggregators, shorter than a worker's lease.
+pub use crate::compat::limits_names::*;
+
+/// How long a unary call may take on the server, unless its method has its own limit. A call can thus wait out a leader
+/// election among the aggregators, but still fails before a worker's lease expires.
 pub const CALL_DEADLINE: Duration = Duration::from_secs(30);
 
 /// How long an upload, such as a suite's list of specs, may take: megabytes over a slow link.
@@ -22,12 +24,12 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a client may take for its TLS handshake.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The maximum number of concurrent TLS handshakes per server. Further connections wait in the kernel's queue. A peer
-/// without a certificate gets no further than the handshake.
-pub const HANDSHAKES: usize = 512;
+/// The maximum number of concurrent TLS handshakes per server. Further connections wait in the kernel's queue. This
+/// bounds the resources that unauthenticated peers can use.
+pub const MAX_HANDSHAKES: usize = 512;
 
 /// The maximum number of connections per server. Further ones wait in the kernel's queue.
-pub const CONNECTIONS: usize = 4096;
+pub const MAX_CONNECTIONS: usize = 4096;
 
 /// The maximum number of concurrent calls per connection, including streams. Further calls wait.
 pub const CONCURRENT_STREAMS: u32 = 256;
@@ -65,4 +67,4 @@ pub const ADMIN_REQUEST_BYTES: usize = 16 << 10;
 
 /// The cap on sizes set by `OTEL_*` variables: spans in the exporter's queue or in a batch, and attributes, events, or
 /// links of a span.
-pub const TRACE_ITEMS: u32 = 65_536;
+pub const MAX_TRACE_ITEMS: u32 = 65_536;

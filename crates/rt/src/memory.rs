@@ -50,7 +50,8 @@ pub fn duplex() -> (Connector, Incoming) {
 /// A server with the settings that fit this transport.
 #[must_use]
 pub fn server() -> Server {
-    // Disable keep-alive pings: there is no host to lose, so they would time out only when this process is busy.
+    // Disable keep-alive pings: an in-memory connection cannot break silently, and pings could time out spuriously when
+    // this process is busy.
     transport::server_builder().http2_keepalive_interval(None)
 }
 

@@ -26,7 +26,7 @@ pub const CA_VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 #[doc(hidden)]
 pub const CERTIFICATE_VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// The common name of every generated CA. Only their keys distinguish them.
+/// The common name of every generated CA. Different CAs are told apart only by their keys.
 const CA_NAME: &str = "multibeam authority";
 
 /// How long before their creation certificates become valid, for machines whose clocks are behind.
@@ -91,7 +91,7 @@ pub fn issue(
     let ca_key = dir.join(AUTHORITY_KEY);
     let ca_key = fs::read_to_string(&ca_key).map_err(io_error("read", &ca_key))?;
     let ca_key = KeyPair::from_pem(&ca_key)?;
-    // Only the CA's name and key matter for the certificates that it issues.
+    // Rebuild the CA's parameters instead of parsing its certificate: signing needs only the CA's name and key.
     let issuer = Issuer::new(ca_params(validity), ca_key);
 
     let key = KeyPair::generate()?;

@@ -1,8 +1,9 @@
 //! gRPC over reverse connections, which the server opens to the client.
 //!
-//! A worker in a pod cannot reach its gRPC server, which may run on a laptop behind a firewall. But that server can
-//! reach the pod, through the API server. So the worker listens, and is the gRPC client on every connection that it
-//! accepts ([`ReverseListener`]). The server opens the connections, and serves them ([`Opener`]).
+//! A worker in a pod cannot reach its gRPC server, which may run on a laptop behind a firewall. But the gRPC server can
+//! reach the pod, through the Kubernetes API server. So the worker listens, and is the gRPC client on every connection
+//! that it accepts ([`ReverseListener`]). The gRPC server opens the connections, and serves them
+//! ([`ReverseConnector`]).
 //!
 //! The server always keeps one spare connection open, so a client that needs a new one gets it at once.
 
@@ -116,7 +117,7 @@ impl ReverseListener {
     pub fn endpoints(&self) -> Endpoints {
         let this = self.clone();
         let dial: Dial = Arc::new(move || this.channel());
-        Endpoints::dialling([("an accepted connection".to_owned(), dial)])
+        Endpoints::from_dialers([("an accepted connection".to_owned(), dial)])
     }
 
     fn channel(&self) -> Channel {
@@ -130,18 +131,20 @@ impl ReverseListener {
     }
 
     /// Waits until no connection has arrived for `idle_timeout`. A live server opens one at least every 15 s.
-    pub async fn abandoned(&self, idle_timeout: Duration) {
+    #[doc(hidden)]
+    pub async fn wait_until_idle_for(&self, idle_timeout: Duration) {
         let mut count = self.shared.count.subscribe();
         while let Ok(Ok(())) = tokio::time::timeout(idle_timeout, count.changed()).await {}
     }
 
     /// Waits for the next connection.
-    pub async fn arrival(&self) {
+    #[doc(hidden)]
+    pub async fn wait_for_connection(&self) {
         // This cannot fail, because `self` holds the sender.
         let _ = self.shared.count.subscribe().changed().await;
     }
 
-    /// The newest connection that is not in use yet.
+    /// Takes the spare connection, or waits for one to arrive.
     async fn next_connection(&self) -> TcpStream {
         let mut count = self.shared.count.subscribe();
         loop {
@@ -167,7 +170,7 @@ pub trait Io: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Io for T {}
 
 /// Opens connections to one client.
-pub trait Open: Send {
+pub trait OpenConnection: Send {
     /// A connection.
     type Io: Io;
     /// The error if a connection cannot be opened.
@@ -177,9 +180,9 @@ pub trait Open: Send {
     fn open(&mut self) -> impl Future<Output = Result<Self::Io, Self::Error>> + Send;
 }
 
-/// Passes connections to a server; cheap to clone.
+/// Opens connections to clients, and passes them to the gRPC server through [`Incoming`]; cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Opener {
+pub struct ReverseConnector {
     opened: mpsc::Sender<ReverseConnection>,
 }
 
@@ -196,7 +199,7 @@ pub struct ReverseConnection {
     spare: Option<SpareState>,
 }
 
-/// The connection's side of a [`SpareHandle`].
+/// The channels that link an unused connection to its [`SpareHandle`].
 struct SpareState {
     used: oneshot::Sender<()>,
     /// Completes when the [`SpareHandle`] is dropped.
@@ -216,9 +219,9 @@ pub struct ReverseConnectInfo(pub Identity);
 
 /// Creates the server's side of the transport.
 #[must_use]
-pub fn connections() -> (Opener, Incoming) {
+pub fn connections() -> (ReverseConnector, Incoming) {
     let (sender, receiver) = mpsc::channel(BACKLOG);
-    (Opener { opened: sender }, Incoming { opened: receiver })
+    (ReverseConnector { opened: sender }, Incoming { opened: receiver })
 }
 
 /// A server with the settings that fit this transport.
@@ -227,10 +230,10 @@ pub fn server() -> Server {
     transport::server_builder()
 }
 
-impl Opener {
+impl ReverseConnector {
     /// Keeps one spare connection to a client open, in addition to those in use. Failures are retried with backoff.
     /// Returns when the server stops.
-    pub async fn keep_open(self, client: Identity, mut dialer: impl Open) {
+    pub async fn keep_open(self, client: Identity, mut dialer: impl OpenConnection) {
         let mut spare: Option<SpareHandle> = None;
         let mut failures = 0;
         loop {

@@ -26,14 +26,14 @@ pub struct Spawner {
     shared: Arc<GroupInner>,
 }
 
-/// One task of a group. Dropping it changes nothing: the group owns the task.
+/// A handle to one task of a group. Dropping the handle does not stop the task, because the group owns it.
 #[derive(Debug)]
 pub struct Task {
     id: u64,
     shared: Arc<GroupInner>,
 }
 
-/// Says when the tasks of a group should finish.
+/// The signal that a group is draining: it is shutting down, and its tasks should finish their work.
 #[derive(Clone, Debug)]
 pub struct Drain {
     draining: watch::Receiver<bool>,
@@ -77,7 +77,7 @@ struct State {
 #[derive(Debug)]
 struct RunningTask {
     name: Cow<'static, str>,
-    /// Missing for a moment, until the registered task has started.
+    /// `None` between the task's registration and the return of `tokio::spawn`.
     abort: Option<AbortHandle>,
 }
 
@@ -116,7 +116,8 @@ impl TaskGroup {
     /// after `grace` are aborted. Returns their names.
     ///
     /// # Errors
-    /// If a task has panicked, during the shutdown or before. All tasks have ended then, too.
+    /// If a task has panicked, during the shutdown or before. Even in that case, all tasks have ended when this
+    /// returns.
     pub async fn shutdown(self, grace: Duration) -> Result<Vec<String>, TaskPanicked> {
         self.shared.lock().closed = true;
         self.shared.draining.send_replace(true);
@@ -186,7 +187,7 @@ impl Spawner {
         self.task(id)
     }
 
-    /// Spawns a task that has nothing to finish: it is dropped when the group drains.
+    /// Spawns a task that needs no graceful shutdown: its future is dropped as soon as the group starts draining.
     ///
     /// # Panics
     /// Outside of a tokio runtime.
@@ -194,7 +195,7 @@ impl Spawner {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let drain = self.drain();
+        let drain = self.drain_signal();
         self.spawn(name, async move {
             tokio::select! {
                 () = future => {}
@@ -203,9 +204,10 @@ impl Spawner {
         })
     }
 
-    /// Says when the tasks of this group should finish.
+    /// The signal that tells this group's tasks to finish.
     #[must_use]
-    pub fn drain(&self) -> Drain {
+    #[doc(hidden)]
+    pub fn drain_signal(&self) -> Drain {
         Drain { draining: self.shared.draining.subscribe() }
     }
 
@@ -225,7 +227,8 @@ impl Task {
     }
 
     /// Returns when the task has ended, in whatever way.
-    pub async fn ended(&self) {
+    #[doc(hidden)]
+    pub async fn join(&self) {
         self.shared.wait(|state| (!state.running.contains_key(&self.id)).then_some(())).await;
     }
 }
@@ -328,7 +331,7 @@ mod tests {
         let group = TaskGroup::new();
         let spawner = group.spawner();
         let finished = Arc::new(AtomicBool::new(false));
-        let drain = spawner.drain();
+        let drain = spawner.drain_signal();
         let flag = Arc::clone(&finished);
         spawner.spawn("drains", async move {
             drain.requested().await;
@@ -359,7 +362,7 @@ mod tests {
     async fn a_panic_while_draining_is_not_lost() {
         let group = TaskGroup::new();
         let spawner = group.spawner();
-        let drain = spawner.drain();
+        let drain = spawner.drain_signal();
         spawner.spawn("late", async move {
             drain.requested().await;
             panic!("too late");
@@ -372,11 +375,11 @@ mod tests {
     async fn nothing_starts_in_a_closed_group() {
         let group = TaskGroup::new();
         let spawner = group.spawner();
-        assert!(!spawner.drain().is_requested());
+        assert!(!spawner.drain_signal().is_requested());
         group.shutdown(HOUR).await.unwrap();
-        assert!(spawner.drain().is_requested());
+        assert!(spawner.drain_signal().is_requested());
         let task = spawner.spawn("late", async { panic!("must not run") });
-        task.ended().await;
+        task.join().await;
         tokio::task::yield_now().await;
     }
 
@@ -385,7 +388,7 @@ mod tests {
         let group = TaskGroup::new();
         let task = group.spawner().spawn("one", std::future::pending());
         task.abort();
-        task.ended().await;
+        task.join().await;
         assert_eq!(group.shutdown(Duration::ZERO).await, Ok(Vec::new()));
     }
 
@@ -394,6 +397,6 @@ mod tests {
         let group = TaskGroup::new();
         let task = group.spawner().spawn("one", std::future::pending());
         drop(group);
-        task.ended().await;
+        task.join().await;
     }
 }

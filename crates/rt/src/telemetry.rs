@@ -80,10 +80,11 @@ impl Telemetry {
     /// only a [`TelemetryGuard::warning`].
     ///
     /// # Panics
-    /// With a collector, outside of a tokio runtime.
+    /// If `otlp_endpoint` is set, and this is called outside of a tokio runtime.
     pub fn init(self) -> Result<TelemetryGuard, TelemetryError> {
         let filter = parse_filter(self.filter.clone())?;
-        // Log events quote text from suites and clusters, which a CI runner must not take for commands.
+        // Log events quote text from suites and clusters. Escape it, so that a CI runner cannot interpret it as a
+        // workflow command.
         let stderr = || {
             multibeam_text::ci::CiEscapingWriter::new(multibeam_files::BlockingWriter(
                 io::stderr().lock(),
@@ -128,16 +129,20 @@ impl Telemetry {
             }
         };
         let oversized = sizes::OversizedVariables::from_variables(|name| std::env::var(name).ok());
-        let provider = oversized.provider(exporter).with_resource(resource(self.service)).build();
+        let provider = oversized
+            .capped_provider_builder(exporter)
+            .with_resource(resource(self.service))
+            .build();
         opentelemetry::global::set_text_map_propagator(
             opentelemetry_sdk::propagation::TraceContextPropagator::new(),
         );
         let layer = tracing_opentelemetry::layer()
             .with_threads(false)
             .with_location(false)
-            // The spans are held, not entered, so there is nothing to measure.
+            // Do not track busy and idle times. They are based on entering a span, and these spans are only kept open.
             .with_tracked_inactivity(false)
-            // The tracing target is the same for all spans, and would clash with their `target` field.
+            // Omit `tracing`'s own `target` metadata. It is the same for all spans, and would clash with the span field
+            // that names the target under test.
             .with_target(false)
             .with_tracer(provider.tracer("multibeam"))
             .with_filter(filter_fn(is_exported).with_max_level_hint(LevelFilter::DEBUG))
@@ -147,7 +152,8 @@ impl Telemetry {
     }
 }
 
-/// The service that sends the traces. A name in the environment takes precedence over our own.
+/// The OpenTelemetry resource that identifies this service. A service name from the `OTEL_*` variables overrides
+/// `service`.
 #[cfg(feature = "otlp")]
 fn resource(service: &'static str) -> opentelemetry_sdk::Resource {
     use opentelemetry_sdk::Resource;
@@ -171,9 +177,9 @@ fn exporter(
     if endpoint.starts_with("https://") {
         crate::tls::install_crypto_provider();
         let files = environment::TlsFiles::read(|name| std::env::var(name).ok())?;
-        let mut tls = match files.authorities {
-            Some(authorities) => {
-                ClientTlsConfig::new().ca_certificate(Certificate::from_pem(authorities))
+        let mut tls = match files.ca_certificates {
+            Some(ca_certificates) => {
+                ClientTlsConfig::new().ca_certificate(Certificate::from_pem(ca_certificates))
             }
             None => ClientTlsConfig::new().with_native_roots(),
         };
@@ -185,12 +191,12 @@ fn exporter(
     Ok(builder.build()?)
 }
 
-/// Exports the spans of a run and the events in them, but nothing of the gRPC stack: that would trace its own
-/// exports, and export those, without end.
+/// Selects what is exported: a run's spans, and Multibeam's events in them. The gRPC stack is excluded because the
+/// exporter uses it, so every export would produce more spans to export.
 #[cfg(feature = "otlp")]
 fn is_exported(metadata: &tracing::Metadata<'_>) -> bool {
     if metadata.is_span() {
-        metadata.target() == crate::trace::TARGET
+        metadata.target() == crate::trace::TRACE_TARGET
     } else {
         *metadata.level() <= tracing::Level::INFO && metadata.target().starts_with("multibeam")
     }

@@ -1,4 +1,4 @@
-//! Servers and their clients, over sockets of this machine.
+//! Tests of servers and clients over local sockets.
 
 mod admin;
 mod calls;

@@ -102,7 +102,7 @@ pub enum TlsError {
         #[source]
         source: rustls::Error,
     },
-    /// Plain text to or from another machine.
+    /// Plain text was requested for an address that is not loopback.
     #[error("{address} is not a loopback address, expected TLS (hint: give certificates)")]
     PlaintextBeyondLoopback {
         /// The address.
@@ -115,7 +115,7 @@ pub enum TlsError {
     BadUrl {
         /// The address.
         url: String,
-        /// The scheme that fits.
+        /// The expected scheme: `https` with TLS, and `http` without.
         scheme: &'static str,
     },
     /// A file is too large for a certificate or key.
@@ -131,7 +131,7 @@ pub enum TlsError {
         "the certificate is now that of {found}, expected {expected} (hint: restart the service to use it)"
     )]
     OtherHolder {
-        /// The holder since the start.
+        /// The holder of the certificate that the service started with.
         expected: Identity,
         /// The holder of the new certificate.
         found: Identity,
@@ -155,7 +155,8 @@ fn explain(error: &webpki::Error) -> String {
         webpki::Error::CertNotValidYet { .. } => {
             "it is not valid yet, check this machine's clock".to_owned()
         }
-        // All CAs of `multibeam pki` have the same name, so only the signature shows the difference.
+        // All CAs of `multibeam pki` have the same name, so a certificate from another one fails with an invalid
+        // signature, rather than an unknown issuer.
         webpki::Error::UnknownIssuer | webpki::Error::InvalidSignatureForPublicKey => {
             "a different CA issued it".to_owned()
         }
@@ -171,7 +172,8 @@ impl Security {
     ///
     /// # Panics
     /// Outside of a tokio runtime.
-    pub fn dial(&self, url: &str) -> Result<Dial, TlsError> {
+    #[doc(hidden)]
+    pub fn dialer(&self, url: &str) -> Result<Dial, TlsError> {
         let _ = self.channel(url)?;
         let (this, url) = (self.clone(), url.to_owned());
         Ok(Arc::new(move || this.channel(&url).expect("the same URL was accepted before")))
@@ -196,9 +198,9 @@ impl Security {
         Incoming::new(listener, self.credentials().cloned())
     }
 
-    /// A server on TCP. Layers and services are up to the caller; a plain-text server also needs
-    /// [`crate::access::RequireRole::accept_plaintext`]. It must serve the connections from
-    /// [`Security::incoming`], because the server itself knows nothing about TLS.
+    /// A tonic server builder, to which the caller adds layers and services. The server must be given the connections
+    /// from [`Security::incoming`], because it does no TLS itself. A plain-text server also needs
+    /// [`crate::access::RequireRole::accept_plaintext`].
     #[must_use]
     pub fn server(&self) -> Server {
         transport::server_builder()
@@ -217,7 +219,7 @@ impl Security {
     /// `https://host:port` with TLS, `http://host:port` for a loopback address in plain text.
     ///
     /// # Errors
-    /// If it is not such a URL, or plain text to another machine.
+    /// If `url` has neither form, or would send plain text to another machine.
     ///
     /// # Panics
     /// Outside of a tokio runtime.
@@ -228,7 +230,7 @@ impl Security {
         };
         let bad = || TlsError::BadUrl { url: url.to_owned(), scheme };
         let uri: Uri = url.parse().map_err(|_| bad())?;
-        // The library would also accept a `unix:` URL.
+        // Check the scheme explicitly, because tonic would also accept a `unix:` URL.
         if uri.scheme_str() != Some(scheme) {
             return Err(bad());
         }

@@ -1,8 +1,8 @@
 //! The trace context (W3C Trace Context) in gRPC metadata. It connects the spans of one run across all its
 //! processes. Without the feature `otlp` there are no traces, and no context is sent.
 //!
-//! Spans of a trace have the target [`TARGET`]; all others are only for the log. Frequent spans have the
-//! level debug, so that they cost nothing at the log's usual level.
+//! Only spans whose `tracing` target is [`TRACE_TARGET`] are exported. All other spans only add fields to log lines.
+//! Frequent spans have the level debug, so that they cost nothing at the usual log level.
 
 use std::task::{Context, Poll};
 
@@ -11,8 +11,10 @@ use tower::{Layer, Service};
 use tracing::Span;
 use tracing::instrument::{Instrument, Instrumented};
 
+pub use crate::compat::trace_names::*;
+
 /// The target of every span that is exported.
-pub const TARGET: &str = "multibeam_trace";
+pub const TRACE_TARGET: &str = "multibeam_trace";
 
 /// The header of the trace context.
 const TRACEPARENT: &str = "traceparent";
@@ -33,10 +35,10 @@ pub fn extract(span: &Span, headers: &HeaderMap) {
     let _ = (span, headers);
 }
 
-/// The context of `span` as text (the value of `traceparent`), for messages of a stream, whose
-/// headers are sent only once. `None` when there are no traces.
+/// The context of `span` as a `traceparent` value, or `None` if tracing is off. Streams send their headers only once,
+/// so their messages carry the context in this form.
 #[must_use]
-pub fn to_text(span: &Span) -> Option<String> {
+pub fn to_traceparent(span: &Span) -> Option<String> {
     if span.is_disabled() {
         return None;
     }
@@ -46,8 +48,8 @@ pub fn to_text(span: &Span) -> Option<String> {
     Some(value.to_owned())
 }
 
-/// Makes the context that [`to_text`] wrote the parent of `span`. Any other text changes nothing.
-pub fn from_text(span: &Span, text: &str) {
+/// Sets the parent of `span` from a `traceparent` value (see [`to_traceparent`]). An invalid value is ignored.
+pub fn set_parent_from_traceparent(span: &Span, text: &str) {
     if let Ok(value) = text.parse() {
         let mut headers = HeaderMap::new();
         headers.insert(TRACEPARENT, value);
@@ -55,12 +57,12 @@ pub fn from_text(span: &Span, text: &str) {
     }
 }
 
-/// The span that `make` returns, as a child of the context that [`to_text`] wrote. Without a context there is
-/// no span, so that no part of a run starts a trace of its own.
-pub fn child_of(text: Option<&str>, make: impl FnOnce() -> Span) -> Span {
-    let Some(text) = text else { return Span::none() };
+/// Creates a span with `make`, as a child of `traceparent`. Without a `traceparent`, returns a disabled span, so that a
+/// run is never split into several traces.
+pub fn child_span_of(traceparent: Option<&str>, make: impl FnOnce() -> Span) -> Span {
+    let Some(traceparent) = traceparent else { return Span::none() };
     let span = make();
-    from_text(&span, text);
+    set_parent_from_traceparent(&span, traceparent);
     span
 }
 
@@ -119,13 +121,13 @@ pub struct ExtractLayer;
 
 /// See [`InjectLayer`].
 #[derive(Clone, Debug)]
-pub struct Inject<S>(S);
+pub struct InjectTraceContext<S>(S);
 
 /// See [`ExtractLayer`].
 #[derive(Clone, Debug)]
 pub struct Extract<S>(S);
 
-impl<S> Inject<S> {
+impl<S> InjectTraceContext<S> {
     /// A client's channel that adds the context of the current span to requests.
     pub fn new(inner: S) -> Self {
         Self(inner)
@@ -133,10 +135,10 @@ impl<S> Inject<S> {
 }
 
 impl<S> Layer<S> for InjectLayer {
-    type Service = Inject<S>;
+    type Service = InjectTraceContext<S>;
 
-    fn layer(&self, inner: S) -> Inject<S> {
-        Inject(inner)
+    fn layer(&self, inner: S) -> InjectTraceContext<S> {
+        InjectTraceContext(inner)
     }
 }
 
@@ -148,7 +150,7 @@ impl<S> Layer<S> for ExtractLayer {
     }
 }
 
-impl<S: Service<Request<B>>, B> Service<Request<B>> for Inject<S> {
+impl<S: Service<Request<B>>, B> Service<Request<B>> for InjectTraceContext<S> {
     type Response = S::Response;
     type Error = S::Error;
     type Future = S::Future;
@@ -179,7 +181,7 @@ impl<S: Service<Request<B>>, B> Service<Request<B>> for Extract<S> {
         let span = if request.headers().contains_key(TRACEPARENT) {
             let call = request.uri().path().trim_start_matches('/');
             let span = tracing::debug_span!(
-                target: TARGET,
+                target: TRACE_TARGET,
                 parent: None,
                 "rpc",
                 otel.name = call,
@@ -213,10 +215,10 @@ mod tests {
         let _subscriber =
             tracing::subscriber::set_default(tracing_subscriber::registry().with(layer));
 
-        let here = tracing::info_span!("here");
+        let parent = tracing::info_span!("here");
         let mut headers = HeaderMap::new();
-        inject(&here, &mut headers);
-        let text = to_text(&here).expect("there are traces");
+        inject(&parent, &mut headers);
+        let text = to_traceparent(&parent).expect("there are traces");
         assert_eq!(headers.get("traceparent").map(|v| v.as_bytes()), Some(text.as_bytes()));
 
         let trace = |span: &Span| span.context().span().span_context().trace_id();
@@ -226,11 +228,11 @@ mod tests {
             tracing::info_span!("there"),
         );
         extract(&by_headers, &headers);
-        from_text(&by_text, &text);
-        from_text(&alone, "garbage");
-        assert_eq!(trace(&by_headers), trace(&here));
-        assert_eq!(trace(&by_text), trace(&here));
-        assert_ne!(trace(&alone), trace(&here));
-        assert!(text.contains(&trace(&here).to_string()));
+        set_parent_from_traceparent(&by_text, &text);
+        set_parent_from_traceparent(&alone, "garbage");
+        assert_eq!(trace(&by_headers), trace(&parent));
+        assert_eq!(trace(&by_text), trace(&parent));
+        assert_ne!(trace(&alone), trace(&parent));
+        assert!(text.contains(&trace(&parent).to_string()));
     }
 }

@@ -12,13 +12,14 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio_stream::wrappers::UnixListenerStream;
 use tonic::transport::{Channel, Endpoint, Server, Uri};
 
+pub use crate::compat::uds_names::*;
 use crate::transport;
 
 /// The longest path that fits into a socket address, without the final NUL (`unix(7)`).
 const MAX_SOCKET_PATH_BYTES: usize = 107;
 
-/// How long a server may leave pings unanswered. The kernel reports a server's exit at once, so an unresponsive server
-/// is merely suspended.
+/// How long a server may leave pings unanswered. This is very long, because the kernel closes the socket as soon as a
+/// server exits. So a server that does not answer is merely suspended, as after Ctrl-Z.
 const SUSPENSION_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A listening socket. Dropping it removes the socket's file.
@@ -28,7 +29,7 @@ pub struct Listener {
     guard: SocketFile,
 }
 
-/// Keeps the socket's file. Dropping it removes the file, unless another socket has taken its place.
+/// A guard that removes the socket's file on drop, unless another socket has replaced that file.
 #[derive(Debug)]
 pub struct SocketFile {
     path: PathBuf,
@@ -126,8 +127,8 @@ fn bind_in(private: &Path, path: &Path) -> io::Result<UnixListener> {
 }
 
 impl Listener {
-    /// The connections, for `serve_with_incoming`, and the socket's file, which the caller keeps
-    /// for as long as it serves.
+    /// Returns the stream of connections for `serve_with_incoming`, and the guard of the socket's file. Keep the guard
+    /// for as long as the server runs.
     #[must_use]
     pub fn into_incoming(mut self) -> (UnixListenerStream, SocketFile) {
         let listener = self.listener.take().expect("taken only here, by value");
@@ -156,7 +157,7 @@ pub fn server() -> Server {
 /// # Errors
 /// If no process is listening on it, or on an I/O error.
 pub async fn connect(path: &Path) -> Result<Channel, SocketError> {
-    // Tried separately first, because the error of a channel does not say what is wrong with the socket.
+    // Make a plain test connection first, because tonic's errors do not say what is wrong with the socket.
     connect_stream(path).await.map_err(|source| connect_error(path, source))?;
     let path = path.to_owned();
     let connect = tower::service_fn(move |_: Uri| {
@@ -172,7 +173,7 @@ pub async fn connect(path: &Path) -> Result<Channel, SocketError> {
 ///
 /// # Errors
 /// As [`connect`].
-pub async fn process_at(path: &Path) -> Result<Option<i32>, SocketError> {
+pub async fn listener_pid(path: &Path) -> Result<Option<i32>, SocketError> {
     let peer = connect_stream(path).await.and_then(|stream| stream.peer_cred());
     Ok(peer.map_err(|source| connect_error(path, source))?.pid().filter(|pid| *pid > 0))
 }
@@ -200,8 +201,8 @@ fn split_dir_and_name(path: &Path) -> Result<(&Path, &str), SocketError> {
     Ok((dir, name.ok_or_else(bad)?))
 }
 
-/// A path to the same socket that fits into a socket address. A long path is shortened through `/proc/self/fd`, and the
-/// returned directory handle must stay open while it is used.
+/// A path to the same socket that fits into a socket address. A long path is shortened through `/proc/self/fd`. The
+/// short path is valid only while the returned directory handle stays open.
 fn short_socket_path(path: &Path) -> io::Result<(PathBuf, Option<File>)> {
     if path.as_os_str().len() <= MAX_SOCKET_PATH_BYTES {
         return Ok((path.to_owned(), None));

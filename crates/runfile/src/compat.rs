@@ -18,8 +18,8 @@ pub fn examine_with_plugins(
     (analysis, plugins)
 }
 
-/// Records the run file's `skipIdleWaits` key, which cuts short a fixed wait in some Kubernetes specs, in the suite's
-/// environment. [`RunFile`](crate::RunFile) has no field for that key.
+/// Records the run file's `skipIdleWaits` key as a variable in the suite's environment, because
+/// [`RunFile`](crate::RunFile) has no field for it. The key shortens a fixed wait in some Kubernetes specs.
 pub(crate) fn set_skip_idle_waits_variable(env: &mut BTreeMap<String, String>) {
     env.insert("MULTIBEAM_SKIP_IDLE_WAITS".to_owned(), "1".to_owned());
 }
@@ -27,6 +27,14 @@ pub(crate) fn set_skip_idle_waits_variable(env: &mut BTreeMap<String, String>) {
 // Released names of renamed items, grouped by the module that exports them.
 
 pub(crate) mod root_names {
+    pub use crate::example::example_text as template;
     pub use crate::mention::MentionedResource as Mentioned;
+    pub use crate::mention::ResourceMention as Mention;
+    pub use crate::name::MAX_RUN_OR_CLUSTER_NAME as MAX_PLAIN_NAME;
+    pub use crate::settings::coverage::CLUSTER_NAME_PLACEHOLDER as CLUSTER_NAME;
     pub use crate::{ParsedRunFile as Parsed, RunFileAnalysis as Examined};
+    pub use crate::{
+        SourcePosition as Place, parse_bytes_with_mode as parse_bytes_as,
+        parse_with_mode as parse_as,
+    };
 }

@@ -36,7 +36,7 @@ impl Example {
 }
 
 /// The text of an example, which is a valid run file.
-pub fn template(example: Example) -> &'static str {
+pub fn example_text(example: Example) -> &'static str {
     match example {
         Example::Full => include_str!("../examples/full.yaml"),
         Example::Minimal => include_str!("../examples/minimal.yaml"),
@@ -52,8 +52,8 @@ mod tests {
     #[test]
     fn every_example_parses_without_a_warning() {
         for example in Example::ALL {
-            let parsed =
-                crate::parse(example.name(), template(example)).unwrap_or_else(|e| panic!("{e}"));
+            let parsed = crate::parse(example.name(), example_text(example))
+                .unwrap_or_else(|e| panic!("{e}"));
             assert!(parsed.warnings.is_empty(), "{}", parsed.warnings);
             assert_eq!(Example::from_name(example.name()), Some(example));
         }
@@ -61,12 +61,12 @@ mod tests {
 
     #[test]
     fn the_full_example_shows_every_key_and_its_default() {
-        let with = crate::parse("full", template(Example::Full)).unwrap().run;
-        let without = crate::parse("minimal", template(Example::Minimal)).unwrap().run;
+        let with = crate::parse("full", example_text(Example::Full)).unwrap().run;
+        let without = crate::parse("minimal", example_text(Example::Minimal)).unwrap().run;
         assert_eq!(with.limits, without.limits);
         assert_eq!(with.results, without.results);
         assert_eq!(with.cleanup, without.cleanup);
-        let text = template(Example::Full);
+        let text = example_text(Example::Full);
         fn keys(object: &multibeam_document::table::Object, seen: &mut Vec<&'static str>) {
             for field in object.fields {
                 seen.push(field.key);
@@ -81,7 +81,7 @@ mod tests {
             }
         }
         let mut all = Vec::new();
-        keys(&crate::settings::RUN, &mut all);
+        keys(&crate::settings::RUN_SCHEMA, &mut all);
         assert!(all.len() > 40, "the table is walked");
         for key in all {
             assert!(text.contains(&format!("{key}:")), "{key} is not in the full example");

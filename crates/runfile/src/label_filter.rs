@@ -8,7 +8,7 @@
 //! term    = { "!" } ( "(" filter ")" | "/regexp/" | label | key ": " set-operation )
 //! ```
 //!
-//! Set operations exist since Ginkgo 2.16. Older versions read such a text as a label.
+//! Set operations exist since Ginkgo 2.16. Older versions treat the text of a set operation as a plain label.
 
 use multibeam_document::render::quote;
 
@@ -147,7 +147,8 @@ impl FilterParser {
         Ok(())
     }
 
-    /// A regular expression. Without its second slash, it goes to the end of the filter, as in Ginkgo.
+    /// Reads a `/regexp/`. If the closing slash is missing, the expression extends to the end of the filter, as in
+    /// Ginkgo.
     fn read_regexp(&mut self) -> Result<(), FilterError> {
         self.position += 1;
         let from = self.position;

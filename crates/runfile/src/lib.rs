@@ -12,8 +12,8 @@
 //! 3. `settings` reads the valid values into structs that still contain references;
 //! 4. `resolve` expands the matrices, and checks what depends on several values at once.
 //!
-//! Each step uses only what the earlier ones found valid. So one pass reports every mistake, and none twice.
-//! Only a file that is not YAML, or has another format, is not checked any further.
+//! Each step skips the values that an earlier step rejected, and continues with the rest. So one pass reports every
+//! mistake exactly once. Checking stops early only if the file is not YAML, or is not a run file of this format.
 
 pub mod bounds;
 mod compat;
@@ -33,20 +33,20 @@ mod tests;
 
 #[expect(deprecated, reason = "it was released")]
 pub use compat::examine_with_plugins;
-pub use example::{Example, template};
-pub use mention::{Mention, MentionedResource};
+pub use example::{Example, example_text};
+pub use mention::{MentionedResource, ResourceMention};
 pub use mode::Mode;
 pub use multibeam_document::human::{ByteSize, HumanDuration, ParseDurationError, ParseSizeError};
-pub use multibeam_document::{Code, Diagnostic, Diagnostics, Place, Severity, Styles};
+pub use multibeam_document::{Code, Diagnostic, Diagnostics, Severity, SourcePosition, Styles};
 #[doc(hidden)]
 pub use name::is_label_key;
-pub use name::{MAX_PLAIN_NAME, MAX_TARGET_NAME, is_target_name};
+pub use name::{MAX_RUN_OR_CLUSTER_NAME, MAX_TARGET_NAME, is_target_name};
 pub use schema::{schema, schema_text};
 pub use settings::cluster::{
     AUTO_PROCESSES, Cluster, DEFAULT_PROCESSES, DEFAULT_WORKERS, MAX_PROCESSES, MAX_WORKERS,
 };
 pub use settings::concurrency::{Concurrency, ConcurrencyRule};
-pub use settings::coverage::{CLUSTER_NAME, Coverage};
+pub use settings::coverage::{CLUSTER_NAME_PLACEHOLDER, Coverage};
 pub use settings::images::Images;
 pub use settings::limits::{
     DEFAULT_ATTEMPTS, DEFAULT_CLUSTER_UNREADY_GIVE_UP, DEFAULT_GRACE, DEFAULT_HEARTBEAT,
@@ -69,7 +69,7 @@ pub use crate::compat::root_names::*;
 
 /// The format of run files.
 static RUN_FILE_FORMAT: Format = Format {
-    root: &settings::RUN,
+    root: &settings::RUN_SCHEMA,
     api_version: API_VERSION,
     kind: KIND,
     example: "`multibeam init` writes an example",
@@ -84,7 +84,7 @@ pub struct ParsedRunFile {
     /// Probable mistakes, which should be shown but do not stop the run.
     pub warnings: Diagnostics,
     /// The files and directories that the run file names.
-    pub mentions: Vec<Mention>,
+    pub mentions: Vec<ResourceMention>,
 }
 
 /// The result of checking a run file, which may be invalid.
@@ -95,7 +95,7 @@ pub struct RunFileAnalysis {
     /// All errors and warnings.
     pub found: Diagnostics,
     /// The files and directories that the run file names, as far as they can be read despite errors.
-    pub mentions: Vec<Mention>,
+    pub mentions: Vec<ResourceMention>,
 }
 
 /// Reads a run file. `file_name` is used only in messages.
@@ -103,19 +103,19 @@ pub struct RunFileAnalysis {
 /// # Errors
 /// Returns every mistake in the file, including warnings.
 pub fn parse(file_name: &str, text: &str) -> Result<ParsedRunFile, Diagnostics> {
-    parse_as(file_name, text, None)
+    parse_with_mode(file_name, text, None)
 }
 
 /// Reads a run file. If `mode` (a preset such as `certified-conformance`) is given, it selects the specs.
 ///
 /// # Errors
 /// Returns every mistake in the file, including warnings. Settings that contradict the mode are mistakes.
-pub fn parse_as(
+pub fn parse_with_mode(
     file_name: &str,
     text: &str,
     mode: Option<Mode>,
 ) -> Result<ParsedRunFile, Diagnostics> {
-    parse_bytes_as(file_name, text.as_bytes(), mode)
+    parse_bytes_with_mode(file_name, text.as_bytes(), mode)
 }
 
 /// Reads the bytes of a run file, which must be UTF-8, or UTF-16 with a byte order mark.
@@ -123,14 +123,14 @@ pub fn parse_as(
 /// # Errors
 /// Returns every mistake in the file, including warnings.
 pub fn parse_bytes(file_name: &str, bytes: &[u8]) -> Result<ParsedRunFile, Diagnostics> {
-    parse_bytes_as(file_name, bytes, None)
+    parse_bytes_with_mode(file_name, bytes, None)
 }
 
 /// Reads the bytes of a run file, and selects the specs of a mode, if there is one.
 ///
 /// # Errors
 /// Returns every mistake in the file, including warnings.
-pub fn parse_bytes_as(
+pub fn parse_bytes_with_mode(
     file_name: &str,
     bytes: &[u8],
     mode: Option<Mode>,
@@ -143,7 +143,7 @@ pub fn parse_bytes_as(
     }
 }
 
-/// Does the same as [`parse_bytes_as`], but also returns what can be read of a file with mistakes. So
+/// Does the same as [`parse_bytes_with_mode`], but also returns what can be read of a file with mistakes. So
 /// callers can check the files and directories that it names, and report all mistakes together.
 #[must_use]
 pub fn examine(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileAnalysis {
@@ -160,8 +160,9 @@ pub struct RunFileContents {
     pub plugins: PluginList,
     /// The pattern and the reason of each entry of `alsoSkip`, by the name of its target.
     pub skips: resolve::SkipsByTarget,
-    /// The top-level keys with scalar values, each with its position. They include the run's options.
-    pub scalars: Vec<(String, Value, Place)>,
+    /// The name, value, and position of each top-level key with a scalar value. Callers read run options from this
+    /// list.
+    pub top_level_scalars: Vec<(String, Value, SourcePosition)>,
 }
 
 /// Reads as much of a run file as its errors allow.
@@ -171,8 +172,8 @@ pub fn read(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileContent
     read_contents(file_name, bytes, mode, false)
 }
 
-/// Like [`read`], for a run on permanently deployed workers. The file need not name a suite, because those workers
-/// fetch the suite of their cluster's release.
+/// Like [`read`], for a run on Multibeam's services: a permanently deployed coordinator and its workers. The file need
+/// not name a suite, because each worker fetches the suite for its cluster's Kubernetes release.
 #[doc(hidden)]
 #[must_use]
 pub fn read_for_services(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileContents {
@@ -186,24 +187,24 @@ fn read_contents(
     is_for_services: bool,
 ) -> RunFileContents {
     let mut plugins = PluginList::default();
-    let (mut scalars, mut skips) = (Vec::new(), resolve::SkipsByTarget::new());
+    let (mut top_level_scalars, mut skips) = (Vec::new(), resolve::SkipsByTarget::new());
     let (parsed, diagnostics) =
-        multibeam_document::examine(&RUN_FILE_FORMAT, file_name, bytes, |root, sink| {
+        multibeam_document::parse_best_effort(&RUN_FILE_FORMAT, file_name, bytes, |root, sink| {
             let raw = RawRun { is_for_services, ..settings::run::read(root, mode, sink) };
             let (mut run, mentions, resolved_plugins, resolved_skips) = resolve::resolve(raw, sink);
             (plugins, skips) = (resolved_plugins, resolved_skips);
-            scalars.extend(root.entries().iter().filter_map(|entry| {
+            top_level_scalars.extend(root.entries().iter().filter_map(|entry| {
                 let node = &entry.value;
                 let number = node.integer().and_then(|number| i64::try_from(number).ok());
                 let value = node.boolean().map(Value::from).or(number.map(Value::from));
                 Some((
                     entry.key.value.clone(),
                     value.or(node.string().map(Value::from))?,
-                    sink.place(node.span),
+                    sink.locate(node.span),
                 ))
             }));
             run.coverage = settings::coverage::read(root, &run.targets, sink);
-            (run, mentions.with_positions(|span| sink.place(span)))
+            (run, mentions.with_positions(|span| sink.locate(span)))
         });
     let (run, mentions) = parsed.map(|(run, mentions)| (Some(run), mentions)).unwrap_or_default();
     let analysis = RunFileAnalysis {
@@ -211,5 +212,5 @@ fn read_contents(
         found: diagnostics,
         mentions,
     };
-    RunFileContents { analysis, plugins, skips, scalars }
+    RunFileContents { analysis, plugins, skips, top_level_scalars }
 }

@@ -1,7 +1,7 @@
 //! Collects the external resources that a run file mentions, such as files and directories, with their positions.
 //! Callers check the resources, and report errors at those positions.
 
-use multibeam_document::Place;
+use multibeam_document::SourcePosition;
 use multibeam_document::yaml::Span;
 
 use crate::settings::suite::{RawSuite, Suite};
@@ -9,13 +9,13 @@ use crate::settings::suite::{RawSuite, Suite};
 /// A resource that a run file names, and its position in the file. Paths have their `${...}` references expanded.
 /// Relative paths start at the run file's directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Mention {
-    /// The file or directory.
+pub struct ResourceMention {
+    /// The resource that is mentioned.
     pub what: MentionedResource,
-    /// Where the path is written.
-    pub place: Place,
-    /// Where the context of a kubeconfig is written, if there is one.
-    pub context: Option<Place>,
+    /// The position of the resource's value in the run file.
+    pub place: SourcePosition,
+    /// For a kubeconfig, the position of its `context` value, if there is one.
+    pub context: Option<SourcePosition>,
 }
 
 /// An external resource that a run file names.
@@ -70,14 +70,14 @@ pub enum MentionedResource {
 
 /// Collects mentions. Empty paths are left out, because they are reported as mistakes.
 #[derive(Debug, Default)]
-pub(crate) struct Mentions(Vec<(MentionedResource, Span, Option<Span>)>);
+pub(crate) struct ResourceMentions(Vec<(MentionedResource, Span, Option<Span>)>);
 
-impl Mentions {
+impl ResourceMentions {
     pub(crate) fn add(&mut self, resource: MentionedResource, span: Span) {
         self.add_with_context(resource, span, None);
     }
 
-    /// Adds a kubeconfig whose context is written at `context`.
+    /// Adds a resource mentioned at `span`. For a kubeconfig, `context` is the span of its `context` value.
     pub(crate) fn add_with_context(
         &mut self,
         resource: MentionedResource,
@@ -116,8 +116,11 @@ impl Mentions {
     }
 
     /// All mentions with their line and column, in the order in which they were added.
-    pub(crate) fn with_positions(self, locate: impl Fn(Span) -> Place) -> Vec<Mention> {
-        let mentions = self.0.into_iter().map(|(resource, span, context)| Mention {
+    pub(crate) fn with_positions(
+        self,
+        locate: impl Fn(Span) -> SourcePosition,
+    ) -> Vec<ResourceMention> {
+        let mentions = self.0.into_iter().map(|(resource, span, context)| ResourceMention {
             what: resource,
             place: locate(span),
             context: context.map(&locate),

@@ -84,17 +84,18 @@ impl Mode {
     }
 }
 
-/// A pattern that matches a spec's text in every release. Since v1.37 most tags are at the end of the name,
-/// and older releases have spaces that newer ones lack.
+/// Turns a spec's text into a pattern that matches that spec in every Kubernetes release. The pattern tolerates extra
+/// spaces and missing tags such as `[Slow]`, because spacing differs between releases, and v1.37 moved most tags to the
+/// end of the name.
 fn pattern_for_any_release(text: &str) -> String {
-    /// Tags that only some releases have at this position.
+    /// Matches spaces, followed by any number of tags.
     const TAGS: &str = r" +(?:\[[^\]]*\] +)*";
     let Some((sig, rest)) = text.strip_prefix('[').and_then(|text| text.split_once(']')) else {
         return regex_syntax::escape(text);
     };
     let mut pattern = format!(r"\[{}\]", regex_syntax::escape(sig));
     for part in rest.split('[') {
-        // The words after a tag, if there is one.
+        // Drop the tag (everything up to `]`), and keep the words after it.
         let words = part.rsplit(']').next().unwrap_or_default();
         let words: Vec<String> = words.split_whitespace().map(regex_syntax::escape).collect();
         if !words.is_empty() {
@@ -114,7 +115,7 @@ impl fmt::Display for Mode {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{ParsedRunFile, parse_as, pattern};
+    use crate::{ParsedRunFile, parse_with_mode, pattern};
 
     const HEAD: &str = "apiVersion: multibeam.dev/v1\nkind: Run\n";
 
@@ -122,7 +123,7 @@ mod tests {
         let text = format!(
             "{HEAD}{more}\nsuite: {{binary: ./e2e.test{suite}}}\ntargets: [{{name: a, clusters: [{{name: x}}]}}]\n"
         );
-        parse_as("run.yaml", &text, Some(mode)).map_err(|error| error.to_string())
+        parse_with_mode("run.yaml", &text, Some(mode)).map_err(|error| error.to_string())
     }
 
     #[test]

@@ -7,7 +7,7 @@ pub const MAX_TARGET_NAME: usize = 100;
 
 /// Longest name of a run or a cluster, in characters. This is the limit of a DNS label and of the
 /// value of a Kubernetes label, so that the name can be used there.
-pub const MAX_PLAIN_NAME: usize = 63;
+pub const MAX_RUN_OR_CLUSTER_NAME: usize = 63;
 
 /// The rule for target names, as shown in error messages.
 pub(crate) const TARGET_NAME_RULE: &str = "up to 100 characters: letters, digits, spaces, and \
@@ -16,8 +16,8 @@ pub(crate) const TARGET_NAME_RULE: &str = "up to 100 characters: letters, digits
 /// The rule for run and cluster names, as shown in error messages.
 pub(crate) const RUN_OR_CLUSTER_NAME_RULE: &str = "up to 63 letters, digits, dots, dashes, and underscores, starting and ending with a letter or digit";
 
-/// Names that a run uses for other things beside the directories of its targets, and device names
-/// that Windows reserves.
+/// Names that a target's directory must not have: those of other entries in a run's directory, and Windows device
+/// names.
 const RESERVED_DIRS: [&str; 9] =
     ["ledger", "spool", "logs", "con", "prn", "aux", "nul", "run", "runs"];
 
@@ -83,8 +83,8 @@ pub fn is_target_name(name: &str) -> bool {
     target_dir(name).is_ok()
 }
 
-/// The directory name of a target. Letters, digits, dots, and underscores stay; everything between
-/// them becomes one dash. Dashes and dots at either end are removed.
+/// The directory name of a target. Letters, digits, dots, and underscores stay; each sequence of other characters
+/// becomes one dash. Dashes and dots at either end are removed.
 fn slug(name: &str) -> String {
     let mut out = String::new();
     for c in name.chars() {
@@ -101,7 +101,7 @@ fn slug(name: &str) -> String {
 pub(crate) fn is_run_or_cluster_name(name: &str) -> bool {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
     let is_allowed_at_ends = |c: char| c.is_ascii_alphanumeric();
-    name.len() <= MAX_PLAIN_NAME
+    name.len() <= MAX_RUN_OR_CLUSTER_NAME
         && name.starts_with(is_allowed_at_ends)
         && name.ends_with(is_allowed_at_ends)
         && name.chars().all(is_allowed)
@@ -124,7 +124,7 @@ pub fn is_label_key(name: &str) -> bool {
 
 /// Whether an environment variable can have this name: `[A-Za-z_][A-Za-z0-9_]*`, as in a POSIX
 /// shell, and at most 128 characters.
-pub(crate) fn is_variable_name(name: &str) -> bool {
+pub(crate) fn is_env_var_name(name: &str) -> bool {
     name.len() <= 128
         && name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
         && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_names() {
+    fn run_and_cluster_names_are_validated() {
         for name in ["a", "cluster-1", "v1.36_x"] {
             assert!(is_run_or_cluster_name(name), "{name}");
         }

@@ -205,14 +205,17 @@ fn rewrite_go_syntax(pattern: &str) -> (String, Vec<usize>) {
                 continue;
             }
             // In Go, every escaped punctuation character stands for itself.
-            ('\\', Some(mark)) => {
+            ('\\', Some(escaped)) => {
                 emit("\\", i);
-                let mark =
-                    if mark.is_ascii_punctuation() { escapable_stand_in(mark) } else { mark };
-                emit(mark.encode_utf8(&mut buffer), i + 1);
+                let escaped = if escaped.is_ascii_punctuation() {
+                    escapable_stand_in(escaped)
+                } else {
+                    escaped
+                };
+                emit(escaped.encode_utf8(&mut buffer), i + 1);
                 i += 2;
                 // This brace belongs to a class name or code point, and must not be escaped.
-                if matches!(mark, 'p' | 'P' | 'x') && chars.get(i) == Some(&'{') {
+                if matches!(escaped, 'p' | 'P' | 'x') && chars.get(i) == Some(&'{') {
                     emit("{", i);
                     i += 1;
                 }
@@ -226,14 +229,15 @@ fn rewrite_go_syntax(pattern: &str) -> (String, Vec<usize>) {
                     emit("^", i);
                     i += 1;
                 }
-                // The first "]" of a class is a member.
+                // A `]` directly after `[` or `[^` is a literal, and does not close the class.
                 if chars.get(i) == Some(&']') {
                     emit("\\]", i);
                     i += 1;
                 }
                 continue;
             }
-            // Go's classes do not nest.
+            // Character classes do not nest in Go, so a `[` inside a class is a literal, unless it starts a POSIX class
+            // such as `[:alpha:]`.
             ('[', Some(':')) => {
                 let end = (i + 2..chars.len())
                     .find(|e| !chars[*e].is_ascii_alphabetic() && chars[*e] != '^');
@@ -253,7 +257,7 @@ fn rewrite_go_syntax(pattern: &str) -> (String, Vec<usize>) {
                 emit("]", i);
                 class_start = None;
             }
-            // Go has no set operations.
+            // Within a class, Rust reads `&&` and `~~` as set operators, but Go reads them as literals.
             ('&' | '~', _) if class_start.is_some() => {
                 emit("\\", i);
                 emit(c.encode_utf8(&mut buffer), i);

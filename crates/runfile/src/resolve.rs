@@ -2,18 +2,18 @@
 //! `${...}` references, applies defaults, and finds duplicates.
 
 mod clusters;
+mod expand;
 mod mode;
-mod scope;
 mod suite;
 
 use std::collections::BTreeMap;
 
-use multibeam_document::diagnostic::{Code, Sink};
+use multibeam_document::diagnostic::{Code, DiagnosticSink};
 use multibeam_document::render::quote;
 use multibeam_document::yaml::Span;
 
 use crate::bounds::MAX_TARGETS;
-use crate::mention::{MentionedResource, Mentions};
+use crate::mention::{MentionedResource, ResourceMentions};
 use crate::name::{self, TARGET_NAME_RULE};
 use crate::settings::plugins::PluginList;
 use crate::settings::run::{RawRun, RunFile};
@@ -22,33 +22,31 @@ use crate::settings::target::{RawTarget, Target};
 use crate::template::{MatrixRow, Template};
 
 use clusters::ClusterNameRegistry;
-use scope::TemplateExpander;
+use expand::TemplateExpander;
 
 /// The pattern and the reason of each entry of `alsoSkip`, by the name of its target.
 pub(crate) type SkipsByTarget = BTreeMap<String, Vec<[String; 2]>>;
 
-/// Resolves the targets, and collects their [`Mentions`]: the files and directories that they name. The run is usable
-/// only if no error was reported to `sink`.
+/// Resolves the targets, and collects the files and directories that they mention. The run is usable only if no error
+/// was reported to `sink`.
 pub(crate) fn resolve(
     raw: RawRun,
-    sink: &mut Sink<'_>,
-) -> (RunFile, Mentions, PluginList, SkipsByTarget) {
+    sink: &mut DiagnosticSink<'_>,
+) -> (RunFile, ResourceMentions, PluginList, SkipsByTarget) {
     let mut expander = TemplateExpander::new(sink);
     let mut state = ResolveState::default();
     let (mut run, mut plugins) = (raw.run.clone(), raw.plugins.clone());
-    if let Some(written_at) = raw.results_dir_span {
-        state
-            .mentions
-            .add(MentionedResource::Results { path: run.results.dir.clone() }, written_at);
+    if let Some(path_span) = raw.results_dir_span {
+        state.mentions.add(MentionedResource::Results { path: run.results.dir.clone() }, path_span);
     }
-    if let (Some(written_at), Some(path)) = (raw.docker_config_span, &run.images.docker_config) {
-        state.mentions.add(MentionedResource::DockerConfig { path: path.clone() }, written_at);
+    if let (Some(path_span), Some(path)) = (raw.docker_config_span, &run.images.docker_config) {
+        state.mentions.add(MentionedResource::DockerConfig { path: path.clone() }, path_span);
     }
     for target in &raw.targets {
         let suite = target.suite.with_defaults_from(&raw.suite).with_skips(&target.also_skip);
         suite::check_row_independent(&suite, target, &raw, &mut expander);
         let has_valid_references =
-            scope::check_axis_references(&raw, target, &suite, &mut expander);
+            expand::check_axis_references(&raw, target, &suite, &mut expander);
         let Some(rows) = matrix_rows(target, &mut expander).filter(|_| has_valid_references) else {
             continue;
         };
@@ -87,7 +85,7 @@ pub(crate) fn resolve(
 struct ResolveState {
     target_directories: TargetDirectories,
     cluster_names: ClusterNameRegistry,
-    mentions: Mentions,
+    mentions: ResourceMentions,
     skips: SkipsByTarget,
 }
 
@@ -122,7 +120,7 @@ fn resolve_target(
     let raw_suite = suite;
     let mut suite = suite::resolve(suite, row, raw, expander);
     if let (Some(mode), Some(suite)) = (raw.run.mode, &mut suite) {
-        mode.apply(raw_suite, suite, expander);
+        mode.apply_filters(raw_suite, suite, expander);
     }
     if let (Some(span), true, Some(suite)) = (raw.certified_span, raw.run.certified, &suite) {
         suite::warn_if_unfiltered(suite, span, expander);
@@ -151,7 +149,7 @@ fn resolve_target(
         .also_skip
         .iter()
         .map(|skip| [&skip.pattern, &skip.reason].map(|text| expander.expand(text, row, 0)));
-    // As for Ginkgo, an empty pattern is no filter.
+    // Drop empty patterns, which Ginkgo treats as no filter.
     state.skips.insert(name.clone(), skips.filter(|[pattern, _]| !pattern.is_empty()).collect());
     Some(Target { name, dir_name, labels, suite: suite?, clusters, matrix: row.clone() })
 }
@@ -164,6 +162,7 @@ struct TargetDirectories {
 }
 
 impl TargetDirectories {
+    /// Claims a directory for a target, or reports an error if an earlier target already has that directory.
     fn add(
         &mut self,
         template: &Template,
@@ -189,7 +188,8 @@ impl TargetDirectories {
         let hint = if *span != template.span {
             format!("the other one is on line {}", span.start.line)
         } else {
-            let used: Vec<&str> = template.axes().map(|axis| axis.value.as_str()).collect();
+            let used: Vec<&str> =
+                template.referenced_axes().map(|axis| axis.value.as_str()).collect();
             let unused = row.keys().filter(|axis| !used.contains(&axis.as_str()));
             let unused: Vec<String> = unused.map(|axis| format!("${{matrix.{axis}}}")).collect();
             if unused.is_empty() {

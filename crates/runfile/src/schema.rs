@@ -24,7 +24,7 @@ mod tests {
     use multibeam_document::table::{KeyRule, Object, Ty};
     use serde_json::json;
 
-    use crate::settings::RUN;
+    use crate::settings::RUN_SCHEMA;
 
     fn collect_key_rules(object: &'static Object, key_rules: &mut Vec<&'static KeyRule>) {
         let extra = object.extra.iter().inspect(|extra| key_rules.push(&extra.keys));
@@ -42,7 +42,7 @@ mod tests {
     #[test]
     fn patterns_of_keys_accept_the_same_as_their_checks() {
         let mut key_rules = Vec::new();
-        collect_key_rules(&RUN, &mut key_rules);
+        collect_key_rules(&RUN_SCHEMA, &mut key_rules);
         let kinds: std::collections::BTreeSet<&str> =
             key_rules.iter().map(|rule| rule.what).collect();
         assert_eq!(kinds.len(), 3, "{kinds:?}");

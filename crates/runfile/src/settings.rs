@@ -16,22 +16,22 @@ pub(crate) mod spec_timeout;
 pub(crate) mod suite;
 pub(crate) mod target;
 
-pub(crate) use run::RUN;
+pub(crate) use run::RUN_SCHEMA;
 
 use std::str::FromStr;
 
-use multibeam_document::diagnostic::{Code, Sink};
+use multibeam_document::diagnostic::{Code, DiagnosticSink};
 use multibeam_document::render::quote;
-use multibeam_document::table::{Extra, KeyRule, Ty};
+use multibeam_document::table::{KeyRule, Ty, UserDefinedKeys};
 use multibeam_document::yaml::{Node, Spanned};
 
 use crate::template::{ReferenceScope, Template};
 
-pub(crate) static TEXT: Ty = Ty::Text;
-pub(crate) static SCALAR: Ty = Ty::Scalar;
+pub(crate) static TEXT_TY: Ty = Ty::Text;
+pub(crate) static SCALAR_TY: Ty = Ty::Scalar;
 
 /// `key: value` pairs of labels.
-pub(crate) static LABELS: Extra = Extra {
+pub(crate) static LABEL_ENTRIES: UserDefinedKeys = UserDefinedKeys {
     keys: KeyRule {
         what: "a label",
         pattern: "^[A-Za-z0-9][A-Za-z0-9._/-]{0,62}$",
@@ -46,7 +46,7 @@ pub(crate) fn read_template(
     node: &Node,
     key: &str,
     scope: ReferenceScope,
-    sink: &mut Sink<'_>,
+    sink: &mut DiagnosticSink<'_>,
 ) -> Option<Template> {
     let value = node.get(key)?;
     value.string()?;
@@ -57,7 +57,7 @@ pub(crate) fn read_template(
 pub(crate) fn read_template_list(
     node: &Node,
     key: &str,
-    sink: &mut Sink<'_>,
+    sink: &mut DiagnosticSink<'_>,
 ) -> Option<Spanned<Vec<Template>>> {
     let list = node.get(key)?;
     let value = list
@@ -73,7 +73,7 @@ pub(crate) fn read_template_list(
 pub(crate) fn read_template_map(
     node: &Node,
     key: &str,
-    sink: &mut Sink<'_>,
+    sink: &mut DiagnosticSink<'_>,
 ) -> Vec<(Spanned<String>, Template)> {
     let entries = node.get(key).map(Node::entries).unwrap_or_default();
     entries
@@ -96,7 +96,7 @@ pub(crate) fn read_u32(node: &Node, key: &str) -> Option<u32> {
 pub(crate) fn read_rule_match<'a>(
     rule: &'a Node,
     catch_all_key: &str,
-    sink: &mut Sink<'_>,
+    sink: &mut DiagnosticSink<'_>,
 ) -> Option<(&'a Node, &'a str)> {
     let node = rule.get("match")?;
     let pattern = node.string()?;
@@ -112,10 +112,10 @@ pub(crate) fn read_duration_or_size<T: FromStr>(node: &Node, key: &str) -> Optio
     node.get(key)?.string()?.parse().ok()
 }
 
-/// Warns about a number whose text matters: `1.30` without quotes stays 1.30 here, but other YAML readers
-/// make it 1.3.
-pub(crate) fn warn_if_number_needs_quotes(node: &Node, sink: &mut Sink<'_>) {
-    let Some(text) = node.plain().filter(|_| node.is_number()) else {
+/// Warns about an unquoted number whose exact text would not survive being parsed. For example, Multibeam reads `1.30`
+/// as the text "1.30", but other YAML readers turn it into 1.3.
+pub(crate) fn warn_if_number_needs_quotes(node: &Node, sink: &mut DiagnosticSink<'_>) {
+    let Some(text) = node.unquoted_text().filter(|_| node.is_number()) else {
         return;
     };
     let round_trips = text.parse::<f64>().is_ok_and(|n| n.to_string() == text);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_document::diagnostic::{Code, Sink};
+use multibeam_document::diagnostic::{Code, DiagnosticSink};
 use multibeam_document::render::quote;
 use multibeam_document::yaml::{Node, Pos, Span, Spanned};
 
@@ -14,9 +14,9 @@ pub(crate) type MatrixRow = BTreeMap<String, String>;
 pub(crate) enum ReferenceScope {
     /// Outside of targets: no references.
     Run,
-    /// In a target, or in a section that all targets share: the matrix.
+    /// In a target, or in a section that all targets share: `${matrix.AXIS}` is allowed.
     Target,
-    /// In a cluster: the matrix and the index of the cluster.
+    /// In a cluster: `${matrix.AXIS}` and `${cluster.index}` are allowed.
     Cluster,
 }
 
@@ -38,16 +38,16 @@ enum Part {
 }
 
 impl Template {
-    /// Reads a scalar. Returns `None` if it is not a scalar (which the type check reports), or if a
-    /// reference in it cannot be used (which is reported here).
+    /// Parses a YAML scalar. Returns `None` if the node is not a scalar; the type check reports that error. Also
+    /// returns `None`, and reports an error, if a reference is malformed or not allowed in `scope`.
     pub(crate) fn read(
         node: &Node,
         scope: ReferenceScope,
-        sink: &mut Sink<'_>,
+        sink: &mut DiagnosticSink<'_>,
     ) -> Option<Template> {
         let text = node.scalar()?;
         let has_no_references = !text.contains("${");
-        let verbatim = node.verbatim().filter(|_| has_no_references);
+        let verbatim = node.literal_text_start().filter(|_| has_no_references);
         let mut template = Template { span: node.span, verbatim, parts: Vec::new() };
         let mut literal = String::new();
         let mut is_valid = true;
@@ -66,14 +66,14 @@ impl Template {
                 let hint = "write $${ for a literal ${".to_owned();
                 sink.error(
                     Code::BadReference,
-                    node.within(from, 2),
+                    node.substring_span(from, 2),
                     "\"${\" without \"}\"",
                     Some(hint),
                 );
                 return None;
             };
             let reference_text = &rest[offset..=offset + length];
-            let span = node.within(from, reference_text.chars().count());
+            let span = node.substring_span(from, reference_text.chars().count());
             let name = reference_text[2..reference_text.len() - 1].trim();
             match parse_reference(name, span, scope) {
                 Ok(part) => {
@@ -112,7 +112,7 @@ impl Template {
     }
 
     /// The axes that the string refers to.
-    pub(crate) fn axes(&self) -> impl Iterator<Item = &Spanned<String>> {
+    pub(crate) fn referenced_axes(&self) -> impl Iterator<Item = &Spanned<String>> {
         self.parts.iter().filter_map(|part| match part {
             Part::Axis(name) => Some(name),
             Part::Text(_) | Part::ClusterIndex => None,
@@ -149,7 +149,7 @@ impl Template {
     }
 }
 
-/// Reads the name between `${` and `}`. The error is the hint of the diagnostic.
+/// Parses the name between `${` and `}`. On error, returns a hint for the user.
 fn parse_reference(name: &str, span: Span, scope: ReferenceScope) -> Result<Part, &'static str> {
     if let Some(axis) = name.strip_prefix("matrix.").filter(|axis| !axis.is_empty()) {
         return match scope {
@@ -175,7 +175,7 @@ mod tests {
 
     fn read(text: &str, scope: ReferenceScope) -> (Option<Template>, Vec<(usize, usize, String)>) {
         let yaml = format!("'{text}'");
-        let mut sink = Sink::new("t", &yaml);
+        let mut sink = DiagnosticSink::new("t", &yaml);
         let node =
             multibeam_document::yaml::load(&crate::RUN_FILE_FORMAT, &yaml, &mut sink).unwrap();
         let template = Template::read(&node, scope, &mut sink);
@@ -201,10 +201,10 @@ mod tests {
 
     #[test]
     fn mistakes_point_at_the_reference() {
-        let (template, found) = read("ä-${HOME}-${matrix.a", ReferenceScope::Target);
+        let (template, errors) = read("ä-${HOME}-${matrix.a", ReferenceScope::Target);
         assert!(template.is_none());
-        assert_eq!(found[0], (4, 7, "\"${HOME}\" cannot be used here".into()));
-        assert_eq!(found[1].0, 12);
+        assert_eq!(errors[0], (4, 7, "\"${HOME}\" cannot be used here".into()));
+        assert_eq!(errors[1].0, 12);
         assert_eq!(read("${cluster.index}", ReferenceScope::Target).1.len(), 1);
         assert_eq!(read("${matrix.a}", ReferenceScope::Run).1.len(), 1);
         assert_eq!(read("${matrix.}", ReferenceScope::Target).1.len(), 1);

@@ -1,4 +1,4 @@
-//! Run files are read into runs, or their mistakes are reported.
+//! Tests of run file parsing and its error messages.
 
 mod golden;
 mod mentions;

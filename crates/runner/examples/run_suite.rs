@@ -6,9 +6,9 @@ use multibeam_runner::model::event::EventKind;
 use multibeam_runner::{Error, Event, Run};
 
 fn main() -> Result<ExitCode, Box<dyn std::error::Error>> {
-    // Suite processes are watched by copies of this program, which must start before any thread.
-    if let Some(ended) = multibeam_runner::run_as_guard() {
-        return Ok(ended);
+    // Copies of this binary supervise the suite processes. This call must come before any thread starts.
+    if let Some(exit_code) = multibeam_runner::run_as_guard() {
+        return Ok(exit_code);
     }
     let file = std::env::args().nth(1).ok_or("expected a run file")?;
     Ok(tokio::runtime::Runtime::new()?.block_on(run(file))?)

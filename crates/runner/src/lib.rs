@@ -66,7 +66,7 @@ pub use support::{blocking, clock, error, files, location, notice, shown_path};
 pub use compat::look_at_auto;
 pub use error::{Error, ErrorKind};
 pub use location::{Location, Tls};
-pub use multibeam_aggregator::render::{Feed, Piece};
+pub use multibeam_aggregator::render::{ReportFeedItem, SpecReportFeed};
 pub use multibeam_model as model;
 pub use multibeam_probe::Mode as ProbeMode;
 pub use multibeam_results::Conclusion;
@@ -74,11 +74,12 @@ pub use multibeam_runfile::Mode;
 pub use notice::{Notice, Notices};
 pub use report_dir::ReportDir;
 pub use run::{
-    Control, DetachedRun, Event, Handle, InCluster, Outcome, ResolvedRun, Run, run_as_guard, watch,
+    Control, DetachedRun, Event, Handle, InCluster, Outcome, ResolvedRun, Run, run_as_guard,
+    watch_run,
 };
 #[doc(hidden)]
 pub use run::{
-    DRY_RUN_FLAGS, WorkerSetup, await_retries, dry_runs_dir, inspect_environment,
+    DRY_RUN_FLAGS, WorkerSetup, await_retries, dry_runs_dir, estimate_auto_concurrency,
     retry_failures_of_ended_runs,
 };
 pub use run_file::clusters::ClusterSelection;

@@ -1,24 +1,24 @@
 //! Runs a suite. Start with `steps.rs`, which lists the steps of a run in order.
 
 mod adapt;
-mod auto;
+mod auto_concurrency;
+mod builder;
 mod certifiable;
-mod checks;
 pub(crate) mod compat;
-mod confirm;
+mod confirm_failures;
 pub(crate) mod conflicts;
 mod context;
 mod control;
-mod describe;
-mod dry;
-mod follow;
+mod dry_run;
+pub(crate) mod follow;
 mod follow_up;
 mod given_flags;
 mod guard;
 mod handle;
-mod masked;
+mod masked_failures;
 pub(crate) mod options;
 pub(crate) mod outcome;
+mod preflight;
 mod prepare;
 pub(crate) mod request;
 mod rerun;
@@ -32,11 +32,11 @@ mod suite_files;
 mod triage;
 mod worker_setup;
 
-pub use auto::inspect_environment;
+pub use auto_concurrency::estimate_auto_concurrency;
+pub use builder::{InCluster, Run};
 pub use control::Control;
-pub use describe::{InCluster, Run};
-pub use dry::{DRY_RUN_FLAGS, dry_runs_dir};
-pub use follow::watch;
+pub use dry_run::{DRY_RUN_FLAGS, dry_runs_dir};
+pub use follow::watch_run;
 pub use guard::run_as_guard;
 pub use handle::{Event, Handle};
 pub use outcome::{DetachedRun, Outcome};

@@ -21,8 +21,8 @@ const SPECS: usize = 40;
 const HAS_OWN_CACHE: &str = "RUNNER_TESTS_HAVE_OWN_CACHE";
 
 fn main() -> ExitCode {
-    if let Some(ended) = multibeam_runner::run_as_guard() {
-        return ended;
+    if let Some(exit_code) = multibeam_runner::run_as_guard() {
+        return exit_code;
     }
     if std::env::var_os(HAS_OWN_CACHE).is_none() {
         return restart_with_own_cache();
@@ -36,10 +36,10 @@ fn main() -> ExitCode {
     libtest_mimic::run(&arguments, tests).exit_code()
 }
 
-async fn a_run_reports_each_spec_once(folder: &Path) {
-    open_gate(folder, "parallel");
-    open_gate(folder, "serial");
-    let mut run = start(folder);
+async fn a_run_reports_each_spec_once(dir: &Path) {
+    open_gate(dir, "parallel");
+    open_gate(dir, "serial");
+    let mut run = start(dir);
     let mut reported = Vec::new();
     while let Some(spec) = next_finished_spec(&mut run).await {
         assert!(!reported.contains(&spec), "{spec} was reported twice");
@@ -49,32 +49,32 @@ async fn a_run_reports_each_spec_once(folder: &Path) {
     assert_eq!(reported.len(), SPECS);
 }
 
-async fn a_stopped_run_is_resumed(folder: &Path) {
+async fn a_stopped_run_is_resumed(dir: &Path) {
     // The Serial specs wait, so the run cannot end before it is stopped.
-    open_gate(folder, "parallel");
-    let mut run = start(folder);
+    open_gate(dir, "parallel");
+    let mut run = start(dir);
     next_finished_spec(&mut run).await;
     run.control().stop();
     let stopped = run.finish().await.unwrap();
     assert_eq!(stopped.status.verdict, None);
 
-    open_gate(folder, "serial");
-    let resumed = Run::resume(None, false).at(location(folder)).start().finish().await.unwrap();
+    open_gate(dir, "serial");
+    let resumed = Run::resume(None, false).at(location(dir)).start().finish().await.unwrap();
     assert_eq!(resumed.summary.run, stopped.summary.run);
     assert_all_passed(&resumed);
 }
 
-async fn a_missing_run_file_starts_nothing(folder: &Path) {
-    let mut run = Run::from_file(folder.join("missing.yaml")).at(location(folder)).start();
+async fn a_missing_run_file_starts_nothing(dir: &Path) {
+    let mut run = Run::from_file(dir.join("missing.yaml")).at(location(dir)).start();
     assert!(run.next_event().await.is_none());
     let error = run.finish().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Input);
     assert!(error.message().contains("missing.yaml"), "{error}");
-    assert!(!folder.join("results").exists());
+    assert!(!dir.join("results").exists());
 }
 
 /// Starts a run on a cluster without an API server. Its specs wait for [`open_gate`].
-fn start(folder: &Path) -> Handle<Outcome> {
+fn start(dir: &Path) -> Handle<Outcome> {
     let file = json!({
         "apiVersion": "multibeam.dev/v1",
         "kind": "Run",
@@ -82,23 +82,23 @@ fn start(folder: &Path) -> Handle<Outcome> {
         "suite": {
             "binary": suites::shaped(suites::KUBERNETES),
             "focus": [FOCUS],
-            "env": {"SHAPED_SCALE": "2000", "SHAPED_GATE": folder.join("gate")},
+            "env": {"SHAPED_SCALE": "2000", "SHAPED_GATE": dir.join("gate")},
         },
         "defaults": {"processes": 2},
         "targets": [{"name": "t", "clusters": [{"name": "a"}]}],
     });
-    let path = folder.join("run.yaml");
+    let path = dir.join("run.yaml");
     std::fs::write(&path, format!("{file:#}")).unwrap();
-    Run::from_file(path).at(location(folder)).start()
+    Run::from_file(path).at(location(dir)).start()
 }
 
-fn location(folder: &Path) -> Location {
-    Location { results: Some(folder.join("results")), ..Location::default() }
+fn location(dir: &Path) -> Location {
+    Location { results: Some(dir.join("results")), ..Location::default() }
 }
 
-/// Lets the specs of a phase go on: `parallel` or `serial`.
-fn open_gate(folder: &Path, phase: &str) {
-    std::fs::write(folder.join(format!("gate.{phase}")), "").unwrap();
+/// Unblocks the specs of a phase: `parallel` or `serial`.
+fn open_gate(dir: &Path, phase: &str) {
+    std::fs::write(dir.join(format!("gate.{phase}")), "").unwrap();
 }
 
 /// The name of the next spec that gets a result; `None` when the run is over.
@@ -119,16 +119,16 @@ fn assert_all_passed(outcome: &Outcome) {
     assert!(log.contains(&format!("SUCCESS! -- {SPECS} Passed | 0 Failed")), "{log}");
 }
 
-/// A test that gets a runtime and an empty folder.
+/// A test that gets a runtime and an empty directory.
 fn test(name: &str, body: impl AsyncFnOnce(&Path) + Send + 'static) -> Trial {
     Trial::test(name, || {
-        let folder = tempfile::tempdir()?;
-        let bounded = async { tokio::time::timeout(WAIT_TIMEOUT, body(folder.path())).await };
+        let dir = tempfile::tempdir()?;
+        let bounded = async { tokio::time::timeout(WAIT_TIMEOUT, body(dir.path())).await };
         Ok(tokio::runtime::Runtime::new()?.block_on(bounded)?)
     })
 }
 
-/// Runs this program again with an empty cache. A process cannot safely change its own environment.
+/// Runs this binary again with an empty cache. A process cannot safely change its own environment.
 fn restart_with_own_cache() -> ExitCode {
     let cache = tempfile::tempdir().unwrap();
     let mut command = Command::new(std::env::current_exe().unwrap());

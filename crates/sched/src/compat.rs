@@ -3,5 +3,8 @@
 mod methods;
 
 pub(crate) mod root_names {
+    pub use crate::policy::limit::ConcurrencyBounds as Bounds;
+    pub use crate::state::pace::DurationRatios as Paces;
     pub use crate::state::recovered::RecoveredRun as Recovered;
+    pub use crate::{SchedulerConfig as RunShape, SchedulerTarget as TargetShape};
 }

@@ -9,8 +9,8 @@ use multibeam_model::plan::GroupPlan;
 /// The load weights of a target's groups, and which of their durations are guesses.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Hints {
-    /// The load of each group while it runs, for `processes: auto`. An ordinary one has 1, as do those that are not
-    /// listed.
+    /// The relative load that each group puts on its cluster, for `processes: auto`. A typical group has weight 1,
+    /// which is also the default.
     pub weights: BTreeMap<GroupId, f64>,
     /// The groups whose expected duration is a guess. They start early, because they may be long.
     pub guessed: BTreeSet<GroupId>,

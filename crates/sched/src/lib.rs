@@ -5,8 +5,8 @@
 //! *serial share* is its part of the serial groups. An attempt at a group is *sealed* once the ledger, the run's
 //! durable record, has all its reports.
 //!
-//! It is pure. [`Scheduler::handle`] takes the time and one [`Input`] and appends [`Output`]s, and
-//! [`Scheduler::next_deadline`] says when it needs an [`Input::Tick`] at the latest. There is no clock, no I/O,
+//! The scheduler is a pure state machine. [`Scheduler::handle`] takes the time and one [`Input`] and appends
+//! [`Output`]s, and [`Scheduler::next_deadline`] says when the next [`Input::Tick`] is due. There is no clock, no I/O,
 //! no randomness, and no hash map, so the same inputs give the same outputs.
 //!
 //! # State machine
@@ -78,36 +78,37 @@ pub use hints::Hints;
 pub use messages::SchedulerNotice;
 pub use messages::{Input, Order, Output};
 use policy::availability::table::AvailabilityTable;
-pub use policy::limit::Bounds;
-pub use state::pace::Paces;
+pub use policy::limit::ConcurrencyBounds;
+pub use state::pace::DurationRatios;
 #[doc(hidden)]
-pub use state::pool::VISITS;
+pub use state::pool::POOL_VISIT_COUNT;
 pub use state::recovered::{
     RecoveredGroup, RecoveredRun, RecoveredSession, RecoveredTarget, Takeover,
 };
-use state::tallies::Tallies;
+use state::tallies::AttemptTallies;
 pub use view::ProcessView;
 
 pub use crate::compat::root_names::*;
 
 /// The scheduler's configuration, which is fixed for the whole run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RunShape {
+pub struct SchedulerConfig {
     /// The targets, by [`TargetId`].
-    pub targets: Vec<TargetShape>,
+    pub targets: Vec<SchedulerTarget>,
     /// The clusters' names, by [`ClusterId`].
     pub clusters: Vec<String>,
     /// Limits and waiting times.
     pub limits: Limits,
     /// Whether the first failed spec of a target ends that target.
     pub fail_fast: bool,
-    /// Whether every selected spec has to run. Then a suite that skips itself has not passed.
+    /// Whether this is a certification run, in which every selected spec has to run. A suite that skips itself does not
+    /// pass such a run.
     pub certified: bool,
 }
 
-/// One target of a [`RunShape`].
+/// One target of a [`SchedulerConfig`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TargetShape {
+pub struct SchedulerTarget {
     /// The target's name, for messages.
     pub name: String,
     /// The clusters that serve the target.
@@ -125,8 +126,8 @@ pub struct Scheduler {
 impl Scheduler {
     /// The scheduler of a new run, or of one that an earlier coordinator has left behind.
     #[must_use]
-    pub fn new(shape: RunShape, recovered: Option<RecoveredRun>) -> Self {
-        Self { run: state::run::Run::new(shape, recovered.unwrap_or_default()) }
+    pub fn new(config: SchedulerConfig, recovered: Option<RecoveredRun>) -> Self {
+        Self { run: state::run::Run::new(config, recovered.unwrap_or_default()) }
     }
 
     /// Sets the priorities of a target's parallel groups: a group does not start while one with a lower number could
@@ -134,20 +135,21 @@ impl Scheduler {
     #[doc(hidden)]
     pub fn set_priorities(&mut self, target: TargetId, priorities: BTreeMap<GroupId, u32>) {
         if let Some(target) = self.run.unprepared_target_mut(target) {
-            target.pool.priorities = priorities;
+            target.parallel_pool.priorities = priorities;
         }
     }
 
-    /// Sets the Ginkgo container of each parallel group, which orders groups with equal guessed durations
-    /// (`state::pool`). This has no effect after [`Input::TargetPrepared`].
+    /// Sets the Ginkgo container of each parallel group. Groups without a known duration are ordered by the measured
+    /// durations of other groups in their container. This has no effect after [`Input::TargetPrepared`].
     #[doc(hidden)]
     pub fn set_containers(&mut self, target: TargetId, containers: BTreeMap<GroupId, u32>) {
         if let Some(target) = self.run.unprepared_target_mut(target) {
-            target.pool.set_containers(containers);
+            target.parallel_pool.set_containers(containers);
         }
     }
 
-    /// Restores from a recovered run's record the clusters on which a suite has not completed.
+    /// After a takeover or resume, reads from the run's record which clusters have started a suite but not completed
+    /// it.
     #[doc(hidden)]
     pub fn restore_unfinished_suites(&mut self, record: &RunRecord) {
         for (id, target) in &mut self.run.targets {
@@ -160,7 +162,7 @@ impl Scheduler {
     /// clusters. Call this method before [`Input::TargetPrepared`]. From then on, call [`Scheduler::note_skip`],
     /// [`Scheduler::note_attempt_record`], and [`Scheduler::take_notices`].
     #[doc(hidden)]
-    pub fn track_clusters(
+    pub fn enable_cluster_tracking(
         &mut self,
         id: TargetId,
         known_failures: BTreeSet<SpecIndex>,
@@ -169,7 +171,7 @@ impl Scheduler {
         if let Some(target) =
             self.run.unprepared_target_mut(id).filter(|target| target.clusters.len() > 1)
         {
-            target.tallies = Some(Tallies::new(id, known_failures, record));
+            target.tallies = Some(AttemptTallies::new(id, known_failures, record));
             target.availability = AvailabilityTable::new(&target.clusters);
         }
     }
@@ -203,14 +205,16 @@ impl Scheduler {
     #[doc(hidden)]
     #[must_use]
     pub fn is_skip_retry(&self, attempt: AttemptId) -> bool {
-        self.run.group(attempt.target, attempt.group).is_some_and(|group| group.offer.is_some())
+        self.run
+            .group(attempt.target, attempt.group)
+            .is_some_and(|group| group.skip_retry.is_some())
     }
 
     /// Whether the failed suite nodes of a process do not count, because Multibeam interrupted it or restarted the
     /// suite.
     #[doc(hidden)]
     #[must_use]
-    pub fn ignores_node_failures(&self, process: ProcessId) -> bool {
+    pub fn ignores_suite_node_failures(&self, process: ProcessId) -> bool {
         self.run.ignores_node_failures(process)
     }
 
@@ -218,7 +222,7 @@ impl Scheduler {
     #[doc(hidden)]
     pub fn take_notices(&mut self) -> Vec<SchedulerNotice> {
         for (&target, state) in &mut self.run.targets {
-            let ended = state.ended_offers.drain(..);
+            let ended = state.ended_skip_retries.drain(..);
             self.run
                 .notices
                 .extend(ended.map(|group| SchedulerNotice::SkipRetriesEnded { target, group }));
@@ -226,7 +230,8 @@ impl Scheduler {
         std::mem::take(&mut self.run.notices)
     }
 
-    /// Whether a worker shuts down. It then obeys only orders about its teardown.
+    /// Whether a worker is shutting down. Such a worker ignores all orders except those that tear down its suite
+    /// processes.
     #[doc(hidden)]
     #[must_use]
     pub fn is_worker_shutting_down(&self, worker: &WorkerId) -> bool {
@@ -269,14 +274,21 @@ impl Scheduler {
         }
     }
 
-    /// Handles a load sample from a worker with `processes: auto`, and appends the resulting outputs. The sample
-    /// replaces the worker's slots, and from now on its cluster gets as many groups as it can handle.
-    pub fn observe(&mut self, now: Moment, worker: WorkerId, load: Load, out: &mut Vec<Output>) {
+    /// Handles a load sample from a worker with `processes: auto`, and appends the resulting outputs. The sample sets
+    /// how many processes the worker can run. From the first sample on, the cluster's concurrency adapts to its load.
+    #[doc(hidden)]
+    pub fn handle_load_sample(
+        &mut self,
+        now: Moment,
+        worker: WorkerId,
+        load: Load,
+        out: &mut Vec<Output>,
+    ) {
         self.run.handle_load_sample(now, worker, load, out);
     }
 
-    /// Sets how many slots a cluster has once all its workers have joined. Suites get this as their process total, even
-    /// if they start with fewer.
+    /// Sets how many processes a cluster can run once all its workers have joined. Suites get this number as Ginkgo's
+    /// `parallel.total`, even if they start with fewer processes.
     pub fn expect_slots(&mut self, cluster: ClusterId, slots: u32) {
         if let Some(cluster) = self.run.clusters.get_mut(&cluster) {
             cluster.expected_slots = slots;
@@ -291,7 +303,7 @@ impl Scheduler {
     /// When [`Input::Tick`] is due at the latest; `None` if no timer is pending.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Moment> {
-        self.run.passes.due
+        self.run.pass_schedule.due
     }
 
     /// Whether [`Output::RunEnded`] was emitted.
@@ -312,15 +324,15 @@ impl Scheduler {
         self.run.cancelled.is_some()
     }
 
-    /// Defers full passes for up to `events` routine process events or `delay`, or longer if there are many processes.
-    /// For simulations.
+    /// Speeds up simulations: routine process events trigger a full scheduling pass only after `events` of them, or
+    /// after `delay`. With many processes, a pass may be deferred for longer.
     pub fn defer_full_passes(&mut self, events: usize, delay: Duration) {
-        self.run.passes.min_deferral = (events, delay);
+        self.run.pass_schedule.min_deferral = (events, delay);
     }
 
     /// Whether a full pass is deferred until [`Scheduler::next_deadline`] or a later event.
     #[must_use]
     pub fn has_deferred_pass(&self) -> bool {
-        self.run.passes.is_deferred()
+        self.run.pass_schedule.is_deferred()
     }
 }

@@ -10,13 +10,13 @@ use multibeam_model::link::{ProcessEvent, ProcessOrder, SessionFact};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::{
-    AttemptId, Cause, ClusterId, GroupId, LossCause, ProcessId, SessionId, TargetId, WorkerId,
+    AttemptId, ClusterId, GroupId, LossCause, NotRunCause, ProcessId, SessionId, TargetId, WorkerId,
 };
 
 /// An event for the scheduler to handle.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Input {
-    /// A worker has joined. The same id again only changes its slots.
+    /// A worker has joined. Repeating this input for the same worker only updates its `slots`.
     WorkerJoined {
         /// The worker.
         worker: WorkerId,
@@ -38,14 +38,14 @@ pub enum Input {
         /// The worker.
         worker: WorkerId,
     },
-    /// A worker is lost with its processes: its lease and the margin have expired.
+    /// A worker is considered dead, together with its processes, because its lease has expired.
     WorkerLost {
         /// The worker.
         worker: WorkerId,
     },
-    /// The inventory of a worker that may have processes of an earlier coordinator. It must follow the worker's
-    /// [`Input::WorkerJoined`] and precede any event of these processes. Older events must be dropped, because the
-    /// inventory covers them.
+    /// A worker lists the processes that it started for an earlier coordinator, so that this scheduler can adopt them.
+    /// This input must follow the worker's [`Input::WorkerJoined`] and precede any event of these processes. Events
+    /// from before the list was made must be dropped, because the list already reflects them.
     Adopt {
         /// The worker.
         worker: WorkerId,
@@ -60,7 +60,7 @@ pub enum Input {
         /// The target.
         target: TargetId,
         /// Why the target cannot run.
-        cause: Cause,
+        cause: NotRunCause,
         /// The target's verdict is at least this bad.
         verdict: Verdict,
     },
@@ -94,13 +94,13 @@ pub enum Input {
         /// The refused attempts, with the reasons.
         refused: Vec<(AttemptId, Refusal)>,
     },
-    /// The ledger answered a `Lose` or `Return` of each of these attempts, and none was already sealed (fully
-    /// reported).
+    /// The ledger has confirmed the [`Decision::Lose`] or [`Decision::Return`] of each of these attempts.
     EndsTaken {
         /// The attempts.
         attempts: Vec<AttemptId>,
     },
-    /// The ledger answered `AlreadySealed` to a `Lose` or `Return`.
+    /// The ledger ignored a [`Decision::Lose`] or [`Decision::Return`], because all reports of the attempt had already
+    /// arrived.
     LossVoided {
         /// The attempt, which counts after all.
         attempt: AttemptId,
@@ -136,13 +136,13 @@ pub enum Output {
     },
     /// Send an order.
     Send(Order),
-    /// Send a session fact to a worker that runs processes of that session.
+    /// Send a suite setup result, such as that of the before-suite, to a worker that runs processes of the session.
     SendFact {
         /// The worker.
         worker: WorkerId,
         /// The session.
         session: SessionId,
-        /// The fact.
+        /// The setup result.
         fact: SessionFact,
     },
     /// Have a worker delete the resources that a process left in the cluster; [`Input::CleanedUp`] answers this.
@@ -169,10 +169,10 @@ pub enum Output {
     TargetEnded {
         /// The target.
         target: TargetId,
-        /// How the target ended, by its groups.
+        /// The verdict that follows from the results of the target's groups.
         verdict: Verdict,
         /// Why groups were not run, if any were not.
-        cause: Option<Cause>,
+        cause: Option<NotRunCause>,
     },
     /// All targets are over. The caller commits `EndRun`. No output follows.
     RunEnded {
@@ -199,7 +199,8 @@ pub struct Order {
 pub enum SchedulerNotice {
     /// A group with self-skipped specs will not be retried on any further cluster.
     SkipRetriesEnded { target: TargetId, group: GroupId },
-    /// The ledger's format is too old to accept another result of a group with skips.
+    /// A self-skipped group cannot be retried on another cluster, because the ledger's format is too old to store a
+    /// second result.
     SkipRetryRefused,
     /// A cluster is quarantined: it gets only the work that no other can do. The reason is a message for users.
     SetAside { target: TargetId, cluster: ClusterId, reason: String },

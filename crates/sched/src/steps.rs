@@ -40,10 +40,10 @@ use crate::state::process::StopReason;
 use crate::state::run::Run;
 
 impl Run {
-    fn full_pass(&mut self) {
+    fn run_full_pass(&mut self) {
         loop {
-            let output_count = self.out.len();
-            self.passes.changed = false;
+            let output_count = self.outputs.len();
+            self.pass_schedule.changed = false;
             self.start_serial_attempts();
             self.expire_timers();
             self.assign_cleanups();
@@ -60,7 +60,7 @@ impl Run {
             self.recall_serial_groups();
             self.assign_groups();
             self.end_targets();
-            if self.out.len() == output_count && !self.passes.changed {
+            if self.outputs.len() == output_count && !self.pass_schedule.changed {
                 break;
             }
         }
@@ -68,7 +68,7 @@ impl Run {
             self.is_over = true;
             let verdicts = self.targets.values().filter_map(|target| target.ended);
             let verdict = verdicts.max().unwrap_or(Verdict::Passed);
-            self.out.push(Output::RunEnded { verdict });
+            self.outputs.push(Output::RunEnded { verdict });
         }
     }
 
@@ -76,17 +76,18 @@ impl Run {
         self.sessions.keys().copied().collect()
     }
 
-    /// Makes sessions that left the pool of parallel groups take from it again, where needed.
+    /// Lets sessions that had declined further parallel groups accept them again, if their serial groups are done or no
+    /// other session runs parallel groups.
     fn return_to_pool(&mut self) {
         for id in self.sessions_to_return_to_pool() {
-            self.passes.changed = true;
+            self.pass_schedule.changed = true;
             if let Some(session) = self.sessions.get_mut(&id) {
-                session.has_left_pool = false;
+                session.declines_parallel_groups = false;
             }
         }
     }
 
-    /// Recalls serial groups that free clusters should take over.
+    /// Stops a process 1 after its current group if idle clusters should take over some of its serial groups.
     fn recall_serial_groups(&mut self) {
         for target in self.targets.keys().copied().collect::<Vec<_>>() {
             if let Some(process) = self.process_to_recall(target) {

@@ -9,9 +9,9 @@ use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId, TargetId, WorkerI
 
 use crate::Scheduler;
 use crate::policy::limit::usable_cpus;
-use crate::state::pace::Paces;
+use crate::state::pace::DurationRatios;
 use crate::state::process::{Process, RunningAttempt};
-use crate::state::session::{BeforeSuite, Session};
+use crate::state::session::{BeforeSuiteState, Session};
 
 /// A process that has been started and has not ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +36,7 @@ pub struct ProcessView {
     pub queued: Option<AttemptId>,
     /// The running attempt, and its estimated remaining time.
     pub running: Option<(AttemptId, Duration)>,
-    /// The unstarted serial attempts of a process 1 that was told that the others have exited.
+    /// For Ginkgo's process 1 in its serial phase: the serial attempts that have not started. Otherwise `None`.
     pub serial: Option<Vec<AttemptId>>,
     /// Whether the process was told that there are no more groups.
     pub released: bool,
@@ -47,30 +47,37 @@ pub struct ProcessView {
 // === impl Scheduler ===
 
 impl Scheduler {
-    /// All processes as of a moment. `None` while that is not known: after a takeover, until all workers
-    /// have sent their inventories.
+    /// A snapshot of all processes. Returns `None` after a coordinator failover, until all workers have reported the
+    /// state of their processes.
     #[must_use]
     pub fn processes(&self, now: Moment) -> Option<Vec<ProcessView>> {
         let all_processes = || self.run.processes();
-        if self.run.lacks_plans() || all_processes().any(|(_, process)| process.awaits_inventory())
+        if self.run.awaits_target_plans()
+            || all_processes().any(|(_, process)| process.is_unknown_since_failover())
         {
             return None;
         }
-        let mut paces = BTreeMap::new();
+        let mut ratios = BTreeMap::new();
         let views = all_processes().map(|(session, process)| {
-            let paces =
-                paces.entry(session.target).or_insert_with(|| self.paces(session.target, now));
-            Self::view(session, process, paces, now)
+            let ratios = ratios
+                .entry(session.target)
+                .or_insert_with(|| self.duration_ratios(session.target, now));
+            Self::view(session, process, ratios, now)
         });
         Some(views.collect())
     }
 
-    fn view(session: &Session, process: &Process, paces: &Paces, now: Moment) -> ProcessView {
-        // Most late specs are only slowed down by others, so their remaining time is at most a quarter of their elapsed
-        // time. `Run::attempt_time_left` has no such bound, because scheduling must allow for a hang.
+    fn view(
+        session: &Session,
+        process: &Process,
+        ratios: &DurationRatios,
+        now: Moment,
+    ) -> ProcessView {
+        // An overdue spec is assumed to need as long again as it is overdue, but at most a quarter of its elapsed time.
+        // The cap suits forecasts, because most overdue specs are merely slowed down by load rather than hung.
         let time_left = |run: &RunningAttempt| {
-            let elapsed = now.since(run.since);
-            let expected = paces.scale_running(run.expected);
+            let elapsed = now.since(run.started_at);
+            let expected = ratios.scale_running(run.expected);
             let until_hung = run.limit.map_or(Duration::MAX, |limit| limit.saturating_sub(elapsed));
             let overrun = elapsed.saturating_sub(expected).min(elapsed / 4);
             (expected.saturating_sub(elapsed) + overrun).min(until_hung)
@@ -80,13 +87,15 @@ impl Scheduler {
             worker: process.worker.clone(),
             target: session.target,
             cluster: session.cluster,
-            since: process.since,
-            before_suite_done: session.before_suite == BeforeSuite::Done,
+            since: process.started_at,
+            before_suite_done: session.before_suite == BeforeSuiteState::Done,
             asked: process.has_requested_group(),
             wants: process.wants_group(),
-            queued: process.queued(),
-            running: process.running().first().map(|run| (run.attempt, time_left(run))),
-            serial: process.knows_others_ended().then(|| process.waiting_serial().collect()),
+            queued: process.queued_attempt(),
+            running: process.running_attempts().first().map(|run| (run.attempt, time_left(run))),
+            serial: process
+                .was_told_peers_exited()
+                .then(|| process.waiting_serial_attempts().collect()),
             released: process.is_released(),
             stopping: process.stop_order().is_some(),
         }
@@ -100,29 +109,32 @@ impl Scheduler {
     /// How many times longer than expected the groups of a target take.
     #[must_use]
     pub fn pace(&self, target: TargetId) -> f64 {
-        self.run.pace(target)
+        self.run.duration_ratio(target)
     }
 
-    /// How long a target's groups take compared with what was expected, by their length, as of `now`.
+    /// The ratios of actual to expected duration for a target's groups, separately for short and long groups.
     #[must_use]
-    pub fn paces(&self, target: TargetId, now: Moment) -> Paces {
-        let Some(state) = self.run.target(target) else { return Paces::default() };
+    #[doc(hidden)]
+    pub fn duration_ratios(&self, target: TargetId, now: Moment) -> DurationRatios {
+        let Some(state) = self.run.target(target) else { return DurationRatios::default() };
         // Finished groups are biased toward fast ones, so count running groups too, as on time. Skip overdue ones,
         // which may be hung.
         let mut histograms = state.histograms_by_duration.clone();
-        for running in self.run.processes_of(target).flat_map(|(_, process)| process.running()) {
-            if now.since(running.since) <= running.expected {
+        for running in
+            self.run.processes_of(target).flat_map(|(_, process)| process.running_attempts())
+        {
+            if now.since(running.started_at) <= running.expected {
                 histograms.add_group(running.expected, running.expected);
             }
         }
-        histograms.paces()
+        histograms.duration_ratios()
     }
 
     /// The expected time and the weight of each parallel group of a target that waits for a process.
     #[doc(hidden)]
     pub fn backlog(&self, target: TargetId) -> impl Iterator<Item = (Duration, f64)> {
         self.run.target(target).into_iter().flat_map(|state| {
-            state.pool.ranks().map(|rank| (rank.expected.0, state.hints.weight(rank.id)))
+            state.parallel_pool.ranks().map(|rank| (rank.expected.0, state.hints.weight(rank.id)))
         })
     }
 
@@ -131,15 +143,15 @@ impl Scheduler {
     #[must_use]
     pub fn longest_remaining_group_time(&self, target: TargetId, now: Moment) -> Duration {
         let processes =
-            self.run.processes_of(target).filter(|(_, process)| !process.knows_others_ended());
-        let running = processes.flat_map(|(_, process)| process.running());
-        let left = running.map(|group| group.expected.saturating_sub(now.since(group.since)));
-        left.chain(self.run.target(target).map(|state| state.pool.longest_duration()))
+            self.run.processes_of(target).filter(|(_, process)| !process.was_told_peers_exited());
+        let running = processes.flat_map(|(_, process)| process.running_attempts());
+        let left = running.map(|group| group.expected.saturating_sub(now.since(group.started_at)));
+        left.chain(self.run.target(target).map(|state| state.parallel_pool.longest_duration()))
             .max()
             .unwrap_or_default()
     }
 
-    /// Whether the load that `processes: auto` allows on a cluster of a target is nearly used up.
+    /// Whether any cluster of a target is close to its `processes: auto` concurrency limit.
     #[doc(hidden)]
     #[must_use]
     pub fn is_saturated(&self, target: TargetId) -> bool {
@@ -155,11 +167,13 @@ impl Scheduler {
     #[must_use]
     pub fn is_overloaded(&self, id: ClusterId) -> bool {
         let others = self.run.host_neighbors(id).map(|(_, cluster)| cluster);
-        others.chain(self.run.clusters.get(&id)).any(|state| state.limit.overloaded_since.is_some())
+        others
+            .chain(self.run.clusters.get(&id))
+            .any(|state| state.concurrency_limit.overloaded_since.is_some())
     }
 
-    /// How many groups of unknown load run on a cluster per CPU, and at least 1. While such groups run, each process
-    /// that is starting counts as one more.
+    /// Estimates a cluster's CPU contention, as the number of running groups of unknown load per CPU. If there are any
+    /// such groups, starting processes are counted too. The result is at least 1.
     #[doc(hidden)]
     #[must_use]
     pub fn cpu_contention(&self, id: ClusterId) -> f64 {
@@ -169,7 +183,7 @@ impl Scheduler {
         };
         let unknown = run
             .processes_on(id)
-            .flat_map(Process::running)
+            .flat_map(Process::running_attempts)
             .filter_map(|running| run.group(running.attempt.target, running.attempt.group))
             .filter(|group| group.plan.has_limit(BuiltInLimit::UnknownLoad))
             .count();
@@ -181,13 +195,14 @@ impl Scheduler {
         ((unknown + starting) as f64 / usable_cpus(capacity)).max(1.0)
     }
 
-    /// The targets whose plan has not come.
-    pub fn unprepared(&self) -> impl Iterator<Item = TargetId> {
+    /// The unfinished targets whose specs have not been discovered yet.
+    #[doc(hidden)]
+    pub fn unprepared_targets(&self) -> impl Iterator<Item = TargetId> {
         let open = self.run.targets.iter().filter(|(_, target)| target.ended.is_none());
         open.filter(|(_, target)| !target.prepared).map(|(id, _)| *id)
     }
 
-    /// Keeps the limit of each cluster as it is from now on.
+    /// Stops adapting the clusters' concurrency limits.
     pub fn freeze_concurrency(&mut self) {
         self.run.fixed_concurrency = true;
     }
@@ -196,6 +211,6 @@ impl Scheduler {
     pub fn assume_confirmed(&mut self) {
         self.run.unconfirmed_attempts.confirm_all();
         let tallies = self.run.targets.values_mut().flat_map(|target| &mut target.tallies);
-        tallies.for_each(|tallies| tallies.assumes_passes = true);
+        tallies.for_each(|tallies| tallies.assumes_specs_pass = true);
     }
 }

@@ -9,14 +9,14 @@ use std::time::Duration;
 
 use multibeam_aggregator::peers::{PeerConfig, Peers};
 use multibeam_aggregator::services::{
-    Forward, group_server, ledger_server, reports_server, results_server,
+    LeaderForwarder, group_server, ledger_server, reports_server, results_server,
 };
 use multibeam_aggregator::store::{Identity, PeerIdentities};
 use multibeam_aggregator::{
-    Aggregator, Handle, LedgerError, Limits, Member, Membership, NodeId, Setup, Store,
+    Aggregator, BootstrapMode, LedgerError, LedgerHandle, Limits, Member, NodeId, Setup, Store,
     WatchdogSchedule, retention,
 };
-use multibeam_rt::admin::{Latch, Readiness};
+use multibeam_rt::admin::{Readiness, ReadinessLatch};
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::metrics::calls::CallMetrics;
 use multibeam_rt::tasks::TaskGroup;
@@ -29,8 +29,8 @@ use multibeam_runner::{Notices, Tls};
 use tokio::sync::mpsc;
 
 use crate::lifecycle::{
-    Addresses, DAY, ShutdownReason, shut_down, signals, start_admin_server, watch_certificates,
-    with_ipv4_fallback, write_address_file,
+    Addresses, DAY, ShutdownReason, install_signal_handlers, shut_down, start_admin_server,
+    watch_certificates, with_ipv4_fallback, write_address_file,
 };
 
 /// The capacity of the channel that carries events from other members to the ledger's thread.
@@ -46,7 +46,8 @@ pub struct Settings {
     pub addresses: Addresses,
     /// The directory of its ledger.
     pub data: PathBuf,
-    /// The member's number in the group. Without one, it is one more than the number at the end of the host name.
+    /// The member's number in the group. Defaults to the host name's trailing number plus 1, so `aggregator-0` is
+    /// member 1.
     pub node: Option<u64>,
     /// The founding members' numbers and URLs. If empty, this aggregator is the only member.
     pub members: Vec<(u64, String)>,
@@ -62,8 +63,10 @@ pub struct Settings {
     pub tls: Tls,
 }
 
-/// Serves a ledger, alone or as a member of a group, until a signal arrives. If the ledger hangs, a clean shutdown is
-/// impossible: the error is reported, and `abort` is called.
+/// Serves a ledger, alone or as a member of a group, until a signal arrives.
+///
+/// A watchdog checks the ledger's thread on a schedule (`Setup::looks`). If that thread hangs
+/// (`LedgerError::Standstill`), a clean shutdown is impossible: the error is reported, and `abort` is called.
 ///
 /// # Errors
 /// When the aggregator cannot start, or fails while running.
@@ -72,12 +75,12 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
     let (serving, has_leader) = (readiness.latch("serving"), readiness.latch("leader"));
     let metrics = Metrics::new("aggregator", env!("CARGO_PKG_VERSION"));
     let admin = start_admin_server(settings.addresses.admin, &readiness, &metrics)?;
-    let security = connect::security(&settings.tls)?;
+    let security = connect::load_security(&settings.tls)?;
     let (mut incoming, bound_address) =
         listen(with_ipv4_fallback(settings.addresses.listen), &security).await?;
     let node = resolve_node_id(&settings)?;
-    let (membership, address) = membership(&settings, node, bound_address, &security)?;
-    let disk = Store::open(&settings.data).or_fail(ErrorKind::Environment)?;
+    let (membership, address) = initial_membership(&settings, node, bound_address, &security)?;
+    let store = Store::open(&settings.data).or_fail(ErrorKind::Environment)?;
     let tasks = TaskGroup::new();
     let spawner = tasks.spawner();
     let (events_tx, events) = mpsc::channel(PEER_EVENT_CAPACITY);
@@ -86,7 +89,7 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
     let peer_identities = Arc::clone(&config.acquaintances);
     let peers = Peers::new(config, Arc::new(security.clone()), events_tx, spawner.clone());
     let setup = Setup {
-        disk,
+        disk: store,
         identity: Identity { node, group: settings.group },
         membership,
         peers: Some((peers.clone(), events)),
@@ -96,7 +99,7 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
     };
     let ledger = Aggregator::start(setup).or_fail(ErrorKind::Environment)?;
     let client_security = security.clone();
-    let forward = Forward::new(Arc::new(move |address: &str| {
+    let forwarder = LeaderForwarder::new(Arc::new(move |address: &str| {
         client_security.channel(address).map_err(|error| tonic::Status::internal(error.to_string()))
     }));
     metrics.register(|registry| ledger.register(registry));
@@ -113,45 +116,46 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
         .layer(roles::deadlines())
         .layer(roles::aggregator().accept_plaintext(plaintext))
         .layer(ExtractLayer)
-        .add_service(ledger_server(ledger.clone(), Some(forward.clone())))
-        .add_service(group_server(ledger.clone(), Some(forward), peer_identities))
+        .add_service(ledger_server(ledger.clone(), Some(forwarder.clone())))
+        .add_service(group_server(ledger.clone(), Some(forwarder), peer_identities))
         .add_service(results_server(ledger.clone()))
         .add_service(reports_server(ledger.clone()))
         .add_service(peers.server());
     watch_certificates(&security, &spawner, &metrics, &readiness);
-    let connection_closer = incoming.cutter();
-    let server = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
+    let connection_closer = incoming.take_closer();
+    let server = router.serve_with_incoming_shutdown(incoming, spawner.drain_signal().requested());
     spawn_server(&spawner, "aggregator", connection_closer, server);
-    // Install the handlers only now, so that the first signal kills the process if start-up hangs.
-    let mut signals = signals()?;
+    // Install the signal handlers only after start-up. Until now, a signal kills the process, even if start-up hangs.
+    let mut signals = install_signal_handlers()?;
     write_address_file(bound_address, settings.addresses.file.as_deref())?;
     tracing::info!(address = %bound_address, %node, data = %settings.data.display(), "aggregator ready");
-    serving.ready();
-    let cause = tokio::select! {
+    serving.set_ready();
+    let shutdown_reason = tokio::select! {
         signal = signals.recv() => ShutdownReason::Signal(signal),
         stopped = ledger.stopped() => match stopped {
             Ok(()) => ShutdownReason::Finished(Ok(())),
             Err(error) => {
-                let cause = ShutdownReason::failed(&*error, notices);
+                let shutdown_reason = ShutdownReason::failed(&*error, notices);
                 if matches!(*error, LedgerError::Standstill { .. }) {
                     // Do not drain: other threads may be blocked by the one that hangs.
                     abort();
                 }
-                cause
+                shutdown_reason
             }
         },
         panicked = tasks.panicked() => ShutdownReason::failed(&panicked, notices),
     };
     // Shut down the ledger first, so that pending calls get a response and another member becomes leader before this
     // one exits.
-    let ledger_result = match &cause {
+    let ledger_result = match &shutdown_reason {
         ShutdownReason::Signal(_) => {
             let ledger_result = ledger.shutdown().await;
-            ledger_result.map_err(|error| Error::of(ErrorKind::Environment, &*error))
+            ledger_result.map_err(|error| Error::from_error_text(ErrorKind::Environment, &*error))
         }
         ShutdownReason::Finished(_) => Ok(()),
     };
-    let result = combine_results(ledger_result, shut_down(cause, signals, &serving, tasks).await);
+    let result =
+        combine_results(ledger_result, shut_down(shutdown_reason, signals, &serving, tasks).await);
     if let Some(admin) = admin {
         admin.shutdown();
     }
@@ -159,20 +163,20 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
 }
 
 /// Updates the readiness. Without a leader, this member cannot serve requests.
-async fn watch_leader(ledger: Handle, has_leader: Latch) {
+async fn watch_leader(ledger: LedgerHandle, has_leader: ReadinessLatch) {
     loop {
         let status = ledger.status();
         match status.leader {
             Some(_) if ledger.is_disk_nearly_full() => {
-                has_leader.unready("its disk is nearly full")
+                has_leader.set_unready("its disk is nearly full")
             }
-            Some(_) => has_leader.ready(),
-            // This member has stored nothing yet, so report it as waiting instead of unready: restarting other members
-            // cannot lose data.
+            Some(_) => has_leader.set_ready(),
+            // This member's log is empty, so the group is still forming. Report "waiting" instead of "unready", because
+            // there is no data yet that restarting other members could lose.
             None if status.last < status.first && status.term <= 1 => {
                 has_leader.set_waiting("no leader")
             }
-            None => has_leader.unready("no leader"),
+            None => has_leader.set_unready("no leader"),
         }
         tokio::select! {
             () = tokio::time::sleep(LEADER_POLL_INTERVAL) => {}
@@ -198,14 +202,14 @@ fn resolve_node_id(settings: &Settings) -> Result<NodeId, Error> {
 }
 
 /// The initial membership, used if the data directory is empty, and this member's address for its peers.
-fn membership(
+fn initial_membership(
     settings: &Settings,
     node: NodeId,
     bound: SocketAddr,
     security: &Security,
-) -> Result<(Membership, String), Error> {
+) -> Result<(BootstrapMode, String), Error> {
     if settings.join {
-        return Ok((Membership::Joining, settings.address.clone().unwrap_or_default()));
+        return Ok((BootstrapMode::Joining, settings.address.clone().unwrap_or_default()));
     }
     let mut members = BTreeMap::new();
     for (number, address) in settings.members.iter().cloned() {
@@ -221,7 +225,7 @@ fn membership(
     match members.get(&node) {
         Some(this_member) => {
             let address = this_member.address.clone();
-            Ok((Membership::Founding(members), address))
+            Ok((BootstrapMode::Founding(members), address))
         }
         None => {
             let founders: Vec<String> = members.keys().map(ToString::to_string).collect();

@@ -16,13 +16,13 @@ use multibeam_rt::metrics::calls::CallMetrics;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::Security;
 use multibeam_runner::services::served::RunClient;
-use multibeam_runner::services::server::{host_name, listen, spawn_server, url};
+use multibeam_runner::services::server::{host_name, listen, server_url, spawn_server};
 use multibeam_runner::services::{connect, roles};
 use multibeam_runner::{Error, Notices, retry_failures_of_ended_runs};
 
 use crate::lifecycle::{
-    Addresses, ShutdownReason, shut_down, signals, start_admin_server, watch_certificates,
-    with_ipv4_fallback, write_address_file,
+    Addresses, ShutdownReason, install_signal_handlers, shut_down, start_admin_server,
+    watch_certificates, with_ipv4_fallback, write_address_file,
 };
 
 /// The configuration of a coordinator.
@@ -38,9 +38,12 @@ pub struct Settings {
     pub take_over: bool,
 }
 
-/// Runs a coordinator until a signal arrives. While another coordinator is active, this one is a standby.
-/// `start_clients` starts in-process clients, such as the web UI. It receives a connection to the coordinator, and the
-/// URL for external users.
+/// Runs a coordinator until a signal arrives. While another coordinator is active, this one is a standby, and its
+/// readiness check named `office` reports that it is waiting.
+///
+/// The API is served twice: on the network, and in memory for clients in this process. One such client retries the
+/// failed specs of runs that have ended. `start_clients` starts the others, such as the web UI. It receives an
+/// in-memory connection, and the URL for external users.
 ///
 /// # Errors
 /// When the coordinator cannot start, or fails while running.
@@ -56,23 +59,23 @@ pub async fn serve(
     let admin = start_admin_server(settings.addresses.admin, &readiness, &metrics)?;
     let (mut incoming, address) =
         listen(with_ipv4_fallback(settings.addresses.listen), &security).await?;
-    let aggregator = connect::endpoints_by(&settings.aggregator, &security)?;
+    let aggregator = connect::endpoints_with_security(&settings.aggregator, &security)?;
     let tasks = TaskGroup::new();
     watch_certificates(&security, &tasks.spawner(), &metrics, &readiness);
     let host = host_name();
     let name = settings.name.unwrap_or_else(|| format!("{address} on {host}"));
     let spawner = tasks.spawner();
     let hub = Hub::stand_by(aggregator.clone(), name, host.clone(), settings.take_over, &spawner);
-    metrics.register(|registry| hub.register(registry));
-    let (ledger_ready, asked) = (readiness.latch("ledger"), hub.clone());
-    ledger_ready.ready();
+    metrics.register(|registry| hub.register_metrics(registry));
+    let (ledger_ready, ledger_hub) = (readiness.latch("ledger"), hub.clone());
+    ledger_ready.set_ready();
     spawner.spawn_until_drain("ledger watch", async move {
         let mut last_problem: Option<String> = None;
         loop {
-            last_problem = asked.ledger_trouble(last_problem.as_deref()).await;
+            last_problem = ledger_hub.ledger_outage_changed(last_problem.as_deref()).await;
             match &last_problem {
-                Some(problem) => ledger_ready.unready(problem.clone()),
-                None => ledger_ready.ready(),
+                Some(problem) => ledger_ready.set_unready(problem.clone()),
+                None => ledger_ready.set_ready(),
             }
         }
     });
@@ -80,7 +83,7 @@ pub async fn serve(
     spawner.spawn_until_drain("election watch", async move {
         loop {
             match election_hub.role_changed().await {
-                None => active.ready(),
+                None => active.set_ready(),
                 Some(leader) => {
                     active.set_waiting(format!("standby; active coordinator: {leader}"))
                 }
@@ -88,7 +91,7 @@ pub async fn serve(
         }
     });
     let service = CoordinatorService::new(hub.clone(), host);
-    let files = FilesService::temporary(service.clone());
+    let files = FilesService::with_temporary_storage(service.clone());
     let progress = ProgressService::server(service.clone());
     let service = CoordinatorServer::new(service)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
@@ -102,9 +105,10 @@ pub async fn serve(
         .add_service(service.clone())
         .add_service(files.clone())
         .add_service(results.clone());
-    let server = router.serve_with_incoming_shutdown(local_incoming, spawner.drain().requested());
+    let server =
+        router.serve_with_incoming_shutdown(local_incoming, spawner.drain_signal().requested());
     spawn_server(&spawner, "coordinator", (), server);
-    let local_client = RunClient::over(connector.channel().into(), String::new());
+    let local_client = RunClient::from_endpoints(connector.channel().into(), String::new());
     let retry_client = local_client.clone();
     spawner.spawn_until_drain("tries", async move {
         loop {
@@ -112,7 +116,7 @@ pub async fn serve(
                 .await;
         }
     });
-    start_clients(local_client, url(address, &security), &spawner);
+    start_clients(local_client, server_url(address, &security), &spawner);
     let plaintext = matches!(security, Security::Plaintext);
     let call_metrics = metrics.register(CallMetrics::register);
     let router = security
@@ -124,19 +128,19 @@ pub async fn serve(
         .add_service(files)
         .add_service(progress)
         .add_service(results);
-    let connection_closer = incoming.cutter();
-    let server = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
+    let connection_closer = incoming.take_closer();
+    let server = router.serve_with_incoming_shutdown(incoming, spawner.drain_signal().requested());
     spawn_server(&spawner, "coordinator", connection_closer, server);
-    // Install the handlers only now, so that the first signal kills the process if start-up hangs.
-    let mut signals = signals()?;
+    // Install the signal handlers only after start-up. Until now, a signal kills the process, even if start-up hangs.
+    let mut signals = install_signal_handlers()?;
     write_address_file(address, settings.addresses.file.as_deref())?;
     tracing::info!(%address, "coordinator ready");
-    serving.ready();
-    let cause = tokio::select! {
-        asked = signals.recv() => ShutdownReason::Signal(asked),
+    serving.set_ready();
+    let shutdown_reason = tokio::select! {
+        signal = signals.recv() => ShutdownReason::Signal(signal),
         panicked = tasks.panicked() => ShutdownReason::failed(&panicked, notices),
     };
-    let result = shut_down(cause, signals, &serving, tasks).await;
+    let result = shut_down(shutdown_reason, signals, &serving, tasks).await;
     if let Some(admin) = admin {
         admin.shutdown();
     }

@@ -12,6 +12,8 @@ use multibeam_runner::services::connect;
 use multibeam_runner::{Error, Notices, Tls};
 use tonic::{Response, Status};
 
+pub use crate::compat::group_names::*;
+
 /// How long to wait for a leader before a change fails.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -26,11 +28,11 @@ const POLLS_BEFORE_HINT: u32 = 20;
 
 /// A group of aggregators.
 #[derive(Debug)]
-pub struct Group(GroupClient<Endpoints>);
+pub struct AggregatorGroup(GroupClient<Endpoints>);
 
-// === impl Group ===
+// === impl AggregatorGroup ===
 
-impl Group {
+impl AggregatorGroup {
     /// The group that has members at these URLs.
     ///
     /// # Errors
@@ -51,7 +53,8 @@ impl Group {
     ///
     /// # Errors
     /// When no member answers.
-    pub async fn known_members(&self) -> Result<ListMembersResponse, Error> {
+    #[doc(hidden)]
+    pub async fn possibly_stale_members(&self) -> Result<ListMembersResponse, Error> {
         let response = retry_with_timeout(STATUS_TIMEOUT, || self.list_members(true)).await?;
         response.ok_or_else(|| timeout_error("aggregator", STATUS_TIMEOUT))
     }
@@ -72,7 +75,7 @@ impl Group {
     /// Removes a member permanently. `force` allows it when fewer than a majority of the others are alive.
     ///
     /// # Errors
-    /// As for [`Group::add`].
+    /// As for [`AggregatorGroup::add`].
     pub async fn remove(&self, node: u64, force: bool) -> Result<(), Error> {
         call_leader(|| {
             let mut client = self.0.clone();
@@ -86,7 +89,8 @@ impl Group {
     ///
     /// # Errors
     /// When the member is removed in the meantime, or the group has no leader.
-    pub async fn until_it_votes(&self, node: u64, notices: &Notices) -> Result<(), Error> {
+    #[doc(hidden)]
+    pub async fn wait_until_voter(&self, node: u64, notices: &Notices) -> Result<(), Error> {
         let (mut last_matched, mut unanswered_polls) = (None, 0);
         loop {
             let list = call_leader(|| self.list_members(false)).await?;
@@ -102,7 +106,8 @@ impl Group {
                 notices
                     .info(format_args!("member {node} has {matched} of {} entries", list.commit));
             }
-            // While a member receives a large snapshot, it has no entries, but it is alive.
+            // Check liveness instead of progress: a member that is receiving a large snapshot gains no entries for a
+            // long time.
             unanswered_polls = if member.alive() { 0 } else { unanswered_polls + 1 };
             if unanswered_polls == POLLS_BEFORE_HINT {
                 let waited = (POLL_INTERVAL * POLLS_BEFORE_HINT).as_secs();
@@ -131,7 +136,7 @@ impl Group {
 
 /// The error when a group has no leader.
 #[must_use]
-pub fn no_leader() -> Error {
+pub fn no_leader_error() -> Error {
     timeout_error("leader", STATUS_TIMEOUT)
 }
 
@@ -153,7 +158,7 @@ where
         .ok_or_else(|| timeout_error("leader", CHANGE_TIMEOUT))
 }
 
-/// Calls one member after the other; `None` if none answers in time.
+/// Retries `call`, trying the members in turn. Returns `None` if no member answers within `timeout`.
 async fn retry_with_timeout<T, F>(
     timeout: Duration,
     call: impl FnMut() -> F,

@@ -2,10 +2,13 @@
 //! shutdown on a signal. See docs/operations.md.
 
 pub mod aggregator;
+mod compat;
 pub mod coordinator;
 pub mod group;
 mod lifecycle;
 mod pod_worker;
 pub mod worker;
 
-pub use lifecycle::{Addresses, signals};
+pub use lifecycle::{Addresses, install_signal_handlers};
+
+pub use crate::compat::root_names::*;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use multibeam_files::AtomicFile;
-use multibeam_rt::admin::{Admin, Latch, Readiness};
+use multibeam_rt::admin::{AdminServer, Readiness, ReadinessLatch};
 use multibeam_rt::drain::{ShutdownSignal, Signals, drain};
 use multibeam_rt::limits;
 use multibeam_rt::metrics::Metrics;
@@ -39,7 +39,7 @@ pub(crate) fn with_ipv4_fallback(address: SocketAddr) -> SocketAddr {
 /// Writes the service's address to a file. The write is atomic, because scripts wait for the file to appear.
 pub(crate) fn write_address_file(address: SocketAddr, file: Option<&Path>) -> Result<(), Error> {
     let Some(file) = file else { return Ok(()) };
-    let write_result = AtomicFile::unique(file).write(format!("{address}\n"));
+    let write_result = AtomicFile::with_unique_temp(file).write(format!("{address}\n"));
     write_result.map_err(|error| write_error(file, error))
 }
 
@@ -52,7 +52,7 @@ pub(crate) fn watch_certificates(
     readiness: &Readiness,
 ) {
     if let Some(credentials) = security.credentials() {
-        credentials.keep_fresh(spawner);
+        credentials.spawn_reloader(spawner);
         credentials.watch_expiry(spawner, readiness.latch("certificate"), SystemTime::now);
         metrics.register(|registry| credentials.register(registry));
     }
@@ -66,9 +66,10 @@ pub(crate) fn start_admin_server(
     address: Option<SocketAddr>,
     readiness: &Readiness,
     metrics: &Metrics,
-) -> Result<Option<Admin>, Error> {
-    let start =
-        |address| Admin::start(with_ipv4_fallback(address), readiness.clone(), metrics.clone());
+) -> Result<Option<AdminServer>, Error> {
+    let start = |address| {
+        AdminServer::start(with_ipv4_fallback(address), readiness.clone(), metrics.clone())
+    };
     address.map(start).transpose().or_fail(ErrorKind::Environment)
 }
 
@@ -76,7 +77,7 @@ pub(crate) fn start_admin_server(
 ///
 /// # Errors
 /// When the handlers cannot be installed.
-pub fn signals() -> Result<Signals, Error> {
+pub fn install_signal_handlers() -> Result<Signals, Error> {
     Signals::new().map_err(|error| Error::environment("cannot wait for signals").caused_by(error))
 }
 
@@ -93,7 +94,9 @@ pub(crate) enum ShutdownReason {
 impl ShutdownReason {
     /// The service has failed. The error is reported now, before the log lines of the shutdown.
     pub(crate) fn failed(error: &dyn std::error::Error, notices: &Notices) -> Self {
-        Self::Finished(Err(notices.announce(Error::of(ErrorKind::Environment, error))))
+        Self::Finished(Err(
+            notices.announce_error(Error::from_error_text(ErrorKind::Environment, error))
+        ))
     }
 }
 
@@ -104,7 +107,7 @@ impl ShutdownReason {
 pub(crate) async fn shut_down(
     cause: ShutdownReason,
     mut signals: Signals,
-    serving: &Latch,
+    serving: &ReadinessLatch,
     tasks: TaskGroup,
 ) -> Result<(), Error> {
     match cause {

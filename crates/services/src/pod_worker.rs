@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use multibeam_kubernetes::pods::OwnPod;
-use multibeam_kubernetes::{Access, Cluster, Timeouts};
+use multibeam_kubernetes::pods::CurrentPod;
+use multibeam_kubernetes::{Cluster, ClusterAccess, Timeouts};
 use multibeam_rt::reverse::ReverseListener;
 use multibeam_rt::tasks::Spawner;
 use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -22,7 +22,8 @@ pub(crate) async fn listen(port: u16, spawner: &Spawner) -> Result<ReverseListen
     Ok(listener)
 }
 
-/// The worker's pod, if it is in a temporary namespace that is deleted after the run.
+/// A handle to this worker's pod, from `--pod NAMESPACE/NAME`. That flag is given only if the pod is in a temporary
+/// namespace, which is deleted after the run.
 ///
 /// # Errors
 /// When its name or its credentials cannot be used.
@@ -30,30 +31,32 @@ pub(crate) async fn own_pod(
     pod: Option<&str>,
     cluster: &str,
     kubeconfig: Option<&Path>,
-) -> Result<Option<OwnPod>, Error> {
+) -> Result<Option<CurrentPod>, Error> {
     let Some(pod) = pod else { return Ok(None) };
     let Some((namespace, name)) = pod.split_once('/') else {
         return Err(Error::input(format!("--pod is `{pod}`, expected NAMESPACE/NAME")));
     };
-    let access = Access {
+    let access = ClusterAccess {
         cluster: cluster.to_owned(),
         kubeconfig: kubeconfig.map(Path::to_owned),
         context: None,
     };
     let cluster =
         Cluster::open(&access, Timeouts::default()).await.or_fail(ErrorKind::Environment)?;
-    Ok(Some(OwnPod::new(cluster, namespace, name)))
+    Ok(Some(CurrentPod::new(cluster, namespace, name)))
 }
 
-/// Waits until no client has been connected for `idle_timeout`. In a run's temporary namespace, also waits until the
-/// other workers are unused, because an exiting pod could disturb their specs.
+/// Waits until no client has been connected for `idle_timeout`.
+///
+/// With `pod`, this then marks the pod as abandoned, and keeps waiting until all workers in the namespace are, because
+/// an exiting pod could disturb their specs. The last worker deletes the namespace. A new connection removes the mark.
 pub(crate) async fn wait_until_abandoned(
     listener: ReverseListener,
     idle_timeout: Duration,
-    pod: Option<OwnPod>,
+    pod: Option<CurrentPod>,
 ) {
     loop {
-        listener.abandoned(idle_timeout).await;
+        listener.wait_until_idle_for(idle_timeout).await;
         tracing::warn!(patience = ?idle_timeout, "no client has connected within the time limit");
         let Some(pod) = &pod else { return };
         loop {
@@ -62,11 +65,11 @@ pub(crate) async fn wait_until_abandoned(
                 Ok(false) => tracing::info!("other workers are still needed"),
                 Err(error) => tracing::warn!(%error, "cannot remove the namespace of this run"),
             }
-            if tokio::time::timeout(idle_timeout, listener.arrival()).await.is_ok() {
+            if tokio::time::timeout(idle_timeout, listener.wait_for_connection()).await.is_ok() {
                 break;
             }
         }
-        if let Err(error) = pod.stay().await {
+        if let Err(error) = pod.unmark_abandoned().await {
             tracing::warn!(%error, "cannot mark this worker as in use again");
         }
     }

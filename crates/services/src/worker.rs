@@ -27,7 +27,7 @@ use multibeam_worker::retention::OutputRetention;
 use multibeam_worker::suite::process::GuardProgram;
 use tokio::sync::watch;
 
-use crate::lifecycle::{DAY, signals, start_admin_server, watch_certificates};
+use crate::lifecycle::{DAY, install_signal_handlers, start_admin_server, watch_certificates};
 use crate::pod_worker::{listen, own_pod, wait_until_abandoned};
 
 /// How often a worker checks that its suite binary exists.
@@ -61,9 +61,10 @@ pub struct Settings {
     pub aggregator: Vec<String>,
     /// A loopback port on which to wait for a run to connect, instead of dialling coordinators and aggregators.
     pub accept: Option<u16>,
-    /// How long the worker waits for a connection at `accept`.
+    /// With `accept`: the worker exits after this long without a connection.
     pub patience: Duration,
-    /// The worker's pod as `NAMESPACE/NAME`, if that namespace is to be deleted when no run connects any more.
+    /// The worker's pod as `NAMESPACE/NAME`. If set, the namespace is deleted once all its workers have been without a
+    /// connection for `patience`.
     pub pod: Option<String>,
     /// The address for `/live`, `/ready`, and `/metrics`.
     pub admin: Option<SocketAddr>,
@@ -80,7 +81,7 @@ pub async fn serve(settings: Settings, notices: &Notices) -> Result<(), Error> {
     serve_with_registry(settings, None, notices).await
 }
 
-/// Like [`serve`], with a mirror of Kubernetes' images, or an archive or directory with suites.
+/// Like [`serve`], but gets suites from `registry`: a mirror of Kubernetes' images, an image archive, or a directory.
 ///
 /// # Errors
 /// As for [`serve`].
@@ -108,29 +109,29 @@ pub async fn serve_with_registry(
         // heartbeats do not queue behind reports.
         Some(listener) => (listener.endpoints(), listener.endpoints()),
         None => {
-            let security = connect::security(&settings.tls)?;
+            let security = connect::load_security(&settings.tls)?;
             watch_certificates(&security, &tasks.spawner(), &metrics, &readiness);
-            let servers = |urls: &[String]| connect::endpoints_by(urls, &security);
-            (servers(&settings.coordinator)?, servers(&settings.aggregator)?)
+            let connect_to = |urls: &[String]| connect::endpoints_with_security(urls, &security);
+            (connect_to(&settings.coordinator)?, connect_to(&settings.aggregator)?)
         }
     };
-    let guard = GuardProgram::this_program().or_fail(ErrorKind::Environment)?;
+    let process_supervisor = GuardProgram::current_exe().or_fail(ErrorKind::Environment)?;
     let limits = HostLimits::of_this_host();
     let host = host_name();
     let data_dir = settings.data.clone();
     let data_dir = data_dir.unwrap_or_else(|| format!("worker-{}", settings.cluster).into());
     let _lock = lock_data_dir(&data_dir)?;
     let kubeconfig = match &settings.service_account {
-        Some(files) => {
+        Some(token_dir) => {
             let variable = |name: &str| std::env::var(name).ok();
-            Some(write_kubeconfig(files, &data_dir, variable).or_fail(ErrorKind::Input)?)
+            Some(write_kubeconfig(token_dir, &data_dir, variable).or_fail(ErrorKind::Input)?)
         }
         None => settings.kubeconfig.clone(),
     };
     let worker_metrics = WorkerMetrics::default();
     metrics.register(|registry| worker_metrics.register(registry, data_dir.clone()));
     let (stop_count, stop_requests) = watch::channel(0);
-    count_signals(signals()?, stop_count.clone(), &tasks.spawner());
+    count_signals(install_signal_handlers()?, stop_count.clone(), &tasks.spawner());
     if let Some(listener) = listener {
         let pod =
             own_pod(settings.pod.as_deref(), &settings.cluster, kubeconfig.as_deref()).await?;
@@ -145,7 +146,7 @@ pub async fn serve_with_registry(
         bytes: (settings.keep_gib > 0).then(|| u64::from(settings.keep_gib) << 30),
     };
     watch_readiness(&readiness, &worker_metrics, settings.suite.clone(), &tasks.spawner());
-    serving.ready();
+    serving.set_ready();
     let config = |start_number| AgentConfig {
         worker: WorkerId(format!(
             "{}-{host}-{}-{start_number}",
@@ -160,7 +161,7 @@ pub async fn serve_with_registry(
         data: std::path::absolute(&data_dir).unwrap_or_else(|_| data_dir.clone()),
         keep: retention,
         cache: cache::directory(notices),
-        guard: guard.clone(),
+        guard: process_supervisor.clone(),
         limits: limits.clone(),
         host: host.clone(),
         probing: ReadinessCheckConfig::from_environment(),
@@ -174,7 +175,7 @@ pub async fn serve_with_registry(
     let result =
         serve_with_setup(config, setup, coordinator, aggregator, shutdown, force_shutdown).await;
     result.or_fail(ErrorKind::Input)?;
-    serving.unready("shutting down");
+    serving.set_unready("shutting down");
     let shutdown_result = tasks.shutdown(limits::DRAIN_GRACE).await;
     if let Some(admin) = admin {
         admin.shutdown();
@@ -208,14 +209,16 @@ fn watch_readiness(
     suite: Option<PathBuf>,
     spawner: &Spawner,
 ) {
-    let (latch, mut coordinator) = (readiness.latch("coordinator"), metrics.coordinator());
+    let (latch, mut coordinator) = (readiness.latch("coordinator"), metrics.watch_coordinator());
     spawner.spawn_until_drain("coordinator watch", async move {
         loop {
             match &*coordinator.borrow_and_update() {
-                CoordinatorConnection::Unknown => latch.unready("no coordinator has answered yet"),
-                CoordinatorConnection::Known => latch.ready(),
+                CoordinatorConnection::Unknown => {
+                    latch.set_unready("no coordinator has answered yet")
+                }
+                CoordinatorConnection::Known => latch.set_ready(),
                 CoordinatorConnection::Away(reason) => {
-                    latch.unready(format!("no coordinator: {reason}"))
+                    latch.set_unready(format!("no coordinator: {reason}"))
                 }
             }
             if coordinator.changed().await.is_err() {
@@ -228,15 +231,15 @@ fn watch_readiness(
     spawner.spawn_until_drain("suite watch", async move {
         loop {
             match check_binary(&suite) {
-                Ok(()) => latch.ready(),
-                Err(reason) => latch.unready(reason),
+                Ok(()) => latch.set_ready(),
+                Err(reason) => latch.set_unready(reason),
             }
             tokio::time::sleep(SUITE_POLL_INTERVAL).await;
         }
     });
 }
 
-/// Counts shutdown signals.
+/// Counts shutdown signals in `count`. The first starts a graceful shutdown, and the second forces it.
 fn count_signals(mut signals: Signals, count: watch::Sender<u32>, spawner: &Spawner) {
     spawner.spawn_until_drain("signals", async move {
         let mut debounce = SignalDebouncer::default();

@@ -11,7 +11,7 @@ use libtest_mimic::{Arguments, Trial};
 use multibeam_fixtures::{WAIT_TIMEOUT, loopback, wait_for};
 use multibeam_rt::tls::Security;
 use multibeam_runner::{Error, Notices, Tls};
-use multibeam_services::group::Group;
+use multibeam_services::group::AggregatorGroup;
 use multibeam_services::{Addresses, aggregator, coordinator, worker};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -39,11 +39,11 @@ fn main() -> ExitCode {
 
 fn services_start_in_any_order_and_stop(host: &Host) {
     let mut worker = host.start("worker");
-    worker.wait_for_page("/ready", "no coordinator");
+    worker.wait_for_response("/ready", "no coordinator");
     let mut services = [worker, host.start("coordinator"), host.start("aggregator")];
     for service in services.iter_mut().rev() {
         service.wait_until_ready();
-        service.wait_for_page("/metrics", "multibeam_");
+        service.wait_for_response("/metrics", "multibeam_");
     }
     services.into_iter().for_each(Service::stop);
 }
@@ -56,7 +56,7 @@ fn a_killed_aggregator_leads_again(host: &Host) {
     let mut aggregator = host.start("aggregator");
     aggregator.wait_until_ready();
     let urls = urls(&host.address, AGGREGATOR_PORT);
-    let members = async { Group::at(&urls, &plaintext())?.members().await };
+    let members = async { AggregatorGroup::at(&urls, &plaintext())?.members().await };
     let listed = Runtime::new().unwrap().block_on(members).unwrap().expect("a leader answers");
     let members = listed.members.iter().map(|member| (member.node, member.votes));
     assert_eq!(Vec::from_iter(members), [(1, true)]);
@@ -65,7 +65,7 @@ fn a_killed_aggregator_leads_again(host: &Host) {
 
 fn two_workers_cannot_share_a_directory(host: &Host) {
     let mut first = host.start("worker");
-    first.wait_for_page("/ready", "no coordinator");
+    first.wait_for_response("/ready", "no coordinator");
     let second = host.command("worker", "127.0.0.1:0").output().unwrap();
     assert!(!second.status.success());
     let stderr = String::from_utf8_lossy(&second.stderr);
@@ -75,7 +75,7 @@ fn two_workers_cannot_share_a_directory(host: &Host) {
 /// A test that gets a host of its own.
 fn test(name: &str, body: fn(&Host)) -> Trial {
     Trial::test(name, move || {
-        body(&Host { address: loopback(), folder: tempfile::tempdir()? });
+        body(&Host { address: loopback(), dir: tempfile::tempdir()? });
         Ok(())
     })
 }
@@ -83,7 +83,7 @@ fn test(name: &str, body: fn(&Host)) -> Trial {
 /// The loopback address and the working directory that the services of one test share.
 struct Host {
     address: String,
-    folder: TempDir,
+    dir: TempDir,
 }
 
 impl Host {
@@ -94,8 +94,8 @@ impl Host {
 
     fn command(&self, role: &str, admin: &str) -> Command {
         let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args(["serve", role, &self.address, admin]).current_dir(&self.folder);
-        command.env("XDG_CACHE_HOME", self.folder.path());
+        command.args(["serve", role, &self.address, admin]).current_dir(&self.dir);
+        command.env("XDG_CACHE_HOME", self.dir.path());
         command
     }
 }
@@ -104,24 +104,24 @@ impl Host {
 struct Service {
     role: &'static str,
     process: Child,
-    /// The address of its pages for operators.
+    /// The address of the admin endpoints.
     admin: String,
 }
 
 impl Service {
     fn wait_until_ready(&mut self) {
-        self.wait_for_page("/ready", "HTTP/1.0 200");
+        self.wait_for_response("/ready", "HTTP/1.0 200");
     }
 
-    /// Waits until the answer for a page contains a text, in its head or its body.
-    fn wait_for_page(&mut self, path: &str, text: &str) {
+    /// Polls an admin endpoint until the response's head or body contains `text`.
+    fn wait_for_response(&mut self, path: &str, text: &str) {
         wait_for(&format!("{text:?} in {path} of the {}", self.role), || {
             assert_eq!(self.process.try_wait().unwrap(), None, "the {} has ended", self.role);
             let mut stream = TcpStream::connect(&self.admin).ok()?;
             stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes()).ok()?;
-            let mut answer = String::new();
-            stream.read_to_string(&mut answer).ok()?;
-            answer.contains(text).then_some(())
+            let mut response = String::new();
+            stream.read_to_string(&mut response).ok()?;
+            response.contains(text).then_some(())
         });
     }
 

@@ -1,18 +1,24 @@
 //! Assigns work to shards so that the slowest shard finishes as early as possible.
 //!
-//! A shard takes as long as its busiest process, plus its serial specs. That favors grouping long parallel specs, away
-//! from long serial ones. However, a job with fewer processes than assumed does best if all shards have equal total
-//! work. The algorithm therefore finds the earliest deadline it can meet, and keeps the totals as even as that deadline
-//! allows.
+//! A shard's duration is the time of its busiest process, plus the time of its serial specs. Two goals compete. To
+//! minimize that duration, long parallel specs should share a shard, where they overlap, and long serial specs should
+//! go elsewhere. But a CI job may have fewer processes than assumed, and then it is best if all shards have the same
+//! total work.
+//!
+//! So the algorithm searches for the earliest deadline that all shards can meet, and within that deadline keeps their
+//! totals as even as it can.
 //!
 //! All numbers are integers: every machine has to come to the same result.
 
 use std::cmp::Reverse;
 
+pub use crate::compat::balance_names::*;
+
 /// How many processes a job is assumed to have. Its real number may depend on its machine.
 pub const PROCESSES: usize = 8;
 
-/// How strongly to prefer grouping long parallel specs over even totals. The weights are tried in this order.
+/// The weights that [`assign`] is tried with, in order. With 0 it only evens out the shards' totals. Higher weights
+/// increasingly favor putting long parallel specs together.
 const WEIGHTS: [u64; 8] = [0, 1, 2, 4, 6, 8, 16, 64];
 
 /// Specs that stay in one shard. Times are in milliseconds.
@@ -30,18 +36,19 @@ struct Load {
     /// The busy time of each process, in ascending order.
     processes: [u64; PROCESSES],
     serial: u64,
-    sum: u64,
+    total_work: u64,
 }
 
-/// The index of a shard for each piece of work.
+/// Returns the index of the assigned shard for each piece of work. The deadline starts just above a lower bound, and
+/// grows by 2% until an assignment meets it.
 #[must_use]
-pub fn balance(work: &[Work], shard_count: usize) -> Vec<usize> {
+pub fn assign_to_shards(work: &[Work], shard_count: usize) -> Vec<usize> {
     let shard_count = shard_count.max(1);
     let mut order: Vec<usize> = (0..work.len()).collect();
-    order.sort_by_key(|&index| Reverse(work[index].sum()));
+    order.sort_by_key(|&index| Reverse(work[index].total()));
     let parallel: u64 = work.iter().map(|group| group.parallel).sum();
     let serial: u64 = work.iter().map(|group| group.serial).sum();
-    let longest = work.iter().map(|group| group.sum()).max().unwrap_or_default();
+    let longest = work.iter().map(|group| group.total()).max().unwrap_or_default();
     let lower_bound = longest.max((parallel / PROCESSES as u64 + serial) / shard_count as u64);
     let mut deadline = lower_bound + lower_bound / 50;
     loop {
@@ -55,7 +62,8 @@ pub fn balance(work: &[Work], shard_count: usize) -> Vec<usize> {
     }
 }
 
-/// Assigns the work greedily in `order`; `None` if a shard would miss the `deadline`.
+/// Assigns the work greedily in `order`. Each piece goes to the shard with the lowest cost: the shard's total work so
+/// far, plus `weight` times the delay of the piece. Returns `None` if a piece fits in no shard within `deadline`.
 fn assign(
     work: &[Work],
     order: &[usize],
@@ -70,28 +78,29 @@ fn assign(
         let costs = loads.iter().enumerate().filter_map(|(shard, load)| {
             let parallel_time_before = load.processes[PROCESSES - 1];
             let parallel_time_after = parallel_time_before.max(load.processes[0] + next.parallel);
-            // Serial specs wait for the whole parallel phase, and parallel ones may make it longer.
+            // For serial work, the delay is the whole parallel phase that it must wait for. For parallel work, it is
+            // how much longer that phase becomes.
             let delay = if next.serial > 0 {
                 parallel_time_after
             } else {
                 parallel_time_after - parallel_time_before
             };
             (parallel_time_after + load.serial + next.serial <= deadline)
-                .then_some((load.sum + weight * delay, shard))
+                .then_some((load.total_work + weight * delay, shard))
         });
         let (_, shard) = costs.min()?;
         let load = &mut loads[shard];
         load.processes[0] += next.parallel;
         load.processes.sort_unstable();
         load.serial += next.serial;
-        load.sum += next.sum();
+        load.total_work += next.total();
         assignment[index] = shard;
     }
     Some(assignment)
 }
 
 impl Work {
-    fn sum(self) -> u64 {
+    fn total(self) -> u64 {
         self.parallel + self.serial
     }
 }
@@ -103,13 +112,13 @@ mod tests {
     #[test]
     fn few_long_specs_are_spread_although_one_shard_has_processes_for_all() {
         let work = [600, 500, 400, 300, 200, 100].map(|parallel| Work { parallel, serial: 0 });
-        assert_eq!(balance(&work, 3), [0, 1, 2, 2, 1, 0]);
+        assert_eq!(assign_to_shards(&work, 3), [0, 1, 2, 2, 1, 0]);
     }
 
     #[test]
     fn long_parallel_specs_keep_away_from_serial_ones() {
         let (parallel, serial) =
             (Work { parallel: 300, serial: 0 }, Work { parallel: 0, serial: 150 });
-        assert_eq!(balance(&[parallel, parallel, serial, serial], 2), [0, 0, 1, 1]);
+        assert_eq!(assign_to_shards(&[parallel, parallel, serial, serial], 2), [0, 0, 1, 1]);
     }
 }

@@ -26,10 +26,12 @@ pub struct CommandRecord {
     /// Failures that happened outside the command's runs.
     pub failures: Vec<String>,
     /// Whether each of the command's runs passed, by run id.
-    pub runs: BTreeMap<String, bool>,
+    #[serde(rename = "runs")]
+    pub passed_by_run: BTreeMap<String, bool>,
     /// The SHA-256 of the coverage profile, if it is stored next to the record because the command has no run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub profile: Option<String>,
+    #[serde(rename = "profile")]
+    pub coverage_profile_sha256: Option<String>,
 }
 
 /// A command record, and where `multibeam merge` found it.
@@ -38,8 +40,8 @@ pub struct LocatedCommandRecord {
     record: CommandRecord,
     /// The record's path, for messages.
     path: String,
-    /// Whether this is the copy inside one of the command's runs. The user may then be merging only that run, so the
-    /// command's other runs may be absent if they passed.
+    /// Whether this is a copy of the record, stored inside one of the command's run directories. A user may choose to
+    /// merge only that run, so for a copy, other runs that passed are not reported as missing.
     is_copy: bool,
 }
 
@@ -64,8 +66,8 @@ impl CommandRecord {
             started,
             ended: None,
             failures: Vec::new(),
-            runs: BTreeMap::new(),
-            profile: None,
+            passed_by_run: BTreeMap::new(),
+            coverage_profile_sha256: None,
         }
     }
 }
@@ -82,7 +84,7 @@ impl LocatedCommandRecord {
         let CommandRecord { shard, ended, failures, .. } = &self.record;
         let mut problems = failures.clone();
         problems.extend(ended.is_none().then(|| "its command has not ended".to_owned()));
-        for (run, has_passed) in &self.record.runs {
+        for (run, has_passed) in &self.record.passed_by_run {
             if !(runs.contains(run) || self.is_copy && *has_passed) {
                 problems.push(format!("its run {run} is missing"));
             }
@@ -98,14 +100,16 @@ pub fn assess_commands(
     mut commands: Vec<LocatedCommandRecord>,
     runs: &[String],
 ) -> CommandAssessment {
-    // An attempt may appear several times: copied into its runs, and from before and after it finished.
+    // One attempt may have several records: copies in its run directories, some written before the command finished.
+    // Sort the most complete record first, so that `dedup_by` keeps it.
     commands.sort_by_cached_key(|LocatedCommandRecord { record, path, is_copy }| {
-        let progress = (record.ended.is_some(), record.runs.len(), !is_copy, path.clone());
+        let completeness =
+            (record.ended.is_some(), record.passed_by_run.len(), !is_copy, path.clone());
         (
             record.key.clone(),
             record.started.to_unix(),
             record.id.clone(),
-            std::cmp::Reverse(progress),
+            std::cmp::Reverse(completeness),
         )
     });
     commands.dedup_by(|a, b| a.record.id == b.record.id && a.record.started == b.record.started);
@@ -113,10 +117,10 @@ pub fn assess_commands(
     for attempts in commands.chunk_by(|a, b| a.record.key == b.record.key) {
         let Some((last, earlier)) = attempts.split_last() else { continue };
         assessment.problems.extend(last.problems(runs));
-        for replaced in earlier {
-            let problems = replaced.problems(runs).into_iter();
+        for earlier_attempt in earlier {
+            let problems = earlier_attempt.problems(runs).into_iter();
             // Attempts that overlap in time are two jobs of a CI matrix, not a retry, so both count.
-            if replaced
+            if earlier_attempt
                 .record
                 .ended
                 .is_some_and(|end| end.cmp_instant(&last.record.started).is_gt())

@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use multibeam_ginkgo::admission::Admission;
+use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::catalog::{Catalog, Spec, SpecIndex};
 use multibeam_ginkgo::dryrun::Selection;
-use multibeam_ginkgo::report::{GoTime, Substitute};
+use multibeam_ginkgo::report::{GoTime, SyntheticOutcome};
 use multibeam_ginkgo::spec::{SpecKey, SpecState};
 use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 
-use crate::balance::{Work, balance};
+use crate::balance::{Work, assign_to_shards};
 use crate::shard::Shard;
 
 /// For each shard, the sorted texts of its specs. A spec's text is the string that Ginkgo's filters match.
@@ -34,7 +34,7 @@ impl Division {
             for &spec in specs {
                 let millis = u32::try_from(expected_duration(&catalog.full_text(spec)).as_millis());
                 let millis = u64::from(millis.unwrap_or(u32::MAX).max(1));
-                if catalog.takes_cluster(spec) {
+                if catalog.runs_exclusively(spec) {
                     work.serial += millis;
                 } else {
                     work.parallel += millis;
@@ -42,12 +42,14 @@ impl Division {
             }
             work
         });
-        let mut parts = vec![Vec::new(); count.max(1) as usize];
-        for (specs, shard) in units.iter().zip(balance(&Vec::from_iter(work), parts.len())) {
-            parts[shard].extend(specs.iter().map(|spec| catalog.spec(*spec).match_text()));
+        let mut texts_by_shard = vec![Vec::new(); count.max(1) as usize];
+        for (specs, shard) in
+            units.iter().zip(assign_to_shards(&Vec::from_iter(work), texts_by_shard.len()))
+        {
+            texts_by_shard[shard].extend(specs.iter().map(|spec| catalog.spec(*spec).match_text()));
         }
-        parts.iter_mut().for_each(|part| part.sort());
-        Self(parts)
+        texts_by_shard.iter_mut().for_each(|part| part.sort());
+        Self(texts_by_shard)
     }
 
     /// Like [`Self::of`], for a suite whose specs at `locations` have changing names.
@@ -81,7 +83,8 @@ impl Division {
 
     /// The texts of the specs of a shard.
     #[must_use]
-    pub fn part(&self, shard: Shard) -> &[String] {
+    #[doc(hidden)]
+    pub fn specs_of_shard(&self, shard: Shard) -> &[String] {
         self.0.get(shard.number() as usize - 1).map_or(&[], Vec::as_slice)
     }
 
@@ -105,8 +108,9 @@ impl Division {
 
     /// The catalog in which only the specs of one shard are selected.
     #[must_use]
-    pub fn catalog(&self, full_catalog: &Catalog, shard: Shard) -> Catalog {
-        let shard_specs: BTreeSet<&String> = self.part(shard).iter().collect();
+    #[doc(hidden)]
+    pub fn catalog_for_shard(&self, full_catalog: &Catalog, shard: Shard) -> Catalog {
+        let shard_specs: BTreeSet<&String> = self.specs_of_shard(shard).iter().collect();
         let mut catalog = full_catalog.clone();
         for spec in catalog.specs.iter_mut().filter(|spec| spec.is_selected()) {
             let name =
@@ -116,17 +120,22 @@ impl Division {
             }
         }
         catalog.pre_run_stats.specs_that_will_run =
-            u32::try_from(self.part(shard).len()).unwrap_or(u32::MAX);
+            u32::try_from(self.specs_of_shard(shard).len()).unwrap_or(u32::MAX);
         catalog
     }
 
-    /// The [encoded](Admission::encode) admission (catalog and dry-run report) of one shard, as if a filter had
-    /// excluded the other shards' specs.
+    /// Restricts a discovery record (a catalog and its dry-run report) to one shard, as if a filter had excluded the
+    /// other shards' specs. Returns the record [encoded](DiscoveryRecord::encode).
     ///
     /// # Errors
     /// If the report of the dry run is not as Ginkgo writes it.
-    pub fn admission(&self, unsharded: &Admission, shard: Shard) -> serde_json::Result<Vec<u8>> {
-        let catalog = self.catalog(&unsharded.catalog, shard);
+    #[doc(hidden)]
+    pub fn admission_for_shard(
+        &self,
+        unsharded: &DiscoveryRecord,
+        shard: Shard,
+    ) -> serde_json::Result<Vec<u8>> {
+        let catalog = self.catalog_for_shard(&unsharded.catalog, shard);
         let mut reports = Vec::new();
         for (planned, spec) in unsharded.dry_run.specs.iter().zip(&catalog.specs) {
             let report = if planned.selection() == spec.selection {
@@ -143,7 +152,7 @@ impl Division {
             serde_json::from_slice(&unsharded.report)?;
         suite.insert("SpecReports".to_owned(), &reports);
         suite.insert("PreRunStats".to_owned(), &stats);
-        Ok(Admission::encode(&catalog, &serde_json::to_vec(&[suite])?))
+        Ok(DiscoveryRecord::encode(&catalog, &serde_json::to_vec(&[suite])?))
     }
 }
 
@@ -156,16 +165,16 @@ pub fn changing_name_locations(first: &Catalog, second: &Catalog) -> BTreeSet<St
     renamed.map(|spec| location_name(&spec.location.file, spec.location.line.into())).collect()
 }
 
-/// A source location as a substitute for a spec name. The directory is omitted, because jobs may build in different
-/// ones.
+/// Formats a source location for use in place of a spec name. The file's directory is omitted, because CI jobs may
+/// build the suite in different directories.
 fn location_name(file: &str, line: i64) -> String {
     format!("[changing name] {}:{line}", file.rsplit('/').next().unwrap_or(file))
 }
 
 /// A substitute report for a spec that never started. Without a message, the spec looks excluded by a filter.
-pub(crate) fn skipped_substitute(message: String) -> Substitute {
+pub(crate) fn skipped_substitute(message: String) -> SyntheticOutcome {
     let (start_time, end_time) = (GoTime::zero(), GoTime::zero());
-    Substitute {
+    SyntheticOutcome {
         state: SpecState::Skipped,
         message,
         start_time,
@@ -175,7 +184,8 @@ pub(crate) fn skipped_substitute(message: String) -> Substitute {
     }
 }
 
-/// The sets of selected specs that have to stay together, in the order of their first texts.
+/// Groups the selected specs into units that must stay in one shard: specs with the same text or in the same Ordered
+/// container, transitively. Units are ordered by their alphabetically first text.
 fn indivisible_units(catalog: &Catalog) -> Vec<Vec<SpecIndex>> {
     let mut by_text: BTreeMap<String, Vec<SpecIndex>> = BTreeMap::new();
     for (index, spec) in (0..).map(SpecIndex).zip(&catalog.specs) {

@@ -1,9 +1,10 @@
 //! Divides a run among independent CI jobs, and merges their results into one run.
 //!
-//! A division must be equal on every machine, so it uses no floating point and no host properties.
+//! Every machine must divide the specs in exactly the same way, so the algorithm uses no floating point and no
+//! properties of the host.
 //!
 //! Every job computes the same [`Division`] of the specs from the suite's spec list and the expected durations, runs
-//! its own [`Shard`], and leaves a [`Record`] beside its results. [`merge`] checks that the records agree and that each
+//! its own [`Shard`], and leaves a [`ShardRecord`] beside its results. [`merge`] checks that the records agree and that each
 //! selected spec has exactly one result.
 //!
 //! The crate opens no file and reads no clock. The same jobs, in any order, give the same run.
@@ -24,9 +25,10 @@ pub use division::Division;
 #[doc(hidden)]
 pub use division::changing_name_locations;
 pub use record::{
-    DivisionRecord, FORMAT, MERGED_JSON, MergeRecord, Record, RecordError, SHARD_JSON, TargetRecord,
+    DivisionRecord, FORMAT, MERGED_JSON, MergeRecord, RecordError, SHARD_JSON, ShardRecord,
+    TargetRecord,
 };
 #[allow(deprecated, reason = "a released name")]
-pub use shard::{LABEL, MAX_SHARDS, MOST_SHARDS, Shard, ShardError};
+pub use shard::{MAX_SHARDS, MOST_SHARDS, SHARD_LABEL, Shard, ShardError};
 
 pub use crate::compat::root_names::*;

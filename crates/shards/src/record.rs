@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::division::Division;
 use crate::shard::Shard;
 
-/// The name of the file with a [`Record`].
+/// The name of the file with a [`ShardRecord`].
 pub const SHARD_JSON: &str = "shard.json";
 
 /// The name of the file with a [`MergeRecord`].
@@ -21,7 +21,8 @@ pub const FORMAT: u32 = 1;
 /// The content of `shard.json`. It is written before the shard starts, so that even a killed job is identified.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Record {
+#[serde(rename = "Record")]
+pub struct ShardRecord {
     /// [`FORMAT`].
     pub format: u32,
     /// The id of the shard's run.
@@ -34,7 +35,8 @@ pub struct Record {
     pub shard: Shard,
     /// The id of the job's pipeline or workflow run, if the CI system provides one.
     pub pipeline: Option<String>,
-    /// The SHA-256 of the file of durations; `None` for the built-in ones.
+    /// The SHA-256 of the spec durations file that was used to balance the shards; `None` if the built-in durations
+    /// were used.
     pub durations: Option<String>,
     /// The shard's targets, in the order of `run.json`.
     pub targets: Vec<TargetRecord>,
@@ -47,7 +49,7 @@ pub struct TargetRecord {
     pub name: String,
     /// The target's labels, without the shard label.
     pub labels: BTreeMap<String, String>,
-    /// How the target's specs were divided; absent until they are listed.
+    /// How the target's specs were divided among the shards; absent until the job has listed the suite's specs.
     pub divided: Option<DivisionRecord>,
 }
 
@@ -84,7 +86,7 @@ pub enum RecordError {
     Format(u32),
 }
 
-impl Record {
+impl ShardRecord {
     /// Reads the file.
     ///
     /// # Errors

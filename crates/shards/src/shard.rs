@@ -14,7 +14,7 @@ pub const MAX_SHARDS: u32 = 256;
 pub const MOST_SHARDS: u32 = MAX_SHARDS;
 
 /// The label that the targets of a shard have, so that its results are never taken for those of a whole run.
-pub const LABEL: &str = multibeam_results::context::SHARD_LABEL;
+pub const SHARD_LABEL: &str = multibeam_results::context::SHARD_LABEL;
 
 /// A part of a run, written `2/4`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -39,8 +39,9 @@ impl Shard {
 
     /// Reads the shard from a target's labels; `None` if the target is not sharded.
     #[must_use]
-    pub fn of(labels: &BTreeMap<String, String>) -> Option<Self> {
-        labels.get(LABEL)?.parse().ok()
+    #[doc(hidden)]
+    pub fn from_labels(labels: &BTreeMap<String, String>) -> Option<Self> {
+        labels.get(SHARD_LABEL)?.parse().ok()
     }
 
     /// The shard's number, from 1.
@@ -57,7 +58,8 @@ impl Shard {
 
     /// Why the shard's results alone cannot be used for a certificate.
     #[must_use]
-    pub fn warning(self) -> String {
+    #[doc(hidden)]
+    pub fn not_certifiable_reason(self) -> String {
         format!("it is only shard {self} (hint: `multibeam merge` makes one run of all shards)")
     }
 }

@@ -11,22 +11,25 @@ pub(crate) struct Host {
     pub(crate) name: String,
     /// The boot id of the host's kernel. Empty if it is unknown.
     #[serde(default)]
-    boot: String,
+    #[serde(rename = "boot")]
+    boot_id: String,
 }
 
 impl Host {
     pub(crate) fn current() -> Self {
         let name = hostname::get().unwrap_or_default().to_string_lossy().into_owned();
         let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
-        Self { name, boot: boot.trim().to_owned() }
+        Self { name, boot_id: boot.trim().to_owned() }
     }
 
-    /// Whether the current process is certain to see a file lock taken on this host. Containers have their own host
-    /// names, but share the locks of their kernel.
+    /// Whether the current process is certain to see a lock that the host `self` holds on `file`. Containers on one
+    /// machine have different host names but share locks, so the kernel's boot id is compared too.
     pub(crate) fn shares_locks(&self, file: &Path) -> bool {
         let current = Self::current();
         self.name == current.name
-            || !current.boot.is_empty() && self.boot == current.boot && enforces_locks(file)
+            || !current.boot_id.is_empty()
+                && self.boot_id == current.boot_id
+                && enforces_locks(file)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Tracks the phase of a local run, and locks its results directory.
 //!
 //! A run has one stored [`Phase`], which [`observe_phase`] reads. Writing the run's files or opening its ledger
-//! requires the run's [`Owner`], which holds the lock. docs/architecture.md has the state diagram.
+//! requires the run's [`RunDirOwner`], which holds the lock. docs/architecture.md has the state diagram.
 
 #[doc(hidden)]
 pub mod compat;
@@ -13,11 +13,11 @@ mod store;
 mod tests;
 
 #[doc(hidden)]
-pub use owner::Owner;
+pub use owner::RunDirOwner;
 #[doc(hidden)]
-pub use phase::{Activity, Phase, Step};
+pub use phase::{Activity, FinishingStep, Phase};
 #[doc(hidden)]
 pub use store::{
-    OtherHost, has_run_here, is_liveness_observable, observe_phase, other_active_host,
-    other_writing_host,
+    OtherHost, is_liveness_observable, observe_phase, other_active_host, other_writing_host,
+    was_executed_in,
 };

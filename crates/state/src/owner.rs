@@ -17,35 +17,34 @@ const CLAIM_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Holds the lock of a run's directory until its last clone is dropped.
 #[derive(Clone, Debug)]
-pub struct Owner(Arc<Inner>);
+pub struct RunDirOwner(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
     directory: RunDirectory,
     phase: Mutex<Phase>,
-    /// A directory that has only result files gets no stored phase.
+    /// Whether phase changes are written to disk. They are not in a directory that only holds result files.
     stores_phase: bool,
     lock: Option<File>,
 }
 
-impl Owner {
+impl RunDirOwner {
     /// Creates and locks the directory of a new run, in the starting phase.
     ///
     /// # Errors
     /// When the directory cannot be created.
     pub fn create(directory: &RunDirectory) -> io::Result<Self> {
         fs::create_dir_all(directory.path())?;
-        create_private_dir(&directory.hidden())?;
-        let lock = File::create_new(directory.owner())?;
+        create_private_dir(&directory.internal_dir())?;
+        let lock = File::create_new(directory.owner_lock_path())?;
         lock.lock()?;
         let phase = Phase::Active(Activity::Starting);
         store::write_phase(directory, &phase)?;
         Ok(Self::new(directory, phase, true, Some(lock)))
     }
 
-    /// Locks a directory; `None` if another process holds the lock. A directory that is read-only, or on a file system
-    /// without locks, is never refused. If the directory may be a copy from another host, its phase and ledger are left
-    /// unchanged.
+    /// Locks a directory, or returns `None` if another process holds the lock. In three cases the owner is returned
+    /// without a lock: the directory is read-only, its file system has no locks, or it may be a copy from another host.
     ///
     /// # Errors
     /// When the stored phase has an unknown format, or the run may be in progress on another host.
@@ -72,7 +71,8 @@ impl Owner {
         Ok(Some(Self::new(directory, phase, false, None)))
     }
 
-    /// Like [`Self::try_claim`], for a user who knows that no other host runs the run any more.
+    /// Like [`Self::try_claim`], but ignores other hosts. Use it when the user has confirmed that the run is no longer
+    /// active elsewhere.
     ///
     /// # Errors
     /// When the stored phase has an unknown format.
@@ -80,8 +80,8 @@ impl Owner {
         if store::observe_phase(directory).is_active() {
             return Ok(None);
         }
-        let stores_phase = store::has_run_here(directory);
-        let path = directory.owner();
+        let stores_phase = store::was_executed_in(directory);
+        let path = directory.owner_lock_path();
         // A results directory may be untrusted, so never open a symlink or a pipe for writing.
         let is_regular_file = path.symlink_metadata().map_or(true, |metadata| metadata.is_file());
         let lock = if stores_phase && is_regular_file {
@@ -98,8 +98,8 @@ impl Owner {
         let phase =
             stored.clone().map_or_else(|| compat::infer_phase(directory), Phase::after_owner_exit);
         if stores_phase && lock.is_some() && stored.as_ref() != Some(&phase) {
-            // Store the phase, or the new lock would make the run look active. Ignore errors, so that results stay
-            // readable on a full disk.
+            // Update the stored phase: a stale active phase together with the new lock would make a dead run look
+            // alive. Ignore errors, so that results stay readable on a full disk.
             let _ = store::write_phase(directory, &phase);
         }
         Ok(Some(Self::new(directory, phase, stores_phase, lock)))
@@ -118,7 +118,7 @@ impl Owner {
         }
     }
 
-    /// Takes no lock. This is for a temporary directory that no other process knows, and for `compat`.
+    /// An owner that takes no lock. For private temporary directories, and for the APIs of earlier releases.
     #[must_use]
     pub fn unlocked(path: &Path) -> Self {
         Self::new(&RunDirectory::at(path), Phase::Ended, false, None)

@@ -38,13 +38,13 @@ pub enum Activity {
     /// Running the suite.
     Running,
     /// The suite has ended, or was stopped.
-    Finishing(Step),
+    Finishing(FinishingStep),
 }
 
 /// The steps after the suite, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Step {
+pub enum FinishingStep {
     /// The result files are written. The coordinator still answers.
     Reports,
     /// Worker pods are removed, and the ledger is closed.
@@ -54,7 +54,8 @@ pub enum Step {
     /// The results are compared with known failures, and the HTML report is written.
     Conclusion,
     /// Failed specs are retried.
-    Tries,
+    #[serde(rename = "tries")]
+    Retries,
 }
 
 impl Phase {
@@ -79,21 +80,21 @@ impl Phase {
     }
 }
 
-impl From<Step> for Phase {
-    fn from(step: Step) -> Self {
+impl From<FinishingStep> for Phase {
+    fn from(step: FinishingStep) -> Self {
         Self::Active(Activity::Finishing(step))
     }
 }
 
 /// Completes the sentence "the run is ...".
-impl fmt::Display for Step {
+impl fmt::Display for FinishingStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Reports => "writing its reports",
             Self::CleanUp => "shutting down its workers",
             Self::Plugins => "running its plugins",
             Self::Conclusion => "checking its results",
-            Self::Tries => "running its failed specs again",
+            Self::Retries => "running its failed specs again",
         })
     }
 }

@@ -42,13 +42,14 @@ pub struct OtherHost {
     pub has_same_files: bool,
 }
 
-/// The other host on which an unfinished run was active, unless the lock shows whether the run is alive.
+/// The other host on which the run was last active. `None` if there is none, or if the file lock already tells this
+/// host whether the run is alive.
 #[must_use]
 pub fn other_active_host(directory: &RunDirectory) -> Option<OtherHost> {
     let json = read_file(&path(directory), MAX_BYTES)?;
     let PhaseFile::<IgnoredAny> { lock, host, .. } = serde_json::from_slice(&json).ok()?;
-    let owner = directory.owner();
-    let host = host.filter(|host| !host.shares_locks(&owner) && !is_locked(&owner))?;
+    let lock_file = directory.owner_lock_path();
+    let host = host.filter(|host| !host.shares_locks(&lock_file) && !is_locked(&lock_file))?;
     Some(OtherHost { name: host.name, has_same_files: lock == lock_inode(directory) })
 }
 
@@ -65,7 +66,9 @@ pub fn observe_phase(directory: &RunDirectory) -> Phase {
     loop {
         let before = stored();
         let phase = match before.clone() {
-            Some(phase) if !phase.is_active() || is_locked(&directory.owner()) => return phase,
+            Some(phase) if !phase.is_active() || is_locked(&directory.owner_lock_path()) => {
+                return phase;
+            }
             Some(phase) => phase.after_owner_exit(),
             None => compat::infer_activity(directory)
                 .map_or_else(|| compat::infer_phase(directory), Phase::Active),
@@ -94,7 +97,7 @@ pub(crate) fn write_phase(directory: &RunDirectory, phase: &Phase) -> io::Result
         Phase::Died(_) => foreign_lock(directory),
         Phase::Prepared | Phase::Stopped | Phase::Cancelled { .. } | Phase::Ended => None,
     };
-    AtomicFile::unique(&path(directory)).write(serde_json::to_vec(&PhaseFile {
+    AtomicFile::with_unique_temp(&path(directory)).write(serde_json::to_vec(&PhaseFile {
         format: FORMAT,
         phase,
         lock,
@@ -102,12 +105,13 @@ pub(crate) fn write_phase(directory: &RunDirectory, phase: &Phase) -> io::Result
     })?)
 }
 
-/// Whether this host can tell if the run's process is alive. That is not possible for a run on another host, or from a
-/// copy of the directory that was made before the run ended.
+/// Whether this host can tell if the run's process is alive. It cannot if the run is on another host, or if the
+/// directory is a copy that was made before the run ended.
 #[must_use]
 pub fn is_liveness_observable(directory: &RunDirectory) -> bool {
-    // Some network drives show each client different inodes.
-    has_run_here(directory)
+    // A different lock inode usually means a copy. But some network drives show each client different inodes, so a lock
+    // that is visibly held counts as well.
+    was_executed_in(directory)
         && other_active_host(directory).is_none()
         && (foreign_lock(directory).is_none() || observe_phase(directory).is_active())
 }
@@ -120,7 +124,7 @@ fn foreign_lock(directory: &RunDirectory) -> Option<u64> {
 }
 
 fn lock_inode(directory: &RunDirectory) -> Option<u64> {
-    directory.owner().metadata().ok().map(|lock| lock.ino())
+    directory.owner_lock_path().metadata().ok().map(|lock| lock.ino())
 }
 
 /// The content of a regular file of at most `max` bytes.
@@ -139,12 +143,14 @@ pub(crate) fn is_locked(path: &Path) -> bool {
 }
 
 fn path(directory: &RunDirectory) -> PathBuf {
-    directory.hidden().join("phase.json")
+    directory.internal_dir().join("phase.json")
 }
 
 /// Whether a run was executed in this directory. A run that was merged, downloaded, or run on services has only result
 /// files.
 #[must_use]
-pub fn has_run_here(directory: &RunDirectory) -> bool {
-    [directory.owner(), directory.ledger(), directory.prepared()].iter().any(|path| path.exists())
+pub fn was_executed_in(directory: &RunDirectory) -> bool {
+    [directory.owner_lock_path(), directory.ledger(), directory.prepared_config_path()]
+        .iter()
+        .any(|path| path.exists())
 }

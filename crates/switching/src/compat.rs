@@ -3,4 +3,5 @@
 pub(crate) mod root_names {
     pub use crate::native::NativeCommand as Native;
     pub use crate::request::CurrentRunScope as Place;
+    pub use crate::request::{ImagesTask as Images, WaitOptions as Wait};
 }

@@ -18,7 +18,7 @@ pub mod translate;
 pub use native::NativeCommand;
 pub use perform::{failed_specs, perform};
 pub use request::{
-    Action, CurrentRunScope, Images, Request, ResultsMode, ResultsQuery, Tool, Wait,
+    Action, CurrentRunScope, ImagesTask, Request, ResultsMode, ResultsQuery, Tool, WaitOptions,
 };
 
 pub use crate::compat::root_names::*;

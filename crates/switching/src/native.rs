@@ -40,7 +40,7 @@ impl NativeCommand {
     }
 
     /// The value of a flag, as [`Self::add_flag`] has added it.
-    pub(crate) fn value_of(&self, name: &str) -> Option<&str> {
+    pub(crate) fn flag_value(&self, name: &str) -> Option<&str> {
         self.words.iter().enumerate().find_map(|(index, word)| {
             match word.strip_prefix("--")?.strip_prefix(name)? {
                 "" => self.words.get(index + 1).map(String::as_str),
@@ -61,7 +61,7 @@ impl NativeCommand {
     }
 }
 
-/// The line for a shell, without secrets.
+/// Formats the command as a shell command line, with secrets redacted.
 impl fmt::Display for NativeCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut redacted = Self { suite_args: redact_arguments(&self.suite_args), ..self.clone() };

@@ -1,8 +1,8 @@
 //! Executes the [`Request`] that a Sonobuoy or Hydrophone command line was translated into.
 
 mod archive;
-mod call;
-mod current;
+mod child_process;
+mod current_run;
 mod delete;
 mod images;
 mod prepare;
@@ -13,13 +13,13 @@ mod status;
 use std::io::Write;
 
 pub use archive::failed_specs;
-use multibeam_results::export::sonobuoy::LAYOUT;
+use multibeam_results::export::sonobuoy::SONOBUOY_VERSION;
 use multibeam_runner::{Error, Notices};
 
 use crate::request::{Action, Request, Tool, Translation};
-use call::{echo_and_run, print_escaped, print_verbatim};
-use current::CurrentRunLink;
-pub(crate) use current::forget_ended_run;
+use child_process::{echo_and_run, print_escaped, print_verbatim};
+use current_run::CurrentRunLink;
+pub(crate) use current_run::forget_ended_run;
 
 /// Executes a request, and returns whether it succeeded. `version` is Multibeam's version. Child commands write to the
 /// standard streams. Dropping the future terminates them, but not a test run that has already started.
@@ -35,6 +35,8 @@ pub async fn perform(
     perform_translation(Translation { request, deletion_wait: None }, version, out, notices).await
 }
 
+/// Like [`perform`], but also takes how long to wait for a deletion. Sonobuoy's commands name no run, so most actions
+/// apply to the cluster's current run: the one that was started last.
 pub(crate) async fn perform_translation(
     translated: Translation,
     version: &str,
@@ -48,12 +50,14 @@ pub(crate) async fn perform_translation(
     match action {
         Action::Print(text) => print_verbatim(out, &text),
         Action::Version { short } => {
-            // Report the Sonobuoy version whose archive layout is emulated (`LAYOUT`), because scripts check for the
+            // Report the Sonobuoy version whose archive layout is emulated (`SONOBUOY_VERSION`), because scripts check for the
             // version that they need.
             let mut text = match (scope.tool, short) {
-                (Tool::Sonobuoy, true) => format!("{LAYOUT}+multibeam\n"),
+                (Tool::Sonobuoy, true) => format!("{SONOBUOY_VERSION}+multibeam\n"),
                 (Tool::Sonobuoy, false) => {
-                    format!("Sonobuoy Version: {LAYOUT}+multibeam\nMultibeam Version: {version}\n")
+                    format!(
+                        "Sonobuoy Version: {SONOBUOY_VERSION}+multibeam\nMultibeam Version: {version}\n"
+                    )
                 }
                 (Tool::Hydrophone, _) => format!("hydrophone\nmultibeam {version}\n"),
             };

@@ -30,7 +30,7 @@ pub struct Request {
 pub(crate) struct Translation {
     pub(crate) request: Request,
     /// How [`Action::Delete`] waits for the namespaces to be deleted.
-    pub(crate) deletion_wait: Option<Wait>,
+    pub(crate) deletion_wait: Option<WaitOptions>,
 }
 
 /// A tool, cluster, and namespace. Each such scope has at most one current run, which commands such as
@@ -58,9 +58,9 @@ pub enum Action {
     /// Run a `multibeam` command that does not start a test run.
     Call(NativeCommand),
     /// Start a run in the background, and make it the current one.
-    Run { native: NativeCommand, wait: Option<Wait> },
+    Run { native: NativeCommand, wait: Option<WaitOptions> },
     /// Wait for the end of the current run.
-    Wait(Wait),
+    Wait(WaitOptions),
     /// Show the progress of the current run.
     Status { json: bool, show_all: bool },
     /// Print the log of the current run.
@@ -72,12 +72,12 @@ pub enum Action {
     /// End the current run and forget it. With `all`, also remove what any run has left in the cluster.
     Delete { all: bool, dry_run: bool },
     /// Manage the images of a release, by default the cluster's release.
-    Images { task: Images, release: Option<String>, dry_run: bool },
+    Images { task: ImagesTask, release: Option<String>, dry_run: bool },
 }
 
 /// How to wait for a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wait {
+pub struct WaitOptions {
     /// The longest time to wait. The run continues after a timeout.
     pub limit: Duration,
     /// Whether to hide the run's progress.
@@ -88,14 +88,15 @@ pub struct Wait {
 
 /// A subcommand of `sonobuoy images`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Images {
+pub enum ImagesTask {
     /// List the images. The suite comes from this registry, or else from the default one.
     List(Option<String>),
     /// Copy the images into the cache.
     Pull,
-    /// Copy the images to the destination set by this environment variable and value.
+    /// Copy the images to the registries that an environment variable configures. Holds the variable's name
+    /// (`KUBE_TEST_REPO_LIST` or `KUBE_TEST_REPO`) and its value.
     Push(&'static str, String),
-    /// Copy all images directly below this registry.
+    /// Copy the images of all source registries into this one registry.
     PushFlat(String),
     /// Copy the images into an archive.
     Download,
@@ -125,9 +126,9 @@ pub enum ResultsMode {
     Report,
     /// Each test as a line of JSON, and each raw file as it is.
     Detailed,
-    /// The file with the results.
+    /// The plugin's results file, unchanged.
     Dump,
-    /// The file with the results, with real line breaks in its texts.
+    /// The plugin's results file, with `\n` and `\t` escapes expanded.
     Readable,
 }
 

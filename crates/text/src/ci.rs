@@ -29,8 +29,9 @@ pub fn escape_ci_commands(text: &str) -> Cow<'_, str> {
     if lines().all(|line| Mask::in_line(line).is_none()) {
         return escape_commands(text);
     }
-    let keep_mask = |line| match Mask::in_line(line).filter(|mask| !mask.is_in_json()) {
-        // The temporary dot keeps the value from being treated as the start of a line.
+    let escape_around_mask = |line| match Mask::in_line(line).filter(|mask| !mask.is_in_json()) {
+        // The value is in the middle of a line. Prefix a dot while escaping it, and remove the dot afterwards, so that
+        // the rules for the start of a line do not apply.
         Some(Mask { before, command, value }) => {
             [&escape_commands(before), command, &escape_commands(&format!(".{value}"))[1..]]
                 .concat()
@@ -38,7 +39,7 @@ pub fn escape_ci_commands(text: &str) -> Cow<'_, str> {
         }
         None => escape_commands(line),
     };
-    lines().map(keep_mask).collect::<String>().into()
+    lines().map(escape_around_mask).collect::<String>().into()
 }
 
 fn escape_commands(text: &str) -> Cow<'_, str> {
@@ -93,8 +94,8 @@ pub(crate) fn escape_positions(text: &str) -> Vec<(usize, bool)> {
     positions
 }
 
-/// The visible characters of a line, with their byte offsets. Some runners ignore colour codes, and some ignore
-/// invisible characters.
+/// The visible characters of a line, with their byte offsets. Commands are detected in these, because some runners skip
+/// colour codes or invisible characters when they look for commands.
 fn visible_chars(line: &str) -> impl Iterator<Item = (usize, char)> + Clone {
     let mut chars = line.char_indices().peekable();
     std::iter::from_fn(move || {
@@ -110,6 +111,7 @@ fn visible_chars(line: &str) -> impl Iterator<Item = (usize, char)> + Clone {
     })
 }
 
+/// If the line starts with a command such as `::error` or `--- `, returns the offset of the command's first character.
 fn line_start_command(line: &str) -> Option<usize> {
     let mut chars = visible_chars(line).skip_while(|(_, c)| c.is_whitespace());
     let (index, first) = chars.next().filter(|(_, c)| ":-+~^".contains(*c))?;
@@ -206,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_to_hide_a_value_stays_and_can_do_nothing_else() {
+    fn mask_requests_are_kept_but_commands_in_their_value_are_escaped() {
         for (printed, text) in [
             ("  ::add-mask::--- a\r::error::b", "  ::add-mask::--- a\r\\::error::b"),
             ("::error::add-mask::a ##[b]", r"\::error::add-mask::a #\u0023[b]"),

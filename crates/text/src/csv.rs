@@ -6,7 +6,8 @@ pub const TEXT_MARK: char = '\'';
 /// The characters that start a formula, including the full-width forms that East Asian spreadsheets accept.
 const FORMULA_PREFIXES: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 
-/// Whether [`line()`] puts the [`TEXT_MARK`] before a cell. Numbers stay numbers.
+/// Whether a spreadsheet could run `cell` as a formula, so that [`line()`] prefixes it with [`TEXT_MARK`]. Signed
+/// numbers such as `-1` need no prefix.
 #[must_use]
 pub fn needs_mark(cell: &str) -> bool {
     let is_number = || cell.ends_with(|c: char| c.is_ascii_digit()) && cell.parse::<f64>().is_ok();

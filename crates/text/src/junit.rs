@@ -1,5 +1,5 @@
-//! Writes Multibeam's own findings as JUnit XML, for GitLab, Jenkins, and others. A suite's report is not written here,
-//! because it must match Ginkgo's byte for byte.
+//! Writes Multibeam's own findings as JUnit XML, for GitLab, Jenkins, and others. A test suite's JUnit report has a
+//! separate writer, because that report must match Ginkgo's output byte for byte.
 
 use std::io;
 
@@ -7,7 +7,7 @@ use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
 
 use crate::ci;
-use crate::safe::visible;
+use crate::safe::escape_unprintable;
 
 /// A `<testsuite>`.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -33,7 +33,7 @@ pub struct Case {
     pub outcome: Outcome,
     /// Why it did not pass, in short.
     pub message: String,
-    /// The details: the text of its failure or error, or else its output.
+    /// The details: the body of `<failure>` or `<error>`, or `<system-out>` for other outcomes.
     pub text: String,
 }
 
@@ -118,7 +118,7 @@ fn write_element(
     attributes: &[(&str, String)],
     content: impl FnOnce(&mut Xml) -> io::Result<()>,
 ) -> io::Result<()> {
-    let attributes = attributes.iter().map(|(key, value)| (*key, visible(value)));
+    let attributes = attributes.iter().map(|(key, value)| (*key, escape_unprintable(value)));
     xml.create_element(name).with_attributes(attributes).write_inner_content(content).map(drop)
 }
 
@@ -128,11 +128,11 @@ fn write_leaf(
     attributes: &[(&str, &str)],
     text: &str,
 ) -> io::Result<()> {
-    let attributes = attributes.iter().map(|(key, value)| (*key, visible(value)));
+    let attributes = attributes.iter().map(|(key, value)| (*key, escape_unprintable(value)));
     let element = xml.create_element(name).with_attributes(attributes);
     match text {
         "" => element.write_empty().map(drop),
-        text => element.write_text_content(BytesText::new(&visible(text))).map(drop),
+        text => element.write_text_content(BytesText::new(&escape_unprintable(text))).map(drop),
     }
 }
 
@@ -190,7 +190,7 @@ mod tests {
                 prop_assert_eq!(&ci::escape_ci_commands(&file), &file);
                 let read = roxmltree::Document::parse(&file).unwrap();
                 let failure = read.descendants().find(|node| node.has_tag_name("failure")).unwrap();
-    let shown = visible(&text);
+    let shown = escape_unprintable(&text);
     prop_assert_eq!([failure.attribute("message"), failure.text()], [Some(&*shown); 2]);
             }
         }

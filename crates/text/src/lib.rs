@@ -2,10 +2,10 @@
 //!
 //! | part | for |
 //! |---|---|
-//! | [`sanitize_line`], [`visible`], [`escaped`], [`without_colours`] | untrusted text in a terminal or in HTML |
-//! | [`width`], [`fit`], [`pad`], [`shorten`], [`cut`] | measuring and shortening |
-//! | [`count`], [`plural`], [`list`], [`size`] | numbers and lists in sentences |
-//! | [`with_causes`] | an error in one line |
+//! | [`sanitize_line`], [`escape_unprintable`], [`escaped`], [`without_colours`] | untrusted text in a terminal or in HTML |
+//! | [`width`], [`fit_to_width`], [`pad`], [`shorten`], [`truncate_to_bytes`] | measuring and shortening |
+//! | [`count`], [`plural`], [`join_with_and`], [`format_byte_size`] | numbers and lists in sentences |
+//! | [`format_error_chain`] | an error in one line |
 //! | [`Table`] | aligned columns |
 //! | [`junit`] | Multibeam's own findings, for CI systems |
 //! | [`ci`] | escaping the workflow commands of CI runners |
@@ -32,10 +32,12 @@ pub mod version;
 mod width;
 mod words;
 
-pub use causes::with_causes;
-pub use safe::{escaped, is_unsafe, sanitize_line, sanitize_lines, visible, without_colours};
+pub use causes::format_error_chain;
+pub use safe::{
+    escape_unprintable, escaped, is_unsafe, sanitize_line, sanitize_lines, without_colours,
+};
 pub use table::{Column, Table};
-pub use width::{cut, fit, fit_middle, pad, shorten, width};
-pub use words::{count, list, plural, size};
+pub use width::{fit_middle, fit_to_width, pad, shorten, truncate_to_bytes, width};
+pub use words::{count, format_byte_size, join_with_and, plural};
 
 pub use crate::compat::root_names::*;

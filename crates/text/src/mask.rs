@@ -2,13 +2,13 @@
 
 const AZURE_SET_SECRET: &str = "##vso[task.setsecret]";
 
-/// Sets a variable, and also hides its value if it has the property `issecret`.
+/// The Azure Pipelines command that sets a variable. With the property `issecret=true`, it also masks the value.
 const AZURE_VARIABLE: &str = "##vso[task.setvariable ";
 
 /// The size limit for the properties of [`AZURE_VARIABLE`].
 const MAX_PROPERTY_BYTES: usize = 1024;
 
-/// The commands that only hide what follows them. GitHub has two forms.
+/// The commands whose only effect is to mask the rest of the line: two of GitHub, and one of Azure.
 const MASK_COMMANDS: [&str; 3] = ["::add-mask::", "##[add-mask]", AZURE_SET_SECRET];
 
 /// A request to mask the rest of a line.
@@ -53,7 +53,8 @@ fn secret_variable(text: &str) -> Option<&str> {
     rest[..end].split(';').any(is_secret).then(|| &rest[end + 1..])
 }
 
-/// The values that a text asks to mask: each as written, and each of its lines after unescaping.
+/// The secrets that the mask commands in `text` name. For each command, returns the raw value, and also each line of
+/// the value after decoding escapes such as `%0A`.
 pub fn masked_values(text: &str) -> Vec<String> {
     let mut values = Vec::new();
     for Mask { value, .. } in text.split(['\n', '\r']).filter_map(Mask::in_line) {

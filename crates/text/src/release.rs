@@ -5,16 +5,18 @@ use std::str::FromStr;
 
 use serde::{Serialize, Serializer};
 
+pub use crate::compat::release_names::*;
+
 /// A minor release of Kubernetes, such as v1.36. Certification applies to a minor release, regardless of the patch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Minor {
+pub struct MinorRelease {
     /// Always 1 so far.
     pub major: u16,
     /// The number after the first dot.
     pub minor: u16,
 }
 
-impl Minor {
+impl MinorRelease {
     /// A minor release from its two numbers.
     #[must_use]
     pub const fn new(major: u16, minor: u16) -> Self {
@@ -40,11 +42,12 @@ impl Minor {
         (digits.len() == 2).then(|| parse_digits(digits))?.map(|minor| Self::new(1, minor))
     }
 
-    /// Parses the release and the product from a path in the CNCF's conformance repository, as its bot does. The
-    /// release is `v1.` and two digits at the end of a directory's name. The product is all directories between that
-    /// and the file.
+    /// Parses the release and the product from a file's path in the CNCF's conformance repository, such as
+    /// `v1.36/acme/e2e.log`. As in the CNCF's bot, the release is the first directory whose name ends in `v1.` and two
+    /// digits, and the product is all directories below it.
     #[must_use]
-    pub fn of_path(path: &str) -> Option<(Self, &str)> {
+    #[doc(hidden)]
+    pub fn parse_submission_path(path: &str) -> Option<(Self, &str)> {
         let (directories, _) = path.rsplit_once('/')?;
         directories.match_indices('/').find_map(|(index, _)| {
             let (before, product) = (&directories[..index], &directories[index + 1..]);
@@ -55,7 +58,8 @@ impl Minor {
 
     /// The release `count` minor versions earlier, saturating at minor version 0.
     #[must_use]
-    pub const fn back(self, count: u16) -> Self {
+    #[doc(hidden)]
+    pub const fn earlier_by(self, count: u16) -> Self {
         Self { major: self.major, minor: self.minor.saturating_sub(count) }
     }
 
@@ -71,13 +75,13 @@ fn parse_digits<T: FromStr>(text: &str) -> Option<T> {
     text.bytes().all(|byte| byte.is_ascii_digit()).then(|| text.parse().ok())?
 }
 
-impl fmt::Display for Minor {
+impl fmt::Display for MinorRelease {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "v{}.{}", self.major, self.minor)
     }
 }
 
-impl FromStr for Minor {
+impl FromStr for MinorRelease {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -85,7 +89,7 @@ impl FromStr for Minor {
     }
 }
 
-impl Serialize for Minor {
+impl Serialize for MinorRelease {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
     }
@@ -95,16 +99,16 @@ impl Serialize for Minor {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Release {
     /// The minor release.
-    pub minor: Minor,
+    pub minor: MinorRelease,
     /// The number after the second dot; `None` if it is unknown.
     pub patch: Option<u16>,
 }
 
 impl Release {
-    /// Reads the same texts as [`Minor::parse`], and the patch release if there is one.
+    /// Reads the same texts as [`MinorRelease::parse`], and the patch release if there is one.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        let minor = Minor::parse(text)?;
+        let minor = MinorRelease::parse(text)?;
         // `1.36.0-rc.1` has the patch release 0, and `1.36-rc.1` has none.
         let numbers = text.split(['-', '+']).next().unwrap_or_default();
         let patch = numbers.split('.').nth(2);
@@ -112,8 +116,8 @@ impl Release {
     }
 }
 
-impl From<Minor> for Release {
-    fn from(minor: Minor) -> Self {
+impl From<MinorRelease> for Release {
+    fn from(minor: MinorRelease) -> Self {
         Self { minor, patch: None }
     }
 }
@@ -153,7 +157,8 @@ enum Stage {
 impl Tag {
     /// Parses a tag that has no vendor or build suffix.
     #[must_use]
-    pub fn exact(text: &str) -> Option<Self> {
+    #[doc(hidden)]
+    pub fn parse_exact(text: &str) -> Option<Self> {
         Self::parse_prefix(text).filter(|tag| tag.to_string() == text)
     }
 
@@ -200,7 +205,7 @@ impl fmt::Display for Tag {
 /// The upstream Kubernetes release that a version is based on. Vendor suffixes are dropped: `v1.33.4-gke.1234000` and
 /// `v1.33.4+k3s1` both give v1.33.4. Upstream pre-releases, such as v1.37.0-rc.1, are kept.
 #[must_use]
-pub fn release_of(git_version: &str) -> Option<String> {
+pub fn upstream_release(git_version: &str) -> Option<String> {
     Tag::parse_prefix(git_version.trim()).map(|release| release.to_string())
 }
 

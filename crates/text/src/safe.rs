@@ -60,7 +60,7 @@ pub fn escaped(text: &str) -> String {
 /// Replaces unsafe characters with Unicode escapes for use in HTML or XML, keeping line breaks and tabs. This does not
 /// escape markup such as `<`: the caller must do that.
 #[must_use]
-pub fn visible(text: &str) -> Cow<'_, str> {
+pub fn escape_unprintable(text: &str) -> Cow<'_, str> {
     let kept = |c| match c {
         '\t' => Some("\t"),
         '\n' => Some("\n"),
@@ -105,9 +105,9 @@ mod tests {
     }
 
     #[test]
-    fn pages_keep_lines_and_tabs() {
-        assert!(matches!(visible("日本 <b>\n\t& שלום"), Cow::Borrowed(_)));
-        assert_eq!(visible("a\u{202e}b\0\n\u{1b}[2J"), "a\\u{202e}b\\u{0}\n\\u{1b}[2J");
+    fn html_escaping_keeps_line_breaks_and_tabs() {
+        assert!(matches!(escape_unprintable("日本 <b>\n\t& שלום"), Cow::Borrowed(_)));
+        assert_eq!(escape_unprintable("a\u{202e}b\0\n\u{1b}[2J"), "a\\u{202e}b\\u{0}\n\\u{1b}[2J");
     }
 
     #[test]

@@ -7,7 +7,7 @@ pub use crate::compat::shell_names::*;
 /// [`ci::escape_ci_commands`] leaves the word unchanged.
 #[must_use]
 pub fn quote_word(text: &str) -> String {
-    // Only zero bytes cannot be quoted, and no argument can contain them.
+    // Quoting can fail only for NUL bytes, which no command-line argument contains.
     let quote = |piece| shlex::Quoter::new().allow_nul(true).quote(piece).unwrap_or_default();
     let (mut out, mut copied) = (String::new(), 0);
     for (index, _) in
@@ -22,13 +22,13 @@ pub fn quote_word(text: &str) -> String {
 /// Appends a quoted value to a flag, or to a command that ends with a flag. A value that starts with a dash is joined
 /// with `=`, so that it is not parsed as a flag.
 #[must_use]
-pub fn with_value(flag: &str, value: &str) -> String {
+pub fn flag_with_value(flag: &str, value: &str) -> String {
     format!("{flag}{}{}", if value.starts_with('-') { '=' } else { ' ' }, quote_word(value))
 }
 
 /// Quotes a command's last positional argument. If it starts with a dash, `--` precedes it.
 #[must_use]
-pub fn operand(text: &str) -> String {
+pub fn quote_positional(text: &str) -> String {
     format!("{}{}", if text.starts_with('-') { "-- " } else { "" }, quote_word(text))
 }
 
@@ -47,7 +47,7 @@ mod tests {
             "a ##[error] ##vso[b]",
             "section_start:1",
         ] {
-            let command = with_value("--spec", name);
+            let command = flag_with_value("--spec", name);
             assert_eq!(
                 shlex::split(&ci::escape_ci_commands(&command)).unwrap(),
                 ["--spec", name],
@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn names_are_not_taken_for_flags() {
-        assert_eq!(with_value("logs --spec", "--force -x"), "logs --spec='--force -x'");
-        assert_eq!([operand("-x"), operand("x")], ["-- -x", "x"]);
+        assert_eq!(flag_with_value("logs --spec", "--force -x"), "logs --spec='--force -x'");
+        assert_eq!([quote_positional("-x"), quote_positional("x")], ["-- -x", "x"]);
     }
 }

@@ -35,7 +35,8 @@ impl Column {
 
     /// Makes the column at least this wide.
     #[must_use]
-    pub fn at_least(self, min_width: usize) -> Self {
+    #[doc(hidden)]
+    pub fn min_width(self, min_width: usize) -> Self {
         Self { min_width, ..self }
     }
 }
@@ -114,8 +115,8 @@ mod tests {
     }
 
     #[test]
-    fn columns_can_say_how_they_look() {
-        let mut table = Table::new([Column::left("release"), Column::right("t").at_least(3)]);
+    fn columns_can_set_their_alignment_and_minimum_width() {
+        let mut table = Table::new([Column::left("release"), Column::right("t").min_width(3)]);
         table.row(["1.36", "1s"]);
         assert_eq!(table.cells(), [["release", "    t"], ["1.36   ", "   1s"]]);
     }

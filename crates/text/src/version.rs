@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::release::{Minor, Release, Tag, release_of};
+use crate::release::{MinorRelease, Release, Tag, upstream_release};
 
 /// Precedes the emulated release in the text form of a version.
 const EMULATION_SEPARATOR: &str = "+emulating.";
@@ -13,16 +13,16 @@ const EMULATION_SEPARATOR: &str = "+emulating.";
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClusterVersion {
     git_version: String,
-    emulated: Option<Minor>,
+    emulated: Option<MinorRelease>,
 }
 
 impl ClusterVersion {
     /// Creates a version. `emulated` is ignored unless it is older than `git_version`, because a server without
     /// emulation may report its own release as the emulated one.
     #[must_use]
-    pub fn new(git_version: &str, emulated: Option<Minor>) -> Self {
+    pub fn new(git_version: &str, emulated: Option<MinorRelease>) -> Self {
         let emulated = emulated
-            .filter(|minor| Minor::parse(git_version).is_some_and(|actual| *minor < actual));
+            .filter(|minor| MinorRelease::parse(git_version).is_some_and(|actual| *minor < actual));
         Self { git_version: git_version.to_owned(), emulated }
     }
 
@@ -30,7 +30,7 @@ impl ClusterVersion {
     #[must_use]
     pub fn parse(text: &str) -> Self {
         match text.rsplit_once(EMULATION_SEPARATOR) {
-            Some((actual, emulated)) => Self::new(actual, Minor::parse(emulated)),
+            Some((actual, emulated)) => Self::new(actual, MinorRelease::parse(emulated)),
             None => Self::new(text, None),
         }
     }
@@ -43,33 +43,35 @@ impl ClusterVersion {
 
     /// The older release that the server acts as.
     #[must_use]
-    pub fn emulated(&self) -> Option<Minor> {
+    pub fn emulated(&self) -> Option<MinorRelease> {
         self.emulated
     }
 
     /// The release whose APIs the server has, if its version names one.
     #[must_use]
-    pub fn served_release(&self) -> Option<Minor> {
-        self.emulated.or_else(|| Minor::parse(&self.git_version))
+    pub fn api_release(&self) -> Option<MinorRelease> {
+        self.emulated.or_else(|| MinorRelease::parse(&self.git_version))
     }
 
     /// The tag of the suite for exactly this version. An emulated release has no patch number, and so no tag.
     #[must_use]
     pub fn tag(&self) -> Option<Tag> {
-        Tag::exact(&release_of(&self.git_version)?).filter(|_| self.emulated.is_none())
+        Tag::parse_exact(&upstream_release(&self.git_version)?).filter(|_| self.emulated.is_none())
     }
 
-    /// A matching suite release, for when no registry can be queried for the newest patch.
+    /// The release of the suite that matches this version, determined without asking a registry. An emulated release
+    /// has no patch number, so its `.0` release is used.
     #[must_use]
     pub fn suite_release(&self) -> Option<String> {
         let first_patch = |minor| Release { minor, patch: Some(0) }.to_string();
-        self.emulated.map(first_patch).or_else(|| release_of(&self.git_version))
+        self.emulated.map(first_patch).or_else(|| upstream_release(&self.git_version))
     }
 
     /// Whether two versions differ in nothing but the vendor's build.
     #[must_use]
     pub fn is_other_build_of(&self, other: &Self) -> bool {
-        let release = |version: &Self| Some((release_of(&version.git_version)?, version.emulated));
+        let release =
+            |version: &Self| Some((upstream_release(&version.git_version)?, version.emulated));
         self != other && release(self).is_some() && release(self) == release(other)
     }
 }
@@ -95,16 +97,16 @@ mod tests {
         ] {
             let version = ClusterVersion::parse(text);
             assert_eq!(version.to_string(), text);
-            assert_eq!(version.served_release(), Minor::parse(served));
+            assert_eq!(version.api_release(), MinorRelease::parse(served));
             assert_eq!(version.suite_release().as_deref(), Some(suite));
             assert_eq!(version.tag().is_some(), has_tag);
         }
-        assert_eq!(ClusterVersion::new("v1.36.2", Minor::parse("1.36")).emulated(), None);
+        assert_eq!(ClusterVersion::new("v1.36.2", MinorRelease::parse("1.36")).emulated(), None);
         assert_eq!(ClusterVersion::parse("devel").suite_release(), None);
     }
 
     #[test]
-    fn builds_have_the_same_patch_and_emulation() {
+    fn another_build_must_have_the_same_patch_and_emulation() {
         let actual = ClusterVersion::parse("v1.38.0-gke.1200000");
         let is_build = |text| actual.is_other_build_of(&ClusterVersion::parse(text));
         assert!(is_build("v1.38.0-gke.1340000") && is_build("v1.38.0"));

@@ -8,7 +8,7 @@ use unicode_width::UnicodeWidthChar as _;
 /// is counted.
 pub(crate) fn char_width(c: char) -> usize {
     match c {
-        // This variation selector makes the preceding character wide.
+        // This variation selector has no width itself, but widens the preceding character by one column.
         '\u{fe0f}' => 1,
         c => c.width().unwrap_or(0),
     }
@@ -22,8 +22,9 @@ pub fn width(text: &str) -> usize {
 
 /// Truncates escaped text to `max_width` columns, ending in `…` if it was cut.
 #[must_use]
-pub fn fit(text: &str, max_width: usize) -> String {
-    // Also limit zero-width combining marks: a letter may have thousands of them.
+pub fn fit_to_width(text: &str, max_width: usize) -> String {
+    // Limit the number of characters as well as the width, because a letter can carry thousands of zero-width combining
+    // marks.
     let max_chars = max_width.saturating_mul(8);
     if text.len() <= max_width && text.is_ascii()
         || text.chars().nth(max_chars).is_none() && width(text) <= max_width
@@ -45,12 +46,12 @@ pub fn fit(text: &str, max_width: usize) -> String {
     out
 }
 
-/// Like [`fit`], but cuts the middle, because the ends of a spec's name are the most informative.
+/// Like [`fit_to_width`], but cuts the middle, because the start and the end of a spec's name are the most informative.
 #[must_use]
 pub fn fit_middle(text: &str, max_width: usize) -> String {
     const MIN_WIDTH: usize = 16;
     if max_width < MIN_WIDTH || width(text) <= max_width {
-        return fit(text, max_width);
+        return fit_to_width(text, max_width);
     }
     let head = max_width * 2 / 5;
     let mut remaining = max_width - head;
@@ -65,13 +66,13 @@ pub fn fit_middle(text: &str, max_width: usize) -> String {
     }
     // A combining mark without its letter would attach to the ellipsis.
     let tail = text[start..].trim_start_matches(|c| char_width(c) == 0);
-    format!("{}{tail}", fit(text, head))
+    format!("{}{tail}", fit_to_width(text, head))
 }
 
 /// Truncates or pads escaped text to exactly `target_width` columns.
 #[must_use]
 pub fn pad(text: &str, target_width: usize) -> String {
-    let mut out = fit(text, target_width);
+    let mut out = fit_to_width(text, target_width);
     out.extend(std::iter::repeat_n(' ', target_width.saturating_sub(width(&out))));
     out
 }
@@ -87,7 +88,7 @@ pub fn shorten(text: &str, max_chars: usize) -> Cow<'_, str> {
 
 /// The start of a text, up to a number of bytes.
 #[must_use]
-pub fn cut(text: &str, bytes: usize) -> &str {
+pub fn truncate_to_bytes(text: &str, bytes: usize) -> &str {
     &text[..text.floor_char_boundary(bytes)]
 }
 
@@ -100,11 +101,11 @@ mod tests {
 
     #[test]
     fn text_is_cut_at_columns_not_at_characters() {
-        assert_eq!(fit("日本語", 6), "日本語");
-        assert_eq!(fit("日本語", 5), "日本…");
-        assert_eq!(fit("日本語", 4), "日…");
-        assert_eq!(fit("abc", 1), "…");
-        assert_eq!(fit("abc", 0), "");
+        assert_eq!(fit_to_width("日本語", 6), "日本語");
+        assert_eq!(fit_to_width("日本語", 5), "日本…");
+        assert_eq!(fit_to_width("日本語", 4), "日…");
+        assert_eq!(fit_to_width("abc", 1), "…");
+        assert_eq!(fit_to_width("abc", 0), "");
         assert_eq!(pad("日本語", 4), "日… ");
         assert_eq!(fit_middle("0123456789abcdefghijklmnop", 20), "0123456…efghijklmnop");
         assert_eq!(pad("ab", 4), "ab  ");
@@ -113,13 +114,16 @@ mod tests {
     #[test]
     fn letters_with_many_marks_are_bounded() {
         let heavy = format!("e{}", "\u{301}".repeat(10_000));
-        assert!(fit(&heavy, 10).chars().count() <= 81);
+        assert!(fit_to_width(&heavy, 10).chars().count() <= 81);
     }
 
     #[test]
     fn no_character_is_split() {
         assert_eq!([shorten("éée", 2), shorten("éé", 2)], ["éé…", "éé"]);
-        assert_eq!([cut("aé", 2), cut("aé", 3), cut("aé", 9)], ["a", "aé", "aé"]);
+        assert_eq!(
+            [truncate_to_bytes("aé", 2), truncate_to_bytes("aé", 3), truncate_to_bytes("aé", 9)],
+            ["a", "aé", "aé"]
+        );
     }
 
     proptest! {

@@ -17,7 +17,7 @@ pub fn plural<'a>(number: usize, singular: &'a str, plural_form: &'a str) -> &'a
 
 /// Joins words into an English list: `a`, `a and b`, `a, b, and c`.
 #[must_use]
-pub fn list(words: &[impl Display]) -> String {
+pub fn join_with_and(words: &[impl Display]) -> String {
     match words {
         [] => String::new(),
         [one] => one.to_string(),
@@ -31,7 +31,7 @@ pub fn list(words: &[impl Display]) -> String {
 
 /// Formats a size: `950 bytes`, `12 kB`, `3.4 MB`, `1.2 GB`.
 #[must_use]
-pub fn size(bytes: u64) -> String {
+pub fn format_byte_size(bytes: u64) -> String {
     let tenths = |unit: u64, name| format!("{}.{} {name}", bytes / unit, bytes / (unit / 10) % 10);
     match bytes {
         0..1_000 => count(bytes as usize, "byte"),
@@ -49,14 +49,14 @@ mod tests {
     fn words_follow_their_number() {
         assert_eq!([0, 1, 2].map(|n| count(n, "spec")), ["0 specs", "1 spec", "2 specs"]);
         assert_eq!([1, 2].map(|n| count(n, "process")), ["1 process", "2 processes"]);
-        let lists = [0, 1, 2, 3].map(|n| list(&["a", "b", "c"][..n]));
+        let lists = [0, 1, 2, 3].map(|n| join_with_and(&["a", "b", "c"][..n]));
         assert_eq!(lists, ["", "a", "a and b", "a, b, and c"]);
     }
 
     #[test]
     fn units_change_at_their_bounds() {
         assert_eq!(
-            [1, 999, 1_000, 3_456_789, 1_299_999_999].map(size),
+            [1, 999, 1_000, 3_456_789, 1_299_999_999].map(format_byte_size),
             ["1 byte", "999 bytes", "1 kB", "3.4 MB", "1.2 GB"]
         );
     }

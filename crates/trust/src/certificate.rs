@@ -29,22 +29,22 @@ impl Validity {
 
 /// The `notAfter` of the first certificate in a PEM text; `None` if none can be read.
 #[must_use]
-pub fn not_after(pem: &[u8]) -> Option<Timestamp> {
+pub fn certificate_expiry(pem: &[u8]) -> Option<Timestamp> {
     validity(&CertificateDer::from_pem_slice(pem).ok()?).map(|validity| validity.until)
 }
 
 /// The validity of a certificate (DER); `None` if it is malformed.
 pub(crate) fn validity(der: &[u8]) -> Option<Validity> {
     let (certificate, _) = read_element(der, SEQUENCE)?;
-    let (mut tbs, _) = read_element(certificate, SEQUENCE)?;
-    if tbs.first() == Some(&EXPLICIT_VERSION) {
-        tbs = skip(tbs)?;
+    let (mut tbs_certificate, _) = read_element(certificate, SEQUENCE)?;
+    if tbs_certificate.first() == Some(&EXPLICIT_VERSION) {
+        tbs_certificate = skip(tbs_certificate)?;
     }
-    // serialNumber, signature, issuer.
+    // Skip `serialNumber`, `signature`, and `issuer`, which precede `validity`.
     for _ in 0..3 {
-        tbs = skip(tbs)?;
+        tbs_certificate = skip(tbs_certificate)?;
     }
-    let (validity, _) = read_element(tbs, SEQUENCE)?;
+    let (validity, _) = read_element(tbs_certificate, SEQUENCE)?;
     Some(Validity { from: read_time(validity)?, until: read_time(skip(validity)?)? })
 }
 
@@ -115,7 +115,7 @@ mod tests {
         // RFC 5280 requires UTCTime until 2049 and GeneralizedTime after that.
         for year in [2020, 2049, 2051] {
             let expected: Timestamp = format!("{year}-02-03T00:00:00Z").parse().unwrap();
-            assert_eq!(not_after(pem(year).as_bytes()), Some(expected));
+            assert_eq!(certificate_expiry(pem(year).as_bytes()), Some(expected));
         }
     }
 
@@ -130,9 +130,9 @@ mod tests {
 
     #[test]
     fn malformed_input_returns_none_and_never_panics() {
-        assert_eq!(not_after(b""), None);
+        assert_eq!(certificate_expiry(b""), None);
         assert_eq!(
-            not_after(b"-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----"),
+            certificate_expiry(b"-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----"),
             None
         );
         let good = pem(2030);

@@ -1,5 +1,6 @@
-//! Keeps the released names of renamed items working. Each `*_names` module is re-exported where its items were.
+//! Backward-compatible aliases for public items that have been renamed. They are re-exported from the crate root.
 
 pub(crate) mod root_names {
+    pub use crate::certificate::certificate_expiry as not_after;
     pub use crate::verifier::TrustListVerifier as Listed;
 }

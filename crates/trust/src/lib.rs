@@ -5,7 +5,7 @@ mod certificate;
 mod compat;
 mod verifier;
 
-pub use certificate::not_after;
+pub use certificate::certificate_expiry;
 pub use verifier::TrustListVerifier;
 
 pub use crate::compat::root_names::*;

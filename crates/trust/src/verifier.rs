@@ -52,8 +52,8 @@ impl ServerCertVerifier for TrustListVerifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        // WebPKI rejects a CA certificate as a server's own, even a trusted self-signed one. Go checks only its name
-        // and validity period.
+        // Handle a server certificate that is itself in the trust list as Go does, by checking only its name and
+        // validity period. WebPKI would reject it if it is a CA certificate.
         if self.trusted.contains(server_cert) {
             client::verify_server_name(&ParsedCertificate::try_from(server_cert)?, name)?;
             return match certificate::validity(server_cert) {

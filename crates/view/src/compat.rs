@@ -16,10 +16,10 @@ use crate::failed::RunFailureDetails;
 use crate::job::{JobView, job_annotations, job_summary_markdown};
 use crate::layout::{render_full_status, render_live_view, target};
 use crate::style::{Line, Role, Style};
-use crate::summary::{cause_lines, render_summary, warning_lines};
+use crate::summary::{not_run_cause_lines, render_summary, warning_lines};
 
 fn live_summary(status: &RunStatus) -> Summary<'_> {
-    Summary::live(Cow::Borrowed(status))
+    Summary::from_live_status(Cow::Borrowed(status))
 }
 
 /// A table of the targets, the failures by spec, the warnings, and where the results are.
@@ -41,7 +41,7 @@ pub fn full_summary(
 
 /// Appends lines that explain why specs were not run.
 pub fn causes(status: &RunStatus, lines: &mut Vec<Line>) {
-    lines.extend(cause_lines(&live_summary(status)));
+    lines.extend(not_run_cause_lines(&live_summary(status)));
 }
 
 /// Appends lines for the run's warnings and for rejected workers.
@@ -101,8 +101,34 @@ impl JobView<'_> {
 
 pub(crate) mod failed_names {
     pub use crate::failed::RunFailureDetails as Reported;
+    pub use crate::failed::SpecFailureDetails as Reason;
 }
 
 pub(crate) mod layout_running_names {
     pub use crate::layout::running::RunningSpecOnCluster as Running;
+    pub use crate::layout::running::{running_specs as all, serial_wait_note as held_up};
+}
+
+pub(crate) mod root_names {
+    pub use crate::shorten::shorten_keeping_distinct as fit_apart;
+    pub use crate::time::{elapsed_between as between, format_elapsed as offset};
+}
+
+pub(crate) mod eta_names {
+    pub use crate::eta::remaining_run_time as of_run;
+}
+
+#[cfg(any(test, feature = "fixtures"))]
+pub(crate) mod fixture_names {
+    pub use crate::fixture::{ScriptedRun as Story, busy_run as busy};
+}
+
+pub(crate) mod layout_names {
+    pub use crate::layout::problem_lines as trouble;
+}
+
+pub(crate) mod narrator_names {
+    pub use crate::narrator::{
+        queue_wait_text as queued, resumed_suffix as since_resumed, spec_counts_text as tally,
+    };
 }

@@ -11,7 +11,8 @@ use multibeam_model::status::{RunStatus, SessionStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::short_duration;
 
-use crate::time::between;
+pub use crate::compat::eta_names::*;
+use crate::time::elapsed_between;
 
 /// The low and high factors that turn the uncertain part of an estimate into a range.
 const RANGE_FACTORS: [f64; 2] = [0.68, 1.3];
@@ -68,12 +69,12 @@ pub fn time_left_text(
     })
 }
 
-/// The elapsed time of a target's oldest running parallel spec. Cluster load stretches a spec's whole duration, so its
-/// end stays uncertain even when it is nearly done.
+/// The elapsed time of a target's oldest running parallel spec. The estimate's range is widened in proportion to this
+/// time, because cluster load stretches a spec's whole duration, not just the part that remains.
 fn longest_running(status: &RunStatus, index: usize, now: Timestamp) -> Duration {
     let parallel = sessions(status, index).filter(|session| session.phase != Phase::Serial);
     let running = parallel.flat_map(|session| &session.running);
-    running.map(|spec| between(spec.since, now)).max().unwrap_or_default()
+    running.map(|spec| elapsed_between(spec.since, now)).max().unwrap_or_default()
 }
 
 /// The target's sessions. A session is one Ginkgo run on one cluster.
@@ -91,18 +92,24 @@ fn has_guessed_durations(target: &TargetStatus) -> bool {
     target.prepared && target.planned.map_or(target.expected.is_zero(), |plan| plan.is_guess())
 }
 
-/// A lower bound for the remaining time, based on the finished specs. `None` unless specs are waiting for a process.
+/// A lower bound for the remaining time: the low end of the latest forecast. `None` if too few specs have finished to
+/// base a forecast on, or if all remaining specs are already running.
 fn lower_bound(status: &RunStatus, index: usize, now: Timestamp) -> Option<Duration> {
     let target = &status.targets[index];
     let running: usize = sessions(status, index).map(|session| session.running.len()).sum();
     let has_waiting = running + (target.done as usize) < target.selected as usize;
     let outlook = target.outlook.filter(|_| has_waiting && target.has_enough_samples())?;
-    Some(outlook.left.mul_f64(RANGE_FACTORS[0]).saturating_sub(between(outlook.at, now)))
+    Some(outlook.left.mul_f64(RANGE_FACTORS[0]).saturating_sub(elapsed_between(outlook.at, now)))
 }
 
-/// The part of `time_left` that depends on cluster load. This is normally the time of the parallel specs, but zero once
-/// half of all specs have finished on time. While serial and parallel specs run concurrently, all of `time_left` is
-/// uncertain: either kind may finish last, and they may share a host.
+/// The part of `time_left` that depends on cluster load. Normally, this is the time that the parallel specs still need.
+/// There are two exceptions.
+///
+/// If half of all specs have finished, and took about as long as expected, the forecast is trusted and the result is
+/// zero.
+///
+/// If one cluster runs serial specs while another runs parallel ones, all of `time_left` is uncertain: either cluster
+/// may finish last, and the two may share a host.
 fn uncertain_part(status: &RunStatus, index: usize, time_left: Duration) -> Duration {
     let has_phase = |phase: Phase| sessions(status, index).any(|session| session.phase == phase);
     if has_phase(Phase::Serial) && has_phase(Phase::Parallel) {
@@ -126,16 +133,16 @@ pub fn remaining(status: &RunStatus, target: usize, now: Timestamp) -> Option<Du
         return None;
     }
     if let Some(outlook) = target.outlook {
-        return Some(outlook.left.saturating_sub(between(outlook.at, now)));
+        return Some(outlook.left.saturating_sub(elapsed_between(outlook.at, now)));
     }
     let planned = target.planned.map_or(target.expected, |planned| planned.expected);
     // There is no estimate once the planned time has passed.
-    let left = planned.saturating_sub(between(target.prepared_at, now));
+    let left = planned.saturating_sub(elapsed_between(target.prepared_at, now));
     Some(left).filter(|left| target.prepared && !left.is_zero())
 }
 
 /// The remaining time of the run, which is that of its slowest target.
-pub fn of_run(status: &RunStatus, now: Timestamp) -> Option<Duration> {
+pub fn remaining_run_time(status: &RunStatus, now: Timestamp) -> Option<Duration> {
     let targets = 0..status.targets.len();
     let per_target = targets.map(|target| remaining(status, target, now));
     per_target.collect::<Option<Vec<_>>>()?.into_iter().max()
@@ -148,52 +155,52 @@ mod tests {
     use multibeam_model::outcome::Verdict;
     use multibeam_model::plan::InitialForecast;
 
-    use super::super::fixture::{Story, at};
+    use super::super::fixture::{ScriptedRun, at};
     use super::*;
 
     const TARGET: TargetId = TargetId(0);
 
-    fn secs(story: &Story, now: f64) -> Option<u64> {
-        remaining(&story.status(), 0, at(now)).map(|left| left.as_secs())
+    fn remaining_secs(run: &ScriptedRun, now: f64) -> Option<u64> {
+        remaining(&run.status(), 0, at(now)).map(|left| left.as_secs())
     }
 
-    fn story() -> Story {
-        let mut story = Story::new(&[("a", &["x"])]);
-        story.joined(0, 4).prepared(0, 100, 20, 500);
-        story
+    fn prepared_run() -> ScriptedRun {
+        let mut run = ScriptedRun::new(&[("a", &["x"])]);
+        run.joined(0, 4).prepared(0, 100, 20, 500);
+        run
     }
 
     #[test]
     fn nothing_is_known_before_the_preparation() {
-        let story = Story::new(&[("a", &["x"])]);
-        assert_eq!(secs(&story, 10.0), None);
-        assert_eq!(of_run(&story.status(), at(10.0)), None);
+        let run = ScriptedRun::new(&[("a", &["x"])]);
+        assert_eq!(remaining_secs(&run, 10.0), None);
+        assert_eq!(remaining_run_time(&run.status(), at(10.0)), None);
     }
 
     #[test]
     fn the_initial_plan_is_used_until_it_is_overdue() {
-        let mut story = story();
-        assert_eq!(secs(&story, 100.0), Some(400));
+        let mut run = prepared_run();
+        assert_eq!(remaining_secs(&run, 100.0), Some(400));
         let expected = Duration::from_secs(600);
         let planned = InitialForecast { expected, low: expected, high: expected };
-        story.tell(EventKind::TargetPlanned { target: TARGET, planned });
-        assert_eq!(secs(&story, 100.0), Some(500));
-        assert_eq!(secs(&story, 601.0), None);
+        run.push_event(EventKind::TargetPlanned { target: TARGET, planned });
+        assert_eq!(remaining_secs(&run, 100.0), Some(500));
+        assert_eq!(remaining_secs(&run, 601.0), None);
     }
 
     #[test]
     fn the_latest_forecast_is_counted_down() {
-        let mut story = story();
-        story.at(100.0).outlook(0, 900);
-        assert_eq!(secs(&story, 110.0), Some(890));
-        story.at(120.0).outlook(0, 300);
-        assert_eq!(secs(&story, 120.0), Some(300));
-        assert_eq!(secs(&story, 500.0), Some(0), "it may end at any moment");
+        let mut run = prepared_run();
+        run.at(100.0).outlook(0, 900);
+        assert_eq!(remaining_secs(&run, 110.0), Some(890));
+        run.at(120.0).outlook(0, 300);
+        assert_eq!(remaining_secs(&run, 120.0), Some(300));
+        assert_eq!(remaining_secs(&run, 500.0), Some(0), "it may end at any moment");
     }
 
     #[test]
     fn the_time_of_parallel_specs_is_a_range_until_they_prove_to_be_on_time() {
-        let mut status = story().at(100.0).outlook(0, 700).status();
+        let mut status = prepared_run().at(100.0).outlook(0, 700).status();
         let shown = |status: &RunStatus| time_left_text(status, 0..1, at(100.0)).unwrap();
         status.targets[0].left.serial = Duration::from_secs(600);
         assert_eq!(shown(&status), "about 11m40s");
@@ -208,10 +215,10 @@ mod tests {
     #[test]
     fn a_parallel_spec_that_has_run_for_long_widens_the_range() {
         let shown = |phase, left| {
-            let mut story = story();
-            story.session(1, 0, 0, 4).phase(1, phase).start(1, 1, "long");
-            story.at(150.0).start(1, 2, "short").at(160.0).outlook(0, left);
-            let mut status = story.status();
+            let mut run = prepared_run();
+            run.session(1, 0, 0, 4).phase(1, phase).start(1, 1, "long");
+            run.at(150.0).start(1, 2, "short").at(160.0).outlook(0, left);
+            let mut status = run.status();
             status.targets[0].left.parallel = Duration::ZERO;
             time_left_text(&status, 0..1, at(160.0)).unwrap()
         };
@@ -222,24 +229,24 @@ mod tests {
 
     #[test]
     fn all_is_uncertain_while_serial_specs_run_beside_parallel_ones() {
-        let mut story = Story::new(&[("a", &["x", "y"])]);
-        story.prepared(0, 100, 20, 500).session(1, 0, 0, 4).phase(1, Phase::Parallel);
-        story.session(2, 0, 1, 1).phase(2, Phase::Serial).at(100.0).outlook(0, 100);
-        let mut status = story.status();
+        let mut run = ScriptedRun::new(&[("a", &["x", "y"])]);
+        run.prepared(0, 100, 20, 500).session(1, 0, 0, 4).phase(1, Phase::Parallel);
+        run.session(2, 0, 1, 1).phase(2, Phase::Serial).at(100.0).outlook(0, 100);
+        let mut status = run.status();
         status.targets[0].left.serial = Duration::from_secs(200);
         assert_eq!(time_left_text(&status, 0..1, at(100.0)).unwrap(), "1m08s to 2m10s");
     }
 
     #[test]
     fn guessed_durations_give_only_a_lower_bound_and_only_while_specs_wait() {
-        let mut story = story();
+        let mut run = prepared_run();
         let planned =
             InitialForecast { expected: Duration::from_secs(600), ..InitialForecast::default() };
-        story.tell(EventKind::TargetPlanned {
+        run.push_event(EventKind::TargetPlanned {
             target: TARGET,
             planned: planned.with_guess_flag(true),
         });
-        let mut status = story.at(100.0).outlook(0, 100).status();
+        let mut status = run.at(100.0).outlook(0, 100).status();
         assert_eq!(remaining(&status, 0, at(100.0)), None);
         let mut after = |done| {
             status.targets[0].done = done;
@@ -252,7 +259,7 @@ mod tests {
 
     #[test]
     fn nothing_is_left_after_the_last_spec() {
-        let mut status = story().at(100.0).outlook(0, 242).status();
+        let mut status = prepared_run().at(100.0).outlook(0, 242).status();
         status.targets[0].done = 100;
         assert_eq!(time_left_text(&status, 0..1, at(100.0)), None);
         assert_eq!(remaining(&status, 0, at(100.0)), Some(Duration::ZERO));
@@ -260,12 +267,12 @@ mod tests {
 
     #[test]
     fn a_finished_target_has_no_time_left_and_the_slowest_target_decides() {
-        let mut story = Story::new(&[("a", &["x"]), ("b", &["y"])]);
-        story.prepared(0, 100, 0, 600).prepared(1, 100, 0, 900);
-        assert_eq!(of_run(&story.status(), at(0.0)).unwrap().as_secs(), 900);
+        let mut run = ScriptedRun::new(&[("a", &["x"]), ("b", &["y"])]);
+        run.prepared(0, 100, 0, 600).prepared(1, 100, 0, 900);
+        assert_eq!(remaining_run_time(&run.status(), at(0.0)).unwrap().as_secs(), 900);
         let verdict = Verdict::Passed;
-        story.tell(EventKind::TargetEnded { target: TargetId(1), verdict, cause: None });
-        assert_eq!(remaining(&story.status(), 1, at(5.0)), Some(Duration::ZERO));
-        assert_eq!(of_run(&story.status(), at(0.0)).unwrap().as_secs(), 600);
+        run.push_event(EventKind::TargetEnded { target: TargetId(1), verdict, cause: None });
+        assert_eq!(remaining(&run.status(), 1, at(5.0)), Some(Duration::ZERO));
+        assert_eq!(remaining_run_time(&run.status(), at(0.0)).unwrap().as_secs(), 600);
     }
 }

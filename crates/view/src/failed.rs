@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use multibeam_ginkgo::report::FailedProcess;
-use multibeam_model::spec_text::squeeze;
+use multibeam_model::spec_text::collapse_white_space;
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_results::status::SUITE_NODE;
 use multibeam_results::summary::Summary;
 use multibeam_runner::page::{ClusterBreakdown, KnownCause};
-use multibeam_text::{count, list, without_colours};
+use multibeam_text::{count, join_with_and, without_colours};
 
 use super::failures::{FailingSpec, failures_by_spec};
 pub use crate::compat::failed_names::*;
@@ -23,16 +23,18 @@ pub(super) const MAX_CAUSES: usize = 10;
 /// How many failures are shown in full. Later ones get a shorter message.
 const MAX_FULL_FAILURES: usize = 10;
 
-/// With more failures than this, only the command that runs all of them again is shown.
+/// The maximum number of failures that each get their own rerun command. Above it, the summary shows only one command
+/// that reruns them all.
 const MAX_RERUN_COMMANDS: usize = 5;
 
 /// The line limit for a failure message. This fits a Gomega assertion with a short description before it.
 pub(super) const MESSAGE_LINES: usize = 14;
 
-/// Lines of the message of a failure that is not shown in full.
+/// The line limit for the messages of failures after the first [`MAX_FULL_FAILURES`].
 const SHORT_MESSAGE_LINES: usize = 3;
 
-/// The width limit for a message line. It is generous, because the expected value may follow a long actual one.
+/// The width limit for a message line. It is generous, because an assertion may print a long actual value and then the
+/// expected value on the same line.
 const MAX_COLUMNS: usize = 400;
 
 /// Details of a run's failures that come from its reports rather than its status.
@@ -41,7 +43,7 @@ pub struct RunFailureDetails {
     /// The identified causes.
     pub causes: Vec<KnownCause>,
     /// Why each spec failed, by the index of the target and the text of the spec.
-    pub reasons: BTreeMap<(usize, String), Reason>,
+    pub reasons: BTreeMap<(usize, String), SpecFailureDetails>,
     /// The command that runs all failed specs again; empty if there is none.
     pub again: String,
     /// The command that prints the logs of the failed specs; empty if there is none.
@@ -52,7 +54,7 @@ pub struct RunFailureDetails {
 
 /// Why a spec has failed, according to its report.
 #[derive(Clone, Debug, Default)]
-pub struct Reason {
+pub struct SpecFailureDetails {
     /// The whole message.
     pub message: String,
     /// The file and line of the failure.
@@ -65,7 +67,7 @@ pub struct Reason {
 
 impl RunFailureDetails {
     /// Why a spec has failed in the first of its targets.
-    pub(super) fn reason(&self, failing: &FailingSpec<'_>) -> Option<&Reason> {
+    pub(super) fn reason(&self, failing: &FailingSpec<'_>) -> Option<&SpecFailureDetails> {
         self.reasons.get(&(*failing.targets.first()?, failing.spec.to_owned()))
     }
 }
@@ -74,7 +76,8 @@ impl RunFailureDetails {
 pub(super) fn describe_cause(cause: &KnownCause) -> (String, Vec<String>) {
     let nodes =
         Vec::from_iter(cause.nodes.iter().filter(|node| !cause.title.contains(*node)).take(5));
-    let node_note = if nodes.is_empty() { String::new() } else { format!("on {}; ", list(&nodes)) };
+    let node_note =
+        if nodes.is_empty() { String::new() } else { format!("on {}; ", join_with_and(&nodes)) };
     let title = format!("{} ({node_note}{})", cause.title, count(cause.specs.len(), "spec"));
     (title, cause.proof.iter().take(1).chain([&cause.advice]).cloned().collect())
 }
@@ -83,9 +86,10 @@ pub(super) fn describe_cause(cause: &KnownCause) -> (String, Vec<String>) {
 pub(super) fn known_cause_lines(details: &RunFailureDetails) -> Vec<Line> {
     let mut lines = Vec::new();
     for (title, body) in details.causes.iter().take(MAX_CAUSES).map(describe_cause) {
-        lines.push(Line::of(Role::Bad, "cause: ").with(Role::Bold, &title));
+        lines.push(Line::styled(Role::Bad, "cause: ").with(Role::Bold, &title));
         lines.extend(
-            body.iter().map(|text| Line::of(Role::Plain, &format!("  {text}")).fit(MAX_COLUMNS)),
+            body.iter()
+                .map(|text| Line::styled(Role::Plain, &format!("  {text}")).fit(MAX_COLUMNS)),
         );
         lines.push(Line::new());
     }
@@ -98,7 +102,7 @@ fn push_cancelled_count(summary: &Summary<'_>, lines: &mut Vec<Line>) {
     if number > 0 && summary.status.cancelling {
         let text =
             format!("{} interrupted by {}", count(number, "spec"), summary.interruption_cause());
-        lines.extend([Line::new(), Line::of(Role::Warn, &text)]);
+        lines.extend([Line::new(), Line::styled(Role::Warn, &text)]);
     }
 }
 
@@ -115,28 +119,33 @@ pub(super) fn push_failures(
         return;
     }
     lines.push(Line::new());
-    lines.push(Line::of(Role::Bold, &failures_title(summary, &failing)));
+    lines.push(Line::styled(Role::Bold, &failures_title(summary, &failing)));
     for (index, entry) in failing.iter().enumerate().take(MAX_FAILURES) {
         lines.push(
-            Line::of(Role::Bad, &format!("  {} ", entry.state)).with(Role::Plain, entry.spec),
+            Line::styled(Role::Bad, &format!("  {} ", entry.state)).with(Role::Plain, entry.spec),
         );
         push_failing_targets(summary, entry, lines);
         let clusters = Vec::from_iter(
             by_cluster.iter().flat_map(|target| target.failing_clusters(entry.spec)),
         );
         if !clusters.is_empty() {
-            lines.push(Line::of(Role::Accent, &format!("    on cluster {}", clusters.join(", "))));
+            lines.push(Line::styled(
+                Role::Accent,
+                &format!("    on cluster {}", clusters.join(", ")),
+            ));
         }
-        let causes = details
-            .causes
-            .iter()
-            .filter(|cause| cause.specs.iter().any(|spec| squeeze(spec) == squeeze(entry.spec)));
+        let causes = details.causes.iter().filter(|cause| {
+            cause
+                .specs
+                .iter()
+                .any(|spec| collapse_white_space(spec) == collapse_white_space(entry.spec))
+        });
         lines.extend(
-            causes.map(|cause| Line::of(Role::Accent, &format!("    cause: {}", cause.title))),
+            causes.map(|cause| Line::styled(Role::Accent, &format!("    cause: {}", cause.title))),
         );
         push_reason(entry, details, index < MAX_FULL_FAILURES, lines);
         let rerun_command = details.reason(entry).map_or("", |reason| &reason.again);
-        // For a single failure, the command at the end does the same.
+        // A single failure needs no command of its own, because the command that reruns all failures follows below.
         if (2..=MAX_RERUN_COMMANDS).contains(&failing.len()) && !rerun_command.is_empty() {
             lines.push(labelled("    rerun: ", rerun_command));
         }
@@ -149,7 +158,7 @@ pub(super) fn push_failures(
             "in the targets' e2e.log and junit_01.xml"
         };
         let text = format!("  … and {omitted_count} more, all {location}");
-        lines.push(Line::of(Role::Plain, &text));
+        lines.push(Line::styled(Role::Plain, &text));
     }
     if !details.again.is_empty() {
         lines.push(Line::new());
@@ -160,7 +169,7 @@ pub(super) fn push_failures(
 
 /// A command, and what it is for.
 fn labelled(label: &str, command: &str) -> Line {
-    Line::of(Role::Dim, label).with(Role::Plain, command)
+    Line::styled(Role::Dim, label).with(Role::Plain, command)
 }
 
 fn push_failing_targets(summary: &Summary<'_>, entry: &FailingSpec<'_>, lines: &mut Vec<Line>) {
@@ -178,7 +187,7 @@ fn push_failing_targets(summary: &Summary<'_>, entry: &FailingSpec<'_>, lines: &
         1 => format!("    fails in {}", names[0]),
         n => format!("    fails in {n} of {targets} targets: {}", names.join(", ")),
     };
-    lines.push(Line::of(Role::Accent, &text));
+    lines.push(Line::styled(Role::Accent, &text));
 }
 
 /// Adds a failure's message and source location.
@@ -194,10 +203,10 @@ fn push_reason(
     {
         let text =
             if is_plugin_test(entry.spec) { text.replace(", see e2e.log", "") } else { text };
-        lines.push(Line::of(Role::Dim, &format!("    {text}")).fit(MAX_COLUMNS));
+        lines.push(Line::styled(Role::Dim, &format!("    {text}")).fit(MAX_COLUMNS));
     }
     if let Some(reason) = reason.filter(|reason| !reason.place.is_empty()) {
-        lines.push(Line::of(Role::Plain, &format!("    at {}", reason.place)));
+        lines.push(Line::styled(Role::Plain, &format!("    at {}", reason.place)));
     }
 }
 
@@ -221,7 +230,7 @@ pub(super) fn message_excerpt(message: &str, max_lines: usize) -> Vec<String> {
 pub(super) fn failures_title(summary: &Summary<'_>, failing: &[FailingSpec<'_>]) -> String {
     let all_failures = summary.status.targets.iter().flat_map(|target| &target.failures);
     let processes = all_failures.filter(|failure| failure.spec == FailedProcess::NAME).count();
-    let part = |is_interrupted: bool, processes: usize, outcome: &str| {
+    let describe_counts = |is_interrupted: bool, processes: usize, outcome: &str| {
         let matching = failing.iter().filter(|entry| entry.is_interrupted == is_interrupted);
         let matching = matching.filter(|entry| entry.spec != FailedProcess::NAME);
         let (nodes, specs): (Vec<_>, Vec<_>) =
@@ -232,7 +241,11 @@ pub(super) fn failures_title(summary: &Summary<'_>, failing: &[FailingSpec<'_>])
         let numbers = Vec::from_iter(numbers.map(|(number, noun)| count(number, noun)));
         (!numbers.is_empty()).then(|| format!("{} {outcome}", numbers.join(", ")))
     };
-    let parts = part(false, processes, "failed").into_iter().chain(part(true, 0, "interrupted"));
+    let parts = describe_counts(false, processes, "failed").into_iter().chain(describe_counts(
+        true,
+        0,
+        "interrupted",
+    ));
     Vec::from_iter(parts).join(", ")
 }
 

@@ -20,8 +20,11 @@ pub(crate) struct FailingSpec<'a> {
     pub(crate) targets: Vec<usize>,
 }
 
-/// Groups failures by spec, omitting specs interrupted by a cancel. Specs that fail in the most targets come first, and
-/// specs interrupted by a stop come last.
+/// Groups failures by spec. Failures of suite processes share one name, so they are also grouped by how the process
+/// ended.
+///
+/// Specs that fail in the most targets come first. Interrupted specs come last if the run was stopped (and can be
+/// resumed), and are omitted if it was cancelled.
 pub(crate) fn failures_by_spec<'a>(summary: &'a Summary<'_>) -> Vec<FailingSpec<'a>> {
     let status = &*summary.status;
     let mut specs: Vec<FailingSpec<'_>> = Vec::new();

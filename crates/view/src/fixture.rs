@@ -10,6 +10,8 @@ use multibeam_model::outcome::SpecState;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
 
+pub use crate::compat::fixture_names::*;
+
 /// The start time of every scripted run. It is not a round number, to expose rounding errors.
 const START_NANOS: i64 = 1_767_225_600_123_456_789;
 
@@ -20,15 +22,15 @@ pub fn at(secs: f64) -> Timestamp {
 
 /// A scripted run: a builder for a sequence of events.
 #[derive(Debug)]
-pub struct Story {
+pub struct ScriptedRun {
     /// The events so far, in order.
     pub events: Vec<Event>,
     now: f64,
     latest_group_id: u32,
 }
 
-impl Story {
-    /// A run of targets with their clusters.
+impl ScriptedRun {
+    /// Starts a run. Each element of `targets` is a target's name and the names of its clusters.
     pub fn new(targets: &[(&str, &[&str])]) -> Self {
         let mut clusters: Vec<String> = Vec::new();
         let mut clusters_by_target = Vec::new();
@@ -44,8 +46,8 @@ impl Story {
             }
             clusters_by_target.push(cluster_ids);
         }
-        let mut story = Self { events: Vec::new(), now: 0.0, latest_group_id: 0 };
-        story.tell(EventKind::RunStarted {
+        let mut run = Self { events: Vec::new(), now: 0.0, latest_group_id: 0 };
+        run.push_event(EventKind::RunStarted {
             run: RunId::from("20260101-000000-ab12"),
             name: "nightly".to_owned(),
             certified: false,
@@ -55,7 +57,7 @@ impl Story {
             since: at(0.0),
             resumed: false,
         });
-        story
+        run
     }
 
     /// Sets the time of the following events, in seconds since the start.
@@ -65,14 +67,15 @@ impl Story {
     }
 
     /// Adds an event.
-    pub fn tell(&mut self, kind: EventKind) -> &mut Self {
+    #[doc(hidden)]
+    pub fn push_event(&mut self, kind: EventKind) -> &mut Self {
         self.events.push(Event { at: at(self.now), what: kind });
         self
     }
 
     /// Marks a target as prepared, with its spec counts and expected duration.
     pub fn prepared(&mut self, target: u32, selected: u32, serial: u32, secs: u64) -> &mut Self {
-        self.tell(EventKind::TargetPrepared {
+        self.push_event(EventKind::TargetPrepared {
             target: TargetId(target),
             selected,
             total: selected * 2,
@@ -87,13 +90,13 @@ impl Story {
     /// Adds a forecast that a target has `secs` seconds left.
     pub fn outlook(&mut self, target: u32, secs: u64) -> &mut Self {
         let left = Duration::from_secs(secs);
-        self.tell(EventKind::Outlook { target: TargetId(target), left })
+        self.push_event(EventKind::Outlook { target: TargetId(target), left })
     }
 
     /// A worker joins.
     pub fn joined(&mut self, cluster: u32, slots: u32) -> &mut Self {
         let worker = format!("w{cluster}");
-        self.tell(EventKind::WorkerJoined { worker, cluster: ClusterId(cluster), slots })
+        self.push_event(EventKind::WorkerJoined { worker, cluster: ClusterId(cluster), slots })
     }
 
     /// Opens a session (one Ginkgo run on one cluster) in its parallel phase.
@@ -104,7 +107,7 @@ impl Story {
         cluster: u32,
         processes: u32,
     ) -> &mut Self {
-        self.tell(EventKind::SessionOpened {
+        self.push_event(EventKind::SessionOpened {
             session: SessionId(session),
             target: TargetId(target),
             cluster: ClusterId(cluster),
@@ -115,7 +118,7 @@ impl Story {
 
     /// A session enters a phase.
     pub fn phase(&mut self, session: u32, phase: Phase) -> &mut Self {
-        self.tell(EventKind::PhaseBegan { session: SessionId(session), phase })
+        self.push_event(EventKind::PhaseBegan { session: SessionId(session), phase })
     }
 
     /// Starts a spec on a process.
@@ -123,13 +126,13 @@ impl Story {
         self.latest_group_id += 1;
         let (attempt, process) = (self.attempt(session), process_id(session, process));
         let cluster = self.cluster(session);
-        self.tell(EventKind::SpecStarted { attempt, process, cluster, spec: spec.to_owned() })
+        self.push_event(EventKind::SpecStarted { attempt, process, cluster, spec: spec.to_owned() })
     }
 
     /// Finishes the latest attempt, on process 1 of the session.
     pub fn done(&mut self, session: u32, spec: &str, state: SpecState, message: &str) -> &mut Self {
         let (attempt, cluster) = (self.attempt(session), self.cluster(session));
-        self.tell(EventKind::SpecDone {
+        self.push_event(EventKind::SpecDone {
             attempt,
             process: process_id(session, 1),
             cluster,
@@ -151,7 +154,7 @@ impl Story {
         self
     }
 
-    /// The latest attempt, in this session.
+    /// The id of the most recently started spec attempt, for the target that `session` runs.
     pub fn attempt(&self, session: u32) -> AttemptId {
         let (target, _) = self.target_and_cluster(session);
         AttemptId { target, group: GroupId(self.latest_group_id), number: 1 }
@@ -188,30 +191,30 @@ fn process_id(session: u32, number: u32) -> ProcessId {
 }
 
 /// A run in progress, with three targets of two clusters each.
-pub fn busy() -> Story {
-    let mut story = Story::new(&[
+pub fn busy_run() -> ScriptedRun {
+    let mut run = ScriptedRun::new(&[
         ("v1.36 / cilium", &["a1", "a2"]),
         ("v1.35 / cilium", &["b1", "b2"]),
         ("v1.34 / calico", &["c1", "c2"]),
     ]);
     for cluster in 0..6 {
-        story.joined(cluster, 4);
+        run.joined(cluster, 4);
     }
-    story.at(2.0).prepared(0, 402, 30, 900).prepared(1, 400, 30, 900).prepared(2, 398, 28, 900);
+    run.at(2.0).prepared(0, 402, 30, 900).prepared(1, 400, 30, 900).prepared(2, 398, 28, 900);
     for cluster in 0..6 {
-        story.session(cluster + 1, cluster / 2, cluster, 4);
+        run.session(cluster + 1, cluster / 2, cluster, 4);
     }
-    story.at(60.0).pass(1, 100).pass(2, 60).pass(3, 240).pass(5, 12);
-    story.start(1, 2, "[sig-apps] StatefulSet Basic StatefulSet functionality [StatefulSetBasic] should perform rolling updates and roll backs of template modifications [Conformance]");
-    story.at(200.0);
-    story.start(2, 1, "[sig-network] DNS should provide DNS for services [Conformance]");
-    story.start(3, 1, "[sig-node] Pods should be restarted with a /healthz http liveness probe");
-    story.done(
+    run.at(60.0).pass(1, 100).pass(2, 60).pass(3, 240).pass(5, 12);
+    run.start(1, 2, "[sig-apps] StatefulSet Basic StatefulSet functionality [StatefulSetBasic] should perform rolling updates and roll backs of template modifications [Conformance]");
+    run.at(200.0);
+    run.start(2, 1, "[sig-network] DNS should provide DNS for services [Conformance]");
+    run.start(3, 1, "[sig-node] Pods should be restarted with a /healthz http liveness probe");
+    run.done(
         3,
         "[sig-node] Probing container should fail",
         SpecState::Failed,
         "Timed out after 300s.\nExpected\n    <bool>: false\nto be true",
     );
-    story.at(230.0).phase(4, Phase::Serial).outlook(0, 578).outlook(1, 273).outlook(2, 672);
-    story
+    run.at(230.0).phase(4, Phase::Serial).outlook(0, 578).outlook(1, 273).outlook(2, 672);
+    run
 }

@@ -1,16 +1,16 @@
-//! The job summary and annotations for GitHub Actions. They have the content of the terminal summary, but start with
-//! why the run did not pass.
+//! The job summary and annotations for GitHub Actions. Both show the same information as the terminal summary, but put
+//! the reasons for a failed run first.
 
 use std::fmt::Write as _;
 
-use multibeam_model::github::{data, property};
-use multibeam_model::markdown::{block, code};
+use multibeam_model::github::{escape_message, escape_property};
+use multibeam_model::markdown::{code, code_block};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
 use multibeam_results::summary::{RunState, Summary};
 use multibeam_results::{Conclusion, RunJson};
 use multibeam_runner::shards::Shard;
-use multibeam_text::{cut, fit, sanitize_line, sanitize_lines};
+use multibeam_text::{fit_to_width, sanitize_line, sanitize_lines, truncate_to_bytes};
 
 use super::failed::{
     MAX_CAUSES, MAX_FAILURES, MESSAGE_LINES, RunFailureDetails, describe_cause, failures_title,
@@ -54,7 +54,7 @@ pub fn job_summary_markdown(
     let mut parts = vec![format!("## {}\n", headline(run, summary))];
     parts.extend(summary.state_explanation().map(|remark| code(&escape_and_fit(&remark)) + "\n"));
     for (title, body) in causes(details) {
-        parts.push(format!("**Cause:** {}\n\n{}", code(&title), block("text", &body)));
+        parts.push(format!("**Cause:** {}\n\n{}", code(&title), code_block("text", &body)));
     }
     for (target, cause) in incomplete_targets(summary) {
         parts.push(format!("**Not everything ran in {}:** {}\n", code(&target), code(&cause)));
@@ -68,7 +68,7 @@ pub fn job_summary_markdown(
     for entry in failing.iter().take(MAX_FAILURES) {
         let (name, reason) = (
             code(&escape_and_fit(entry.spec)),
-            block("text", &failure_text(summary, details, entry)),
+            code_block("text", &failure_text(summary, details, entry)),
         );
         parts.push(format!("**{}** {name}\n\n{reason}", entry.state));
     }
@@ -77,12 +77,10 @@ pub fn job_summary_markdown(
     }
     let targets =
         Vec::from_iter(targets_table(summary).iter().map(|line| line.paint(Style::PLAIN)));
-    parts.push(block("text", &targets.join("\n")));
-    parts.extend(
-        run.notes
-            .iter()
-            .map(|note| format!("- {}\n", code(&sanitize_line(cut(note, MAX_TEXT_BYTES))))),
-    );
+    parts.push(code_block("text", &targets.join("\n")));
+    parts.extend(run.notes.iter().map(|note| {
+        format!("- {}\n", code(&sanitize_line(truncate_to_bytes(note, MAX_TEXT_BYTES))))
+    }));
     let mut out = String::new();
     for part in parts {
         if out.len() + part.len() <= MAX_SUMMARY_BYTES {
@@ -106,8 +104,11 @@ pub fn job_annotations(
 ) -> String {
     let conclusion = summary.conclusion.as_ref();
     let level = if conclusion.is_some_and(Conclusion::has_passed) { "warning" } else { "error" };
-    let notes = conclusion.and_then(|conclusion| conclusion.triage().notes.as_ref());
-    let known_failures = || notes.iter().flat_map(|notes| &notes.known);
+    let known_failure_report =
+        conclusion.and_then(|conclusion| conclusion.triage().known_failures.as_ref());
+    let known_failures = || {
+        known_failure_report.iter().flat_map(|known_failure_report| &known_failure_report.matched)
+    };
     let incomplete = incomplete_targets(summary)
         .map(|(target, cause)| (format!("Not everything ran in {target}"), cause));
     let mut failing = failures_by_spec(summary);
@@ -115,22 +116,22 @@ pub fn job_annotations(
     let failures = failing
         .iter()
         .map(|entry| (escape_and_fit(entry.spec), failure_text(summary, details, entry)));
-    let mut errors =
+    let mut annotations =
         Vec::from_iter(causes(details).chain(incomplete).chain(failures).take(MAX_ANNOTATIONS));
-    if errors.is_empty() && summary.verdict != Some(Verdict::Passed) {
+    if annotations.is_empty() && summary.verdict != Some(Verdict::Passed) {
         let reasons = match conclusion.filter(|_| run.verdict == Some(Verdict::Passed)) {
             Some(conclusion) => conclusion.reasons(),
             None => run.not_certifiable.clone(),
         };
-        errors.push((
+        annotations.push((
             headline(run, summary),
-            sanitize_lines(cut(&reasons.join("\n"), MAX_TEXT_BYTES)),
+            sanitize_lines(truncate_to_bytes(&reasons.join("\n"), MAX_TEXT_BYTES)),
         ));
     }
-    let error = |(title, text): &(String, String)| {
-        format!("::{level} title={}::{}\n", property(title), data(text))
+    let format_annotation = |(title, text): &(String, String)| {
+        format!("::{level} title={}::{}\n", escape_property(title), escape_message(text))
     };
-    errors.iter().map(error).collect()
+    annotations.iter().map(format_annotation).collect()
 }
 
 /// The title and the text (evidence and advice) of each known cause.
@@ -144,7 +145,7 @@ fn causes(details: &RunFailureDetails) -> impl Iterator<Item = (String, String)>
 }
 
 fn headline(run: &RunJson, summary: &Summary<'_>) -> String {
-    let shard = run.targets.first().and_then(|target| Shard::of(&target.labels));
+    let shard = run.targets.first().and_then(|target| Shard::from_labels(&target.labels));
     let subject = shard.map_or("The run".to_owned(), |shard| format!("Shard {shard}"));
     let verb = match summary.verdict {
         Some(Verdict::Passed | Verdict::Failed) => "",
@@ -162,7 +163,10 @@ fn incomplete_targets(summary: &Summary<'_>) -> impl Iterator<Item = (String, St
         |(target, target_summary)| {
             Some((
                 escape_and_fit(&target.name),
-                sanitize_line(cut(&target_summary.cause.as_ref()?.to_string(), MAX_TEXT_BYTES)),
+                sanitize_line(truncate_to_bytes(
+                    &target_summary.cause.as_ref()?.to_string(),
+                    MAX_TEXT_BYTES,
+                )),
             ))
         },
     )
@@ -187,5 +191,5 @@ fn failure_text(
 }
 
 fn escape_and_fit(text: &str) -> String {
-    fit(&sanitize_line(text), MAX_COLUMNS)
+    fit_to_width(&sanitize_line(text), MAX_COLUMNS)
 }

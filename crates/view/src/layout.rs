@@ -10,15 +10,16 @@ use multibeam_pages::short_duration;
 use multibeam_results::summary::{RunState, Summary};
 
 use self::phrases::unresponsive_workers;
-use self::target::Table;
-use super::narrator::{queued, since_resumed, verdict_role};
-use super::summary::{cause_lines, conclusion_lines, warning_lines};
+use self::target::ProgressTable;
+use super::narrator::{queue_wait_text, resumed_suffix, verdict_role};
+use super::summary::{conclusion_lines, not_run_cause_lines, warning_lines};
+pub use crate::compat::layout_names::*;
 pub use crate::compat::{render, status_text};
 use crate::style::{Line, Role, Style};
-use crate::time::between;
+use crate::time::elapsed_between;
 
-/// Cluster rows are shown only if this many rows remain for running specs. The number is fixed, so that the layout
-/// stays stable.
+/// Cluster rows are shown only if this many rows remain for running specs. Using the actual number of running specs
+/// would make the cluster rows appear and disappear.
 const RESERVED_SPEC_ROWS: usize = 6;
 
 /// The state of the run in at most `height` lines of at most `width` columns. Without enough room, the least
@@ -47,16 +48,18 @@ pub fn render_full_status(
     width: usize,
     style: Style,
 ) -> String {
-    let notes = [cause_lines(summary), warning_lines(summary), conclusion_lines(summary)].concat();
+    let notes =
+        [not_run_cause_lines(summary), warning_lines(summary), conclusion_lines(summary)].concat();
     let mut lines = render_live_view(summary, now, width, usize::MAX, style);
     lines.extend(notes.into_iter().map(|line| line.paint(style)));
     lines.into_iter().map(|line| line + "\n").collect()
 }
 
+/// Divides the available rows among the header, the progress table, the running specs, and the warnings.
 fn arrange(summary: &Summary<'_>, now: Timestamp, width: usize, height: usize) -> Vec<Line> {
     let status = &*summary.status;
     let mut lines = vec![header(summary, now, width)];
-    let mut problems = trouble(status, now);
+    let mut problems = problem_lines(status, now);
     // `usize::MAX` means that there is no height limit.
     problems.truncate(match height {
         0..12 => 1,
@@ -64,9 +67,9 @@ fn arrange(summary: &Summary<'_>, now: Timestamp, width: usize, height: usize) -
         _ => 4,
     });
 
-    let table = Table::new(summary, now, width);
+    let table = ProgressTable::new(summary, now, width);
     let free_rows = height.saturating_sub(lines.len() + problems.len());
-    let specs = running::all(status);
+    let specs = running::running_specs(status);
     // A third of the terminal is left for earlier output.
     let max_rows = (height / 3).saturating_mul(2);
     let detailed_height =
@@ -78,40 +81,45 @@ fn arrange(summary: &Summary<'_>, now: Timestamp, width: usize, height: usize) -
     }
     let free_rows = max_rows.saturating_sub(lines.len() + problems.len());
     if summary.state.is_under_way() {
-        lines.extend(running::list(status, &specs, now, width, free_rows));
+        lines.extend(running::running_spec_lines(status, &specs, now, width, free_rows));
     }
     lines.append(&mut problems);
     lines
 }
 
+/// The first line: the run's name and id on the left, and its time or outcome on the right. Details are dropped until
+/// the line fits.
 fn header(summary: &Summary<'_>, now: Timestamp, width: usize) -> Line {
     let status = &*summary.status;
     let name = if status.name.is_empty() { "run" } else { &status.name };
-    let name = Line::of(Role::Bold, name);
-    let mut flags = Line::new();
+    let name = Line::styled(Role::Bold, name);
+    let mut badges = Line::new();
     if status.certified {
-        flags.push(Role::Good, "  for certification");
+        badges.push(Role::Good, "  for certification");
     }
     if summary.state == RunState::Cancelling {
-        flags.push(Role::Warn, &format!("  {}", summary.state));
+        badges.push(Role::Warn, &format!("  {}", summary.state));
     }
-    let (elapsed, resumed) = (short_duration(between(status.started, now)), since_resumed(status));
+    let (elapsed, resumed) =
+        (short_duration(elapsed_between(status.started, now)), resumed_suffix(status));
     let (full_time, brief_time) = match summary.state {
         RunState::Queued => {
             let full_time = format!("{} for {elapsed}", summary.state);
-            (Line::of(Role::Plain, &full_time), Line::of(Role::Plain, &elapsed))
+            (Line::styled(Role::Plain, &full_time), Line::styled(Role::Plain, &elapsed))
         }
         RunState::Running | RunState::Cancelling => {
             let left = target::time_left(status, 0..status.targets.len(), now);
-            let brief_time = Line::of(Role::Plain, &elapsed);
+            let brief_time = Line::styled(Role::Plain, &elapsed);
             (
                 brief_time.clone().with(Role::Dim, &format!(" elapsed{resumed}, {left} left")),
                 brief_time,
             )
         }
         _ => {
-            let brief_time =
-                Line::of(summary.verdict.map_or(Role::Warn, verdict_role), &summary.outcome_text());
+            let brief_time = Line::styled(
+                summary.verdict.map_or(Role::Warn, verdict_role),
+                &summary.outcome_text(),
+            );
             let took = summary.verdict.and(summary.elapsed());
             let took = took
                 .map(|took| format!(" in {}{resumed}", short_duration(took)))
@@ -132,11 +140,11 @@ fn header(summary: &Summary<'_>, now: Timestamp, width: usize) -> Line {
         }
         line
     };
-    let id = Line::of(Role::Dim, &format!("  {}", status.run));
+    let id = Line::styled(Role::Dim, &format!("  {}", status.run));
     let choices = [
-        (concat(&[&name, &id, &flags]), &full_time),
-        (concat(&[&name, &flags]), &full_time),
-        (concat(&[&name, &flags]), &brief_time),
+        (concat(&[&name, &id, &badges]), &full_time),
+        (concat(&[&name, &badges]), &full_time),
+        (concat(&[&name, &badges]), &brief_time),
         (name, &brief_time),
     ];
     let fits = |(left, right): &&(Line, &Line)| left.width() + 2 + right.width() <= width;
@@ -145,10 +153,10 @@ fn header(summary: &Summary<'_>, now: Timestamp, width: usize) -> Line {
 }
 
 /// Warning lines for a queued run, and for clusters that are currently unusable.
-pub fn trouble(status: &RunStatus, now: Timestamp) -> Vec<Line> {
+pub fn problem_lines(status: &RunStatus, now: Timestamp) -> Vec<Line> {
     let mut lines = Vec::new();
-    if let Some(text) = queued(status) {
-        lines.push(Line::of(Role::Warn, &format!("! {text}")));
+    if let Some(text) = queue_wait_text(status) {
+        lines.push(Line::styled(Role::Warn, &format!("! {text}")));
     }
     for cluster in &status.clusters {
         let text = match (&cluster.given_up, cluster.unready) {
@@ -162,7 +170,9 @@ pub fn trouble(status: &RunStatus, now: Timestamp) -> Vec<Line> {
                 }
             }
         };
-        lines.push(Line::of(Role::Warn, &format!("! {} ", cluster.name)).with(Role::Plain, &text));
+        lines.push(
+            Line::styled(Role::Warn, &format!("! {} ", cluster.name)).with(Role::Plain, &text),
+        );
     }
     lines
 }

@@ -29,6 +29,8 @@ pub mod summary;
 mod time;
 mod triage;
 
-pub use shorten::fit_apart;
+pub use shorten::shorten_keeping_distinct;
 pub use style::{Line, Role, Style, paint_table};
-pub use time::{between, offset};
+pub use time::{elapsed_between, format_elapsed};
+
+pub use crate::compat::root_names::*;

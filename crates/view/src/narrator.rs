@@ -6,14 +6,15 @@ use multibeam_model::cleanup;
 use multibeam_model::event::{Event, EventKind, Phase};
 use multibeam_model::ids::{ClusterId, GroupId, SessionId, TargetId};
 use multibeam_model::outcome::{ProcessEnd, SpecState, Verdict};
-use multibeam_model::status::{Queue, RunStatus, Silence, TargetStatus};
+use multibeam_model::status::{QueueReason, RunStatus, TargetStatus, UnresponsivePeriod};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::{precise_duration, short_duration};
 use multibeam_results::summary::SpecResultCounts;
 use multibeam_text::{count, without_colours};
 
+pub use crate::compat::narrator_names::*;
 use crate::style::Role;
-use crate::time::between;
+use crate::time::elapsed_between;
 
 /// The line limit for a failure message.
 const MESSAGE_LINES: usize = 12;
@@ -21,7 +22,7 @@ const MESSAGE_LINES: usize = 12;
 /// A line about an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
-    /// Whether the live view prints this note permanently. Other notes repeat what that view already shows.
+    /// Whether the live view prints this note into the terminal's scrollback. If false, only the plain view prints it.
     pub lasting: bool,
     /// The severity, which sets the colour.
     pub role: Role,
@@ -41,8 +42,8 @@ pub struct Narrator {
     /// The workers that were already announced. Workers rejoin when another coordinator takes over, which needs no
     /// second note.
     joined: BTreeSet<String>,
-    /// How often each group (a spec or an `Ordered` container) was lost, that is, ended without a result. Attempt
-    /// numbers are unsuitable, because they include attempts that never started.
+    /// How often each group (a spec or an `Ordered` container) was lost, that is, ended without a result. Notes show
+    /// this count instead of `AttemptId::number`, which also counts attempts that never started.
     losses: BTreeMap<(TargetId, GroupId), u32>,
     /// Whether the run is being stopped. Workers and processes are then expected to leave, and get no notes.
     pub stopping: bool,
@@ -78,10 +79,10 @@ impl Narrator {
         self.note(status, &event.what).into_iter().collect()
     }
 
-    /// Notes on clusters that were already unavailable or given up when the user attached.
+    /// Notes on the clusters that were already unavailable, or that the run had abandoned, when the user attached.
     #[doc(hidden)]
     #[must_use]
-    pub fn catch_up(&self, status: &RunStatus) -> Vec<Note> {
+    pub fn catch_up_notes(&self, status: &RunStatus) -> Vec<Note> {
         let clusters = (0..).map(ClusterId).zip(&status.clusters);
         let events = clusters.flat_map(|(cluster, current)| {
             let detail = current.detail.clone();
@@ -98,21 +99,23 @@ impl Narrator {
         events.filter_map(|kind| self.note(status, &kind)).collect()
     }
 
+    /// The note for one event. Returns `None` for events that only update the progress, the forecast, or internal
+    /// state.
     fn note(&self, status: &RunStatus, kind: &EventKind) -> Option<Note> {
         let session_names = |session: &SessionId| {
             let (target, cluster) = self.sessions.get(session)?;
             Some((status.target_name(*target), cluster_name(status, *cluster)))
         };
-        let unknown = || (String::new(), "?".to_owned());
+        let fallback_names = || (String::new(), "?".to_owned());
         Some(match kind {
             EventKind::RunStarted { .. } => routine_note("", run_started(status)),
-            EventKind::Queued { .. } => important_note(Role::Warn, "", queued(status)?),
+            EventKind::Queued { .. } => important_note(Role::Warn, "", queue_wait_text(status)?),
             EventKind::Dequeued => {
                 routine_note("", "no longer queued: its clusters are free".to_owned())
             }
             EventKind::WorkerSilent { worker, cluster, since, until } => {
                 let silence = describe_unresponsiveness(
-                    &Silence { since: *since, until: *until },
+                    &UnresponsivePeriod { since: *since, until: *until },
                     status.updated,
                 );
                 let text = format!("worker {worker} {silence}");
@@ -171,22 +174,23 @@ impl Narrator {
                 )
             }
             EventKind::PhaseBegan { session, phase } => {
-                let (target, cluster) = session_names(session).unwrap_or_else(unknown);
+                let (target, cluster) = session_names(session).unwrap_or_else(fallback_names);
                 routine_note(&target, format!("{} on {cluster}", phase_text(*phase)?))
             }
             EventKind::SessionClosed { session, lost: true } => {
-                let (target, cluster) = session_names(session).unwrap_or_else(unknown);
+                let (target, cluster) = session_names(session).unwrap_or_else(fallback_names);
                 let text = format!("the session on {cluster} was lost");
                 important_note(Role::Warn, &target, text)
             }
             EventKind::ProcessEnded { process, end, complete: false } => {
-                let (target, cluster) = session_names(&process.session).unwrap_or_else(unknown);
+                let (target, cluster) =
+                    session_names(&process.session).unwrap_or_else(fallback_names);
                 let number = process.number;
-                let how = match *end {
+                let end_text = match *end {
                     ProcessEnd::INTERRUPTED => "was interrupted".to_owned(),
                     end => format!("ended early: {end}"),
                 };
-                routine_note(&target, format!("process {number} on {cluster} {how}"))
+                routine_note(&target, format!("process {number} on {cluster} {end_text}"))
             }
             EventKind::SpecDone {
                 attempt,
@@ -215,17 +219,17 @@ impl Narrator {
                     .with_details(&wait.note)
             }
             EventKind::SuiteNodeDone { session, node, state, message } if state.is_failure() => {
-                let (target, cluster) = session_names(session).unwrap_or_else(unknown);
+                let (target, cluster) = session_names(session).unwrap_or_else(fallback_names);
                 important_note(Role::Bad, &target, format!("{state}: {node} ({cluster})"))
                     .with_details(message)
             }
             EventKind::AttemptLost { attempt, spec, cause, given_up } => {
                 let subject = status.target_name(attempt.target);
                 let rerun_note = if status.cancelling { "" } else { ", will be run again" };
-                let (role, next) =
+                let (role, consequence) =
                     if *given_up { (Role::Bad, ", given up") } else { (Role::Warn, rerun_note) };
                 let number = self.losses.get(&(attempt.target, attempt.group)).unwrap_or(&1);
-                let text = format!("lost: {spec} (attempt {number}{next})");
+                let text = format!("lost: {spec} (attempt {number}{consequence})");
                 important_note(role, &subject, text).with_details(&cause.to_string())
             }
             EventKind::ClusterReady { cluster, ready, detail } => {
@@ -265,10 +269,10 @@ impl Narrator {
                 let subject = status.target_name(*target);
                 let mut text = verdict.to_string();
                 if let Some(target) = status.targets.get(target.0 as usize) {
-                    text += &format!(": {}", tally(target));
+                    text += &format!(": {}", spec_counts_text(target));
                 }
                 let note = important_note(verdict_role(*verdict), &subject, text);
-                // After the last target, the summary follows at once.
+                // Omit the cause for the last target, because the final summary follows immediately and includes it.
                 let run_continues = status.targets.iter().any(|target| target.verdict.is_none());
                 note.with_details(
                     &cause
@@ -279,7 +283,7 @@ impl Narrator {
                 )
             }
             EventKind::RunEnded { verdict } => routine_note("", format!("run ended: {verdict}")),
-            // There is also a warning with the same text.
+            // A separate `Warning` event already reports the refusal.
             EventKind::WorkerRefused { .. } => return None,
             EventKind::SpecStarted { .. }
             | EventKind::TargetCounted { .. }
@@ -342,20 +346,20 @@ fn important_note(role: Role, subject: &str, text: String) -> Note {
 }
 
 /// The suffix for the elapsed time of a resumed run. That time counts from the resume, so that it excludes the pause.
-pub fn since_resumed(status: &RunStatus) -> &'static str {
+pub fn resumed_suffix(status: &RunStatus) -> &'static str {
     if status.resumed { " since it was resumed" } else { "" }
 }
 
 /// Describes what a queued run is waiting for.
-pub fn queued(status: &RunStatus) -> Option<String> {
-    let Queue { behind, cluster } = status.queued.as_ref()?;
+pub fn queue_wait_text(status: &RunStatus) -> Option<String> {
+    let QueueReason { behind, cluster } = status.queued.as_ref()?;
     let cluster = cluster_name(status, *cluster);
     Some(format!("queued: waits for run {behind}, which also needs cluster {cluster}"))
 }
 
 /// Describes how long a worker has been unresponsive, and when it times out.
-pub(crate) fn describe_unresponsiveness(silence: &Silence, now: Timestamp) -> String {
-    let (since, until) = (between(silence.since, now), between(now, silence.until));
+pub(crate) fn describe_unresponsiveness(silence: &UnresponsivePeriod, now: Timestamp) -> String {
+    let (since, until) = (elapsed_between(silence.since, now), elapsed_between(now, silence.until));
     format!("unresponsive for {}, times out in {}", short_duration(since), short_duration(until))
 }
 
@@ -372,8 +376,8 @@ fn run_started(status: &RunStatus) -> String {
 }
 
 /// A target's spec counts as text, such as `402 of 402 specs, 399 passed, 2 failed`.
-pub fn tally(target: &TargetStatus) -> String {
-    SpecResultCounts::live(target).to_string()
+pub fn spec_counts_text(target: &TargetStatus) -> String {
+    SpecResultCounts::from_live_status(target).to_string()
 }
 
 /// The colour of a verdict.

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use multibeam_model::status::RunStatus;
-use multibeam_reader::roster::Omissions;
-use multibeam_text::{count, fit, list, sanitize_line};
+use multibeam_reader::roster::OmittedSpecs;
+use multibeam_text::{count, fit_to_width, join_with_and, sanitize_line};
 
 use crate::style::{Line, Role};
 
@@ -15,10 +15,10 @@ const MAX_REASONS: usize = 10;
 const MAX_COLUMNS: usize = 160;
 
 /// Renders the skip reasons and unmatched filters. `omissions` has one entry per target, or is empty.
-pub(super) fn lines(status: &RunStatus, omissions: &[Omissions]) -> Vec<Line> {
+pub(super) fn lines(status: &RunStatus, omissions: &[OmittedSpecs]) -> Vec<Line> {
     let mut lines = Vec::new();
     let mut unmatched: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (target, Omissions { skipped, unmatched: target_unmatched }) in
+    for (target, OmittedSpecs { skipped, unmatched_term_warnings: target_unmatched }) in
         status.targets.iter().zip(omissions)
     {
         target_unmatched
@@ -29,27 +29,32 @@ pub(super) fn lines(status: &RunStatus, omissions: &[Omissions]) -> Vec<Line> {
         }
         let scope =
             if status.targets.len() > 1 { format!(" in {}", target.name) } else { String::new() };
-        lines.extend([Line::new(), Line::of(Role::Bold, &format!("skipped themselves{scope}:"))]);
+        lines.extend([
+            Line::new(),
+            Line::styled(Role::Bold, &format!("skipped themselves{scope}:")),
+        ]);
         for group in skipped.iter().take(MAX_REASONS) {
-            let reason = fit(&sanitize_line(&group.reason), MAX_COLUMNS);
-            lines.push(Line::of(
+            let reason = fit_to_width(&sanitize_line(&group.reason), MAX_COLUMNS);
+            lines.push(Line::styled(
                 Role::Plain,
                 &format!("  {}: {reason}", count(group.specs.len(), "spec")),
             ));
         }
         if skipped.len() > MAX_REASONS {
             let more = count(skipped.len() - MAX_REASONS, "more reason");
-            lines.push(Line::of(Role::Dim, &format!("  … and {more}")));
+            lines.push(Line::styled(Role::Dim, &format!("  … and {more}")));
         }
     }
     lines.extend((!unmatched.is_empty()).then(Line::new));
     for (sentence, targets) in unmatched {
         let scope = if targets.len() < status.targets.len() {
-            format!(" in {}", list(&targets))
+            format!(" in {}", join_with_and(&targets))
         } else {
             String::new()
         };
-        lines.push(Line::of(Role::Warn, "note: ").with(Role::Plain, &format!("{sentence}{scope}")));
+        lines.push(
+            Line::styled(Role::Warn, "note: ").with(Role::Plain, &format!("{sentence}{scope}")),
+        );
     }
     lines
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_text::{fit, fit_middle, width};
+use multibeam_text::{fit_middle, fit_to_width, width};
 
 /// How many characters before the first difference are shown.
 const CONTEXT_CHARS: usize = 4;
@@ -12,7 +12,7 @@ const MIN_WIDTH: usize = 16;
 
 /// Shortens already escaped texts to `max_width` columns each. Like [`fit_middle`], but different texts stay different:
 /// where they would look the same, the part that differs is shown instead of the end.
-pub fn fit_apart(texts: &[String], max_width: usize) -> Vec<String> {
+pub fn shorten_keeping_distinct(texts: &[String], max_width: usize) -> Vec<String> {
     let mut out: Vec<String> = texts.iter().map(|text| fit_middle(text, max_width)).collect();
     if max_width < MIN_WIDTH {
         return out;
@@ -28,7 +28,8 @@ pub fn fit_apart(texts: &[String], max_width: usize) -> Vec<String> {
             let group_texts: Vec<&str> = group.iter().map(|index| texts[*index].as_str()).collect();
             let position = first_difference(&group_texts);
             if group.iter().any(|index| next_position[*index] > position) {
-                // The difference is not visible, for example because it is a mark without a width.
+                // An earlier round already showed this position, and the texts still look the same, for example because
+                // they differ in a zero-width character. Number them instead.
                 append_numbers(&group, texts, max_width, &mut out);
                 continue;
             }
@@ -62,11 +63,11 @@ fn first_difference(texts: &[&str]) -> usize {
 fn shorten_around(text: &str, position: usize, max_width: usize) -> String {
     let start: String = text.chars().take(position + 1).collect();
     if width(&start) < max_width {
-        return fit(text, max_width);
+        return fit_to_width(text, max_width);
     }
-    let head = fit(text, max_width / 3);
+    let head = fit_to_width(text, max_width / 3);
     let rest: String = text.chars().skip(position.saturating_sub(CONTEXT_CHARS)).collect();
-    format!("{head}{}", fit(&rest, max_width - width(&head)))
+    format!("{head}{}", fit_to_width(&rest, max_width - width(&head)))
 }
 
 /// Appends ` #1`, ` #2`, and so on to the distinct texts of a group.
@@ -79,7 +80,8 @@ fn append_numbers(group: &[usize], texts: &[String], max_width: usize, out: &mut
             seen.len() - 1
         });
         let suffix = format!(" #{}", position + 1);
-        out[*index] = fit(&format!("{} ", out[*index]), max_width - suffix.len()) + &suffix;
+        out[*index] =
+            fit_to_width(&format!("{} ", out[*index]), max_width - suffix.len()) + &suffix;
     }
 }
 
@@ -91,7 +93,7 @@ mod tests {
 
     fn shorten_all(texts: &[&str], max_width: usize) -> Vec<String> {
         let texts: Vec<String> = texts.iter().map(|text| (*text).to_owned()).collect();
-        fit_apart(&texts, max_width)
+        shorten_keeping_distinct(&texts, max_width)
     }
 
     #[test]
@@ -124,7 +126,7 @@ mod tests {
             texts in proptest::collection::vec("[ab]{0,4}x{0,40}[ab]{0,3}y{0,40}[ab]{0,2}z{0,30}", 2..9),
             room in 16usize..60,
         ) {
-            let shown = fit_apart(&texts, room);
+            let shown = shorten_keeping_distinct(&texts, room);
             for (text, short) in texts.iter().zip(&shown) {
                 prop_assert!(width(short) <= room, "{short}");
                 for (other, other_short) in texts.iter().zip(&shown) {

@@ -28,7 +28,10 @@ impl Style {
 /// A table as text, with a dimmed header.
 pub fn paint_table(table: &text::Table, style: Style) -> String {
     let roles = [Role::Dim].into_iter().chain(std::iter::repeat(Role::Plain));
-    roles.zip(table.lines()).map(|(role, line)| Line::of(role, &line).paint(style) + "\n").collect()
+    roles
+        .zip(table.lines())
+        .map(|(role, line)| Line::styled(role, &line).paint(style) + "\n")
+        .collect()
 }
 
 fn use_color(choice: Option<bool>, is_terminal: bool, disabled_by_env: bool) -> bool {
@@ -55,7 +58,7 @@ pub enum Role {
 }
 
 impl Role {
-    /// Parameters of the escape sequence "select graphic rendition".
+    /// The ANSI SGR code that sets this role's colour or weight.
     fn code(self) -> Option<&'static str> {
         Some(match self {
             Self::Plain => return None,
@@ -80,7 +83,8 @@ impl Line {
     }
 
     /// A line with a single span.
-    pub fn of(role: Role, text: &str) -> Self {
+    #[doc(hidden)]
+    pub fn styled(role: Role, text: &str) -> Self {
         Self::new().with(role, text)
     }
 
@@ -120,8 +124,9 @@ impl Line {
                 remaining -= width;
                 out.push((role, span));
             } else {
-                // The two spaces stand for the following spans, so that even a span that just fits ends in `…`.
-                let cut = text::fit(&format!("{span}  "), remaining);
+                // The line continues after this span. Pad the span so that it overflows, and gets an ellipsis even if
+                // it would fit exactly.
+                let cut = text::fit_to_width(&format!("{span}  "), remaining);
                 out.push((role, cut));
                 break;
             }
@@ -161,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_choice_wins_over_the_environment() {
+    fn an_explicit_colour_choice_overrides_the_environment() {
         assert!(use_color(Some(true), false, true));
         assert!(!use_color(Some(false), true, false));
         assert!(use_color(None, true, false));
@@ -170,8 +175,8 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_cut_across_its_pieces() {
-        let mut line = Line::of(Role::Good, "abc");
+    fn a_line_is_truncated_across_spans() {
+        let mut line = Line::styled(Role::Good, "abc");
         line.push(Role::Bad, "defg");
         assert_eq!(line.clone().fit(7).paint(Style::PLAIN), "abcdefg");
         assert_eq!(line.clone().fit(5).paint(Style::PLAIN), "abcd…");
@@ -184,8 +189,8 @@ mod tests {
     }
 
     #[test]
-    fn hostile_text_cannot_leave_its_piece() {
-        let line = Line::of(Role::Bad, "x\x1b[0m\x1b]0;title\x07");
+    fn escape_sequences_in_a_span_are_neutralized() {
+        let line = Line::styled(Role::Bad, "x\x1b[0m\x1b]0;title\x07");
         let painted = line.paint(Style { color: true });
         assert_eq!(painted.matches('\x1b').count(), 2);
         assert!(!painted.contains('\x07'));

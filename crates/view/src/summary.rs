@@ -8,12 +8,12 @@ use multibeam_results::summary::Summary;
 use multibeam_runner::certification::CertificationAnswer;
 use multibeam_runner::page::HtmlReport;
 use multibeam_text as text;
-use multibeam_text::{count, fit, sanitize_line};
+use multibeam_text::{count, fit_to_width, sanitize_line};
 
 use super::failed::{RunFailureDetails, known_cause_lines, push_failures};
-use super::narrator::{since_resumed, verdict_role};
+use super::narrator::{resumed_suffix, verdict_role};
 pub use crate::compat::{causes, full_summary, summary, warnings};
-use crate::shorten::fit_apart;
+use crate::shorten::shorten_keeping_distinct;
 use crate::style::{Line, Role, Style};
 
 const MAX_NAME_WIDTH: usize = 40;
@@ -29,12 +29,12 @@ pub fn render_summary(
     results_path: Option<&str>,
     style: Style,
 ) -> String {
-    let mut lines = crate::clusters::finding_lines(&report.by_cluster);
+    let mut lines = crate::clusters::concentrated_failure_lines(&report.by_cluster);
     lines.extend(known_cause_lines(details));
     lines.extend(targets_table(summary));
     lines.extend(estimate_lines(summary));
     lines.extend(crate::clusters::table(&report.by_cluster));
-    lines.extend(cause_lines(summary));
+    lines.extend(not_run_cause_lines(summary));
     lines.extend(crate::omissions::lines(&summary.status, &report.omissions));
     push_failures(summary, details, &report.by_cluster, &mut lines);
     lines.extend(warning_lines(summary));
@@ -42,10 +42,10 @@ pub fn render_summary(
     lines.extend(certification_lines(&report.certification));
     lines.extend([Line::new(), last_line(summary)]);
     if let Some(results_path) = results_path {
-        lines.push(Line::of(Role::Plain, "results in ").with(Role::Bold, results_path));
+        lines.push(Line::styled(Role::Plain, "results in ").with(Role::Bold, results_path));
     }
     if !details.page.is_empty() {
-        lines.push(Line::of(Role::Plain, "HTML report: ").with(Role::Bold, &details.page));
+        lines.push(Line::styled(Role::Plain, "HTML report: ").with(Role::Bold, &details.page));
     }
     lines.iter().map(|line| line.paint(style) + "\n").collect()
 }
@@ -54,9 +54,9 @@ pub fn render_summary(
 fn certification_lines(answers: &[CertificationAnswer]) -> Vec<Line> {
     let lines = answers.iter().flat_map(|answer| {
         let role = if answer.is_certifiable() { Role::Good } else { Role::Warn };
-        let head = Line::of(Role::Plain, &format!("{}: ", answer.target));
+        let head = Line::styled(Role::Plain, &format!("{}: ", answer.target));
         let details = answer.details().into_iter();
-        let details = details.map(|text| Line::of(Role::Plain, "  ").with(Role::Plain, &text));
+        let details = details.map(|text| Line::styled(Role::Plain, "  ").with(Role::Plain, &text));
         std::iter::once(head.with(role, answer.headline())).chain(details)
     });
     paragraph(lines.collect())
@@ -68,8 +68,8 @@ pub(crate) fn conclusion_lines(summary: &Summary<'_>) -> Vec<Line> {
     sections.flat_map(|section| crate::triage::lines(&section)).collect()
 }
 
-/// Lines for the run's warnings and refused workers. Each refusal reason appears once, and not at all if
-/// [`cause_lines`] already shows it.
+/// Lines for the run's warnings, and for workers that the coordinator refused to use for a target. Each reason for a
+/// refusal is listed once. A reason that [`not_run_cause_lines`] already shows is omitted.
 #[doc(hidden)]
 #[must_use]
 pub fn warning_lines(summary: &Summary<'_>) -> Vec<Line> {
@@ -84,7 +84,7 @@ pub fn warning_lines(summary: &Summary<'_>) -> Vec<Line> {
             }
         }
     }
-    let line = |text: &String| Line::of(Role::Warn, "warning: ").with(Role::Plain, text.trim());
+    let line = |text: &String| Line::styled(Role::Warn, "warning: ").with(Role::Plain, text.trim());
     paragraph(warnings.iter().map(line).collect())
 }
 
@@ -93,9 +93,10 @@ fn paragraph(lines: Vec<Line>) -> Vec<Line> {
     (!lines.is_empty()).then(Line::new).into_iter().chain(lines).collect()
 }
 
-/// The column that counts attempts instead of specs.
+/// The title of the column that counts attempts that ended without a result. All other count columns count specs.
 const LOST_ATTEMPTS: &str = "lost attempts";
 
+/// A table with each target's verdict, spec counts, and duration.
 pub(super) fn targets_table(summary: &Summary<'_>) -> Vec<Line> {
     let targets = &summary.status.targets;
     let mut count_columns = summary.counts().columns();
@@ -104,9 +105,9 @@ pub(super) fn targets_table(summary: &Summary<'_>) -> Vec<Line> {
     let names: Vec<String> = targets.iter().map(|target| sanitize_line(&target.name)).collect();
     let header = ["target", "verdict"].map(text::Column::left).into_iter();
     let header = header.chain(count_columns.iter().map(|title| text::Column::right(title)));
-    let mut table = text::Table::new(header.chain([text::Column::right("time").at_least(6)]));
+    let mut table = text::Table::new(header.chain([text::Column::right("time").min_width(6)]));
     let mut roles = vec![vec![Role::Dim; count_columns.len() + 3]];
-    for (index, name) in fit_apart(&names, MAX_NAME_WIDTH).into_iter().enumerate() {
+    for (index, name) in shorten_keeping_distinct(&names, MAX_NAME_WIDTH).into_iter().enumerate() {
         let (target, target_summary) = (&targets[index], &summary.targets[index]);
         let outcome =
             (target.verdict.map_or(Role::Plain, verdict_role), summary.target_outcome_text(index));
@@ -115,7 +116,7 @@ pub(super) fn targets_table(summary: &Summary<'_>) -> Vec<Line> {
             let number = if title == LOST_ATTEMPTS {
                 target.lost_attempts
             } else {
-                target_summary.counts.get(title)
+                target_summary.counts.count_for_column(title)
             };
             let role = match title {
                 _ if number == 0 => Role::Dim,
@@ -147,14 +148,14 @@ fn estimate_lines(summary: &Summary<'_>) -> Vec<Line> {
                 (target.planned.filter(|plan| !plan.is_guess())?, target_summary.elapsed?);
             let name = match summary.targets.len() {
                 1 => String::new(),
-                _ => format!("{}: ", fit(&sanitize_line(&target.name), MAX_NAME_WIDTH)),
+                _ => format!("{}: ", fit_to_width(&sanitize_line(&target.name), MAX_NAME_WIDTH)),
             };
             let text = format!(
                 "{name}estimated {}, took {}",
                 short_duration(planned.expected),
                 short_duration(took)
             );
-            Some(Line::of(Role::Dim, &text))
+            Some(Line::styled(Role::Dim, &text))
         },
     );
     lines.collect()
@@ -163,7 +164,7 @@ fn estimate_lines(summary: &Summary<'_>) -> Vec<Line> {
 /// Why specs were not run.
 #[doc(hidden)]
 #[must_use]
-pub fn cause_lines(summary: &Summary<'_>) -> Vec<Line> {
+pub fn not_run_cause_lines(summary: &Summary<'_>) -> Vec<Line> {
     let mut by_cause: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for (target, target_summary) in summary.status.targets.iter().zip(&summary.targets) {
         if let Some(cause) = &target_summary.cause {
@@ -171,7 +172,7 @@ pub fn cause_lines(summary: &Summary<'_>) -> Vec<Line> {
         }
     }
     let line = |(cause, targets): (String, Vec<&str>)| {
-        Line::of(Role::Warn, &format!("not everything ran in {}: ", targets.join(", ")))
+        Line::styled(Role::Warn, &format!("not everything ran in {}: ", targets.join(", ")))
             .with(Role::Plain, &cause)
     };
     paragraph(by_cause.into_iter().map(line).collect())
@@ -182,9 +183,9 @@ fn last_line(summary: &Summary<'_>) -> Line {
     let run = if status.run.is_empty() { "?" } else { &status.run };
     let took = summary
         .elapsed()
-        .map(|took| format!(" in {}{}", short_duration(took), since_resumed(status)));
+        .map(|took| format!(" in {}{}", short_duration(took), resumed_suffix(status)));
     let targets = count(summary.targets.len(), "target");
-    Line::of(Role::Plain, &format!("run {run}: "))
+    Line::styled(Role::Plain, &format!("run {run}: "))
         .with(summary.verdict.map_or(Role::Plain, verdict_role), &summary.outcome_text())
         .with(Role::Plain, &format!(", {targets}{}", took.unwrap_or_default()))
         .with(Role::Warn, summary.verdict_caveat())

@@ -5,12 +5,12 @@ use std::time::Duration;
 use multibeam_model::time::Timestamp;
 
 /// The time from `from` to `to`. Zero if `to` is earlier, which happens when the clock is set back.
-pub fn between(from: Timestamp, to: Timestamp) -> Duration {
+pub fn elapsed_between(from: Timestamp, to: Timestamp) -> Duration {
     multibeam_results::summary::duration_between(from, to)
 }
 
 /// Formats an elapsed time as the prefix of a log line: `12.3s`, `4m12.3s`, `1h04m12s`.
-pub fn offset(time: Duration) -> String {
+pub fn format_elapsed(time: Duration) -> String {
     let tenths = u64::try_from(time.as_millis() / 100).unwrap_or(u64::MAX);
     let (secs, tenth) = (tenths / 10, tenths % 10);
     match secs {
@@ -30,15 +30,18 @@ mod tests {
     fn tenths_are_shown_where_they_matter() {
         assert_eq!(precise_duration(Duration::from_millis(59_949)), "59.9s");
         assert_eq!(precise_duration(Duration::from_millis(59_960)), "59s");
-        assert_eq!(offset(Duration::from_millis(12_345)), "12.3s");
-        assert_eq!(offset(Duration::from_millis(252_300)), "4m12.3s");
-        assert_eq!(offset(Duration::from_secs(3_852)), "1h04m12s");
+        assert_eq!(format_elapsed(Duration::from_millis(12_345)), "12.3s");
+        assert_eq!(format_elapsed(Duration::from_millis(252_300)), "4m12.3s");
+        assert_eq!(format_elapsed(Duration::from_secs(3_852)), "1h04m12s");
     }
 
     #[test]
     fn a_clock_that_steps_back_gives_no_negative_time() {
-        assert_eq!(between(Timestamp(5), Timestamp(3)), Duration::ZERO);
-        assert_eq!(between(Timestamp(3), Timestamp(5)), Duration::from_nanos(2));
-        assert_eq!(between(Timestamp(i64::MIN), Timestamp(i64::MAX)).as_secs(), 9_223_372_036);
+        assert_eq!(elapsed_between(Timestamp(5), Timestamp(3)), Duration::ZERO);
+        assert_eq!(elapsed_between(Timestamp(3), Timestamp(5)), Duration::from_nanos(2));
+        assert_eq!(
+            elapsed_between(Timestamp(i64::MIN), Timestamp(i64::MAX)).as_secs(),
+            9_223_372_036
+        );
     }
 }

@@ -17,16 +17,16 @@ const TOKEN_BYTES: usize = 16;
 
 /// The credential that requests must present.
 #[derive(Clone)]
-pub(super) enum Access {
+pub(super) enum AuthMethod {
     Token(String),
     Certificate,
 }
 
 /// The name of a request's sender. It is recorded when a run is cancelled.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Visitor(pub(super) String);
+pub(super) struct AuthenticatedUser(pub(super) String);
 
-impl Access {
+impl AuthMethod {
     /// Token access, with the token from the environment or a newly generated one.
     pub(super) fn by_token() -> Result<Self, Error> {
         if let Some(token) = std::env::var_os(TOKEN_ENV).filter(|token| !token.is_empty()) {
@@ -57,7 +57,10 @@ impl Access {
     }
 
     /// Authenticates a request. Returns its sender, or the reason for rejecting it.
-    pub(super) fn authenticate<B>(&self, request: &Request<B>) -> Result<Visitor, &'static str> {
+    pub(super) fn authenticate<B>(
+        &self,
+        request: &Request<B>,
+    ) -> Result<AuthenticatedUser, &'static str> {
         if !matches!(*request.method(), Method::GET | Method::HEAD) && is_cross_site(request) {
             return Err("Another web site has sent this request.");
         }
@@ -66,12 +69,12 @@ impl Access {
                 let given = request.uri().path().split('/').nth(1).unwrap_or_default();
                 // Compare digests, so that the timing reveals nothing about the token.
                 (Sha256::digest(given) == Sha256::digest(token))
-                    .then(|| Visitor("somebody in a browser".to_owned()))
+                    .then(|| AuthenticatedUser("somebody in a browser".to_owned()))
                     .ok_or("The token is missing or wrong. Use the whole address that Multibeam printed when it started.")
             }
             Self::Certificate => client_identity(request)
                 .filter(|identity| identity.role == Role::User)
-                .map(|identity| Visitor(identity.name))
+                .map(|identity| AuthenticatedUser(identity.name))
                 .ok_or(
                     "This is not a user certificate. Create one with `multibeam pki issue user`.",
                 ),
@@ -84,8 +87,9 @@ fn client_identity<B>(request: &Request<B>) -> Option<Identity> {
     Identity::from_certificate(certificates.first()?).ok()
 }
 
-/// Detects cross-site requests (CSRF), for which a browser presents its client certificate too. Clients other than
-/// browsers send neither `Sec-Fetch-Site` nor `Origin`, and are accepted.
+/// Detects cross-site request forgery. Certificates do not prevent it, because a browser also presents its certificate
+/// when another site triggers the request. Clients other than browsers send neither `Sec-Fetch-Site` nor `Origin`, and
+/// are accepted.
 fn is_cross_site<B>(request: &Request<B>) -> bool {
     match request.headers().get("sec-fetch-site") {
         Some(site) => site != "same-origin",
@@ -100,22 +104,22 @@ mod tests {
     const TOKEN: &str = "0123456789abcdef";
 
     #[test]
-    fn only_the_whole_token_at_the_beginning_counts() {
-        let access = Access::with_token(TOKEN).unwrap();
+    fn the_first_path_segment_must_be_the_whole_token() {
+        let access = AuthMethod::with_token(TOKEN).unwrap();
         let is_allowed =
             |path: &str| access.authenticate(&Request::get(path).body(()).unwrap()).is_ok();
         assert!(is_allowed("/0123456789abcdef") && is_allowed("/0123456789abcdef/runs/a?b"));
         for path in ["/", "/0123456789abcde/", "/0123456789abcdef0/", "/x/0123456789abcdef/"] {
             assert!(!is_allowed(path), "{path}");
         }
-        assert!(Access::Certificate.authenticate(&Request::new(())).is_err());
+        assert!(AuthMethod::Certificate.authenticate(&Request::new(())).is_err());
     }
 
     #[test]
     fn other_sites_cannot_change_anything() {
         let is_allowed = |name: &str, value: &str| {
             let request = Request::post(format!("/{TOKEN}/")).header(name, value).body(());
-            Access::with_token(TOKEN).unwrap().authenticate(&request.unwrap()).is_ok()
+            AuthMethod::with_token(TOKEN).unwrap().authenticate(&request.unwrap()).is_ok()
         };
         assert!(is_allowed("sec-fetch-site", "same-origin") && is_allowed("user-agent", "curl"));
         assert!(
@@ -126,9 +130,9 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_long_and_fits_into_an_address() {
+    fn short_or_non_url_safe_tokens_are_rejected() {
         for token in ["secret", "0123456789abcdef/", "{0123456789abcdef}"] {
-            assert!(Access::with_token(token).is_err(), "{token}");
+            assert!(AuthMethod::with_token(token).is_err(), "{token}");
         }
     }
 }

@@ -7,14 +7,14 @@ use axum::extract::State;
 use axum::response::IntoResponse as _;
 use http::Uri;
 use http::header::CONTENT_TYPE;
-use multibeam_grid::{Column, GateReport, Grid, GridQuery, Rules, show};
+use multibeam_grid::{Column, GateReport, Grid, GridQuery, TrendThresholds, show};
 use multibeam_runner::clock::now;
 use multibeam_runner::error::Error;
 use multibeam_runner::runs::past;
 use multibeam_runner::suites::cache;
 
 use super::response::{self, HandlerResult, query_value, query_values};
-use super::site::Website;
+use super::website::Website;
 use crate::pages::with_menu;
 
 pub(super) async fn page(State(website): State<Arc<Website>>, uri: Uri) -> HandlerResult {
@@ -24,10 +24,10 @@ pub(super) async fn page(State(website): State<Arc<Website>>, uri: Uri) -> Handl
     let text = render_grid(&website, &uri, move |website, grid, gate_report| {
         // Results of other tools have no HTML report on this server.
         let link = |column: &Column, test: Option<&str>| {
-            let page = website.addresses.report(runs.get(&column.run)?);
-            Some(past::link(&page, test))
+            let page = website.urls.report(runs.get(&column.run)?);
+            Some(past::report_url_for_test(&page, test))
         };
-        with_menu(&gate_report.render_html(grid, &link), &website.addresses, None)
+        with_menu(&gate_report.render_html(grid, &link), &website.urls, None)
     });
     Ok(response::html_response(text.await?))
 }
@@ -40,33 +40,35 @@ pub(super) async fn badge(State(website): State<Arc<Website>>, uri: Uri) -> Hand
     Ok(([(CONTENT_TYPE, "image/svg+xml")], svg).into_response())
 }
 
-/// Reads the results of all runs, and passes two things to `render`: the grid of tests and runs, and the gate's report
-/// on regressions.
+/// Reads the results of all runs, and calls `render` with the grid of tests and runs and with the report on regressions
+/// (as for `multibeam grid --gate`).
 async fn render_grid(
     website: &Arc<Website>,
     uri: &Uri,
     render: impl FnOnce(&Website, &Grid<'_>, &GateReport) -> String + Send + 'static,
 ) -> Result<String, Error> {
-    let (filter, rules) = (parse_filter(uri)?, parse_rules(uri)?);
+    let (filter, thresholds) = (parse_filter(uri)?, parse_thresholds(uri)?);
     website
         .run_exclusive(|website| async move {
             let (directory, cache) = (
-                [website.source.location.results().to_owned()],
+                [website.source.location.results_dir().to_owned()],
                 cache::directory(&website.source.notices),
             );
             let results = match &website.source.coordinator {
-                Some(client) => past::read_served(client, &cache, &website.source.notices).await?,
+                Some(client) => {
+                    past::fetch_test_history(client, &cache, &website.source.notices).await?
+                }
                 None => tokio::task::block_in_place(|| {
-                    past::read(&directory, &cache, &website.source.notices)
+                    past::read_test_history(&directory, &cache, &website.source.notices)
                 })?,
             };
             tokio::task::block_in_place(|| {
                 let known_failures = match website.known_failures_file.as_deref() {
-                    None => results.recorded_notes(),
-                    path => past::notes(path)?,
+                    None => results.recorded_known_failures(),
+                    path => past::read_known_failures(path)?,
                 };
-                let grid = Grid::new(&results, &filter, &known_failures, rules, now().0);
-                past::check(&grid, &results, &filter)?;
+                let grid = Grid::new(&results, &filter, &known_failures, thresholds, now().0);
+                past::ensure_filter_matches(&grid, &results, &filter)?;
                 Ok(render(
                     &website,
                     &grid,
@@ -93,9 +95,9 @@ fn parse_filter(uri: &Uri) -> Result<GridQuery, Error> {
 }
 
 /// Parses the thresholds at which a test counts as failing or fixed, and a target as stale.
-fn parse_rules(uri: &Uri) -> Result<Rules, Error> {
-    let defaults = Rules::default();
-    Ok(Rules {
+fn parse_thresholds(uri: &Uri) -> Result<TrendThresholds, Error> {
+    let defaults = TrendThresholds::default();
+    Ok(TrendThresholds {
         failures: query_value(uri, "failures")?.map_or(defaults.failures, NonZero::get),
         passes: query_value(uri, "passes")?.map_or(defaults.passes, NonZero::get),
         recent: query_value(uri, "recent")?.map_or(defaults.recent, NonZero::get),

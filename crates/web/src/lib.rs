@@ -13,11 +13,13 @@ pub mod pages;
 mod response;
 mod routes;
 mod server;
-mod site;
 mod source;
 mod updates;
+mod website;
 
 #[doc(hidden)]
 pub use response::error_page;
-pub use server::{Server, serve_during};
-pub use source::Source;
+pub use server::{WebServer, serve_during};
+pub use source::WebDataSource;
+
+pub use crate::compat::root_names::*;

@@ -9,9 +9,9 @@ use multibeam_runner::runs::access::RunAccess;
 use tokio::time::{Instant, timeout};
 use tonic::Streaming;
 
-use super::site::Website;
 use super::source::open_log;
-use crate::pages::log::{LogPageFilter, Tail};
+use super::website::Website;
+use crate::pages::log::{LogPageFilter, LogTail};
 
 /// The page is updated when no lines have arrived for `IDLE_TIMEOUT`, or after `MAX_READ_TIME` of continuous output.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(200);
@@ -22,7 +22,7 @@ pub(super) async fn read_current_log(
     website: &Arc<Website>,
     run: &str,
     filter: &LogPageFilter,
-) -> Result<Tail, Error> {
+) -> Result<LogTail, Error> {
     let (run, filter) = (run.to_owned(), filter.clone());
     website.run_exclusive(|website| async move { website.source.log(&run, filter).await }).await
 }
@@ -30,24 +30,24 @@ pub(super) async fn read_current_log(
 /// Tracks a log that may still grow.
 pub(super) struct LogFollower {
     /// The log as read earlier. The stream replays the log from the start, so this snapshot is shown until the stream
-    /// has delivered more specs.
-    snapshot: Tail,
-    stream: Option<(Tail, Streaming<FollowResponse>)>,
+    /// has delivered more specs than the snapshot has.
+    snapshot: LogTail,
+    stream: Option<(LogTail, Streaming<FollowResponse>)>,
 }
 
 impl LogFollower {
-    pub(super) fn new(snapshot: Tail) -> Self {
+    pub(super) fn new(snapshot: LogTail) -> Self {
         Self { snapshot, stream: None }
     }
 
-    /// Reads new lines from the coordinator. A stopped run's ledger (its on-disk record) is not opened here, because an
-    /// open ledger would block resuming the run.
+    /// Reads new lines from the coordinator, and returns the most complete log. A stopped run has no coordinator, so
+    /// its snapshot is returned unchanged: opening its ledger would prevent the run from being resumed.
     pub(super) async fn advance(
         &mut self,
         website: &Website,
         run: &str,
         filter: &LogPageFilter,
-    ) -> Result<&Tail, Error> {
+    ) -> Result<&LogTail, Error> {
         if self.stream.is_none()
             && let RunAccess::Service(client) | RunAccess::Running(_, client) =
                 website.source.find_run(run).await?
@@ -63,7 +63,7 @@ impl LogFollower {
                 Ok(Ok(Some(response))) => tail.add(response.lines),
                 Ok(Ok(None)) | Err(_) => break,
                 Ok(Err(_)) => {
-                    if tail.specs() > self.snapshot.specs() {
+                    if tail.spec_count() > self.snapshot.spec_count() {
                         std::mem::swap(tail, &mut self.snapshot);
                     }
                     self.stream = None;
@@ -71,6 +71,8 @@ impl LogFollower {
             }
         }
         let newer = self.stream.as_ref().map(|(tail, _)| tail);
-        Ok(newer.filter(|tail| tail.specs() > self.snapshot.specs()).unwrap_or(&self.snapshot))
+        Ok(newer
+            .filter(|tail| tail.spec_count() > self.snapshot.spec_count())
+            .unwrap_or(&self.snapshot))
     }
 }

@@ -10,6 +10,8 @@ pub mod states;
 #[cfg(test)]
 mod tests;
 
-pub use addresses::Addresses;
-pub use document::Document;
+pub use addresses::PageUrls;
+pub use document::LiveDocument;
 pub(crate) use document::{error_html, with_menu};
+
+pub use crate::compat::pages_names::*;

@@ -13,21 +13,22 @@ use multibeam_runner::error::Error;
 use multibeam_runner::runs::access::RunAccess;
 use multibeam_runner::runs::stop;
 
-use super::access::{Access, Visitor};
+use super::access::{AuthMethod, AuthenticatedUser};
 use super::grid;
 use super::response::{
     HandlerError, HandlerResult, forbidden, html_response, query_value, with_security_headers,
 };
-use super::site::Website;
 use super::updates::{self, LivePage};
+use super::website::Website;
 use crate::pages::log::LogPageFilter;
-use crate::pages::{cancel as question, with_menu};
+use crate::pages::{cancel as cancel_page, with_menu};
 
 type WebsiteState = State<Arc<Website>>;
 
-pub(super) fn router(website: Arc<Website>, access: Access) -> Router {
-    // Match any token here, because the router's comparison would leak timing. `authorize` checks the token safely.
-    let base = if access.path_prefix().is_empty() { "" } else { "/{token}" };
+pub(super) fn router(website: Arc<Website>, auth: AuthMethod) -> Router {
+    // The route accepts any token, because the router's string comparison would expose the real token to timing
+    // attacks. `authorize` checks the token safely.
+    let base = if auth.path_prefix().is_empty() { "" } else { "/{token}" };
     let routes = [
         ("", get(runs)),
         ("/", get(runs)),
@@ -47,14 +48,14 @@ pub(super) fn router(website: Arc<Website>, access: Access) -> Router {
         .filter(|(path, _)| !path.is_empty())
         .fold(Router::new(), |router, (path, route)| router.route(&path, route))
         .fallback(async || HandlerError::from(Error::input("there is no page at this address")))
-        .layer(from_fn_with_state(access, authorize))
+        .layer(from_fn_with_state(auth, authorize))
         .with_state(website)
 }
 
-async fn authorize(State(access): State<Access>, mut request: Request, next: Next) -> Response {
-    with_security_headers(match access.authenticate(&request) {
-        Ok(visitor) => {
-            request.extensions_mut().insert(visitor);
+async fn authorize(State(auth): State<AuthMethod>, mut request: Request, next: Next) -> Response {
+    with_security_headers(match auth.authenticate(&request) {
+        Ok(user) => {
+            request.extensions_mut().insert(user);
             next.run(request).await
         }
         Err(reason) => forbidden(reason),
@@ -106,19 +107,19 @@ async fn log(
 async fn report(State(website): WebsiteState, Path(url): Path<RunPath>) -> HandlerResult {
     let response = website.run_exclusive(|website| async move {
         let text = website.source.report(&url.run).await?;
-        Ok(html_response(with_menu(&text, &website.addresses, Some(&url.run))))
+        Ok(html_response(with_menu(&text, &website.urls, Some(&url.run))))
     });
     Ok(response.await?)
 }
 
 /// Serves a file of a target, always as plain text, so that a browser never interprets a suite's output as HTML.
 async fn file(State(website): WebsiteState, Path(url): Path<FilePath>) -> HandlerResult {
-    let body = website.source.file(&url.run, url.target, &url.name).await?;
+    let body = website.source.open_result_file(&url.run, url.target, &url.name).await?;
     Ok(([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response())
 }
 
 async fn evidence(State(website): WebsiteState, Path(url): Path<EvidencePath>) -> HandlerResult {
-    let body = website.source.evidence(&url.run, &url.target, &url.path).await?;
+    let body = website.source.open_evidence_file(&url.run, &url.target, &url.path).await?;
     Ok(([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response())
 }
 
@@ -126,25 +127,22 @@ async fn confirm_cancel(State(website): WebsiteState, Path(url): Path<RunPath>) 
     let summary = website.source.summary(&url.run).await?;
     let status = &summary.status;
     if summary.state.is_under_way() && status.verdict.is_none() {
-        return Ok(html_response(question::page(
-            &status.run,
-            status.cancelling,
-            &website.addresses,
-        )));
+        return Ok(html_response(cancel_page::page(&status.run, status.cancelling, &website.urls)));
     }
-    Ok(Redirect::to(&website.addresses.run(&url.run)).into_response())
+    Ok(Redirect::to(&website.urls.run(&url.run)).into_response())
 }
 
 async fn cancel(
     State(website): WebsiteState,
     Path(url): Path<RunPath>,
-    Extension(Visitor(user)): Extension<Visitor>,
+    Extension(AuthenticatedUser(user)): Extension<AuthenticatedUser>,
     uri: Uri,
 ) -> HandlerResult {
     let access = website.source.find_run(&url.run).await?;
     if !matches!(access, RunAccess::Idle(_)) {
         website.stay_open_for_redirect().await;
-        stop::cancel(access, &user, uri.query() == Some("force"), &website.source.notices).await?;
+        stop::cancel_run(access, &user, uri.query() == Some("force"), &website.source.notices)
+            .await?;
     }
-    Ok(Redirect::to(&website.addresses.run(&url.run)).into_response())
+    Ok(Redirect::to(&website.urls.run(&url.run)).into_response())
 }

@@ -8,45 +8,44 @@ use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::{Incoming, Security};
 use multibeam_runner::error::Error;
 use multibeam_runner::runs::past;
-use multibeam_runner::services::server::{listen, spawn_server, url};
+use multibeam_runner::services::server::{listen, server_url, spawn_server};
 
-use super::access::Access;
+use super::access::AuthMethod;
 use super::routes::router;
-use super::site::Website;
-use super::source::Source;
+use super::source::WebDataSource;
+use super::website::Website;
 
 /// How long open pages may take to get their last update.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A server that has bound its port but is not serving yet.
-pub struct Server {
+pub struct WebServer {
     incoming: Incoming,
     address: SocketAddr,
     security: Security,
-    access: Access,
-    /// The file of known failures.
-    notes: Option<PathBuf>,
+    auth: AuthMethod,
+    known_failures_file: Option<PathBuf>,
 }
 
-impl Server {
-    /// Binds the port. `security` applies only to non-loopback addresses. `notes` is a file of known failures.
+impl WebServer {
+    /// Binds the port. `security` applies only to non-loopback addresses.
     ///
     /// # Errors
-    /// When the address cannot be bound or needs certificates, or the notes cannot be read.
+    /// When the address cannot be bound or needs certificates, or `known_failures_file` cannot be read.
     pub async fn open(
         address: SocketAddr,
         security: &Security,
-        notes: Option<PathBuf>,
+        known_failures_file: Option<PathBuf>,
     ) -> Result<Self, Error> {
-        // The notes are read again for each page. Read them now to fail early.
-        past::notes(notes.as_deref())?;
-        let (security, access) = match (Self::require_loopback(address), security) {
-            (Ok(()), _) => (Security::Plaintext, Access::by_token()?),
-            (Err(_), Security::MutualTls(_)) => (security.clone(), Access::Certificate),
+        // The file is read again for each page. Read it now to fail early.
+        past::read_known_failures(known_failures_file.as_deref())?;
+        let (security, auth) = match (Self::require_loopback(address), security) {
+            (Ok(()), _) => (Security::Plaintext, AuthMethod::by_token()?),
+            (Err(_), Security::MutualTls(_)) => (security.clone(), AuthMethod::Certificate),
             (Err(error), Security::Plaintext) => return Err(error),
         };
         let (incoming, address) = listen(address, &security).await?;
-        Ok(Self { incoming, address, security, access, notes })
+        Ok(Self { incoming, address, security, auth, known_failures_file })
     }
 
     /// Checks that `address` is a loopback address, on which the web UI needs no certificates.
@@ -65,16 +64,17 @@ impl Server {
     }
 
     /// Announces the web UI's URL, and serves until the tasks of `spawner` shut down.
-    pub fn serve(self, source: Source, spawner: &Spawner) {
-        let Self { mut incoming, address, security, access, notes } = self;
+    pub fn serve(self, source: WebDataSource, spawner: &Spawner) {
+        let Self { mut incoming, address, security, auth, known_failures_file } = self;
         source.notices.info(format_args!(
             "web UI: {}{}/",
-            url(address, &security),
-            access.path_prefix()
+            server_url(address, &security),
+            auth.path_prefix()
         ));
-        let website = Website::new(source, access.path_prefix(), notes, spawner.drain());
-        let router = router(website.clone(), access);
-        spawn_server(spawner, "web site", incoming.cutter(), async move {
+        let website =
+            Website::new(source, auth.path_prefix(), known_failures_file, spawner.drain_signal());
+        let router = router(website.clone(), auth);
+        spawn_server(spawner, "web site", incoming.take_closer(), async move {
             let server = security.server().accept_http1(true);
             let result = server
                 .serve_with_incoming_shutdown(router, incoming, website.wait_for_shutdown())
@@ -91,12 +91,14 @@ impl Server {
 /// When the address cannot be used, in which case `work` does not start, or when `work` fails.
 pub async fn serve_during<T, E: From<Error>>(
     address: SocketAddr,
-    source: Source,
-    notes: Option<PathBuf>,
+    source: WebDataSource,
+    known_failures_file: Option<PathBuf>,
     work: impl Future<Output = Result<T, E>>,
 ) -> Result<T, E> {
     let tasks = TaskGroup::new();
-    Server::open(address, &Security::Plaintext, notes).await?.serve(source, &tasks.spawner());
+    WebServer::open(address, &Security::Plaintext, known_failures_file)
+        .await?
+        .serve(source, &tasks.spawner());
     let result = work.await;
     if let Err(error) = tasks.shutdown(SHUTDOWN_TIMEOUT).await {
         tracing::warn!(%error, "the web server failed");

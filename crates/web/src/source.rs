@@ -8,40 +8,42 @@ use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _};
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{FetchRequest, FollowRequest, FollowResponse};
-use multibeam_results::layout::{PAGE, RunDirectory, TARGET_FILES, is_plain_name};
+use multibeam_results::layout::{
+    HTML_REPORT, RunDirectory, TARGET_FILES, is_single_path_component,
+};
 use multibeam_results::summary::Summary;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_runner::error::Error;
-use multibeam_runner::files::{private_temp_dir, read};
+use multibeam_runner::files::{private_temp_dir, read_limited};
 use multibeam_runner::location::Location;
 use multibeam_runner::notice::Notices;
 use multibeam_runner::page;
 use multibeam_runner::runs::access::{RunAccess, still_starting_error};
-use multibeam_runner::runs::conclusion::add_triage;
-use multibeam_runner::runs::fetch::{fetch_all, fetch_summary};
+use multibeam_runner::runs::conclusion::update_triage_file;
+use multibeam_runner::runs::fetch::{fetch_all_result_files, fetch_summary};
 use multibeam_runner::runs::list::{RunListEntry, list_remote_run_summaries, list_run_summaries};
-use multibeam_runner::runs::log::{SpecLogFilter, rebuild_from_files};
+use multibeam_runner::runs::log::{SpecLogFilter, rebuild_log_from_files};
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::status::fetch_current_status;
 use multibeam_runner::runs::stored::OfflineLedger;
 use multibeam_runner::runs::summarize::summarize_directory;
-use multibeam_runner::runs::{files as sent, timeline};
+use multibeam_runner::runs::{files as run_files, timeline};
 use multibeam_runner::services::connect;
 use multibeam_runner::services::served::RunClient;
 use multibeam_runner::suites::cache;
-use multibeam_state::Owner;
+use multibeam_state::RunDirOwner;
 use tokio_util::io::ReaderStream;
 use tonic::Streaming;
 
-use crate::pages::log::{LogPageFilter, Tail};
+use crate::pages::log::{LogPageFilter, LogTail};
 
 /// The size limit for reading a stored HTML report. A larger one is regenerated.
 const MAX_REPORT_BYTES: usize = 256 << 20;
 
 /// The runs that the web UI shows.
 #[derive(Clone, Debug)]
-pub struct Source {
+pub struct WebDataSource {
     /// The results directory or the coordinator's endpoint.
     pub location: Location,
     /// The coordinator of the runs, unless they are in a directory.
@@ -50,7 +52,7 @@ pub struct Source {
     pub notices: Notices,
 }
 
-impl Source {
+impl WebDataSource {
     /// The runs of a location.
     ///
     /// # Errors
@@ -60,14 +62,17 @@ impl Source {
             Some(urls) => Some(connect::coordinators(urls, &location.tls, &notices).await?),
             None => None,
         };
-        let coordinator = coordinator.map(|endpoints| RunClient::over(endpoints, String::new()));
+        let coordinator =
+            coordinator.map(|endpoints| RunClient::from_endpoints(endpoints, String::new()));
         Ok(Self { location, coordinator, notices })
     }
 
+    /// Where the commands that pages suggest should look for runs: on the coordinator (`There`) or in the local results
+    /// directory (`Here`).
     pub(super) fn run_location(&self) -> RunAt<'_> {
         match self.coordinator {
             Some(_) => RunAt::There(&self.location),
-            None => RunAt::Here(self.location.results()),
+            None => RunAt::Here(self.location.results_dir()),
         }
     }
 
@@ -84,20 +89,20 @@ impl Source {
                 run: run.to_owned(),
                 ..client.clone()
             }))),
-            None if is_plain_name(run) => {
+            None if is_single_path_component(run) => {
                 RunAccess::find(&self.location, Some(run), &self.notices).await
             }
             None => Err(Error::input(format!("{run:?} is not the id of a run"))),
         }
     }
 
-    /// The summary of a run. This does not open the run's ledger (its on-disk record), because an open browser tab
-    /// would then block resuming the run.
+    /// The summary of a run. Pages poll this, so it never opens the run's ledger: an open ledger would prevent the run
+    /// from being resumed.
     pub(super) async fn summary(&self, run: &str) -> Result<Summary<'static>, Error> {
         let read = |access| async move {
             match access {
                 RunAccess::Service(client) | RunAccess::Running(_, client) => {
-                    Ok(Summary::live(Cow::Owned(fetch_current_status(&client).await?)))
+                    Ok(Summary::from_live_status(Cow::Owned(fetch_current_status(&client).await?)))
                 }
                 RunAccess::Starting(directory) => Err(still_starting_error(&directory)),
                 RunAccess::Finishing(directory, _) | RunAccess::Idle(directory) => {
@@ -105,7 +110,7 @@ impl Source {
                 }
             }
         };
-        self.find_run(run).await?.with_retry(&self.notices, read).await
+        self.find_run(run).await?.retry_on_phase_change(&self.notices, read).await
     }
 
     /// If the run's process has exited, reads the failure messages from its reports and adds them to `summary`.
@@ -119,7 +124,8 @@ impl Source {
         else {
             return Ok(summary);
         };
-        let Some(run_results) = RunResults::of(directory.path()).map(RunResults::with_plugins)
+        let Some(run_results) =
+            RunResults::try_in_directory(directory.path()).map(RunResults::with_plugins)
         else {
             return Ok(summary);
         };
@@ -137,7 +143,7 @@ impl Source {
     }
 
     /// The log of a run up to now.
-    pub(super) async fn log(&self, run: &str, log_filter: LogPageFilter) -> Result<Tail, Error> {
+    pub(super) async fn log(&self, run: &str, log_filter: LogPageFilter) -> Result<LogTail, Error> {
         match self.find_run(run).await? {
             RunAccess::Service(client) | RunAccess::Running(_, client) => {
                 read_log(&client.results, &client.run, log_filter).await
@@ -155,13 +161,14 @@ impl Source {
         }
     }
 
-    /// The run's HTML report, with the results so far.
+    /// The run's HTML report. If a coordinator has the run, the results so far are downloaded to a temporary directory
+    /// and rendered. Otherwise the stored report is used, or regenerated if it cannot be read.
     pub(super) async fn report(&self, run: &str) -> Result<String, Error> {
         let render_report = |directory: &Path, is_running| {
             let render = || {
                 page::render_html(
                     directory,
-                    self.location.results(),
+                    self.location.results_dir(),
                     self.run_location(),
                     is_running,
                 )
@@ -173,20 +180,30 @@ impl Source {
                 // Use the cache directory, because the files can be too large for an in-memory /tmp.
                 let temp_dir = private_temp_dir(&cache::directory(&self.notices))?;
                 timeline::fetch(&client, temp_dir.path()).await;
-                let summary = fetch_all(&client.results, &client.run, temp_dir.path()).await?;
+                let summary =
+                    fetch_all_result_files(&client.results, &client.run, temp_dir.path()).await?;
                 let service = self.coordinator.is_some().then_some(&*client);
                 if let Some(client) = service {
-                    sent::fetch(client, &summary, temp_dir.path(), &Notices::default()).await;
+                    run_files::fetch_worker_files(
+                        client,
+                        &summary,
+                        temp_dir.path(),
+                        &Notices::default(),
+                    )
+                    .await;
                 }
                 let run_results = RunResults { summary, directory: temp_dir.path().to_owned() };
-                add_triage(&Owner::unlocked(temp_dir.path()), &run_results, service).await?;
+                update_triage_file(&RunDirOwner::unlocked(temp_dir.path()), &run_results, service)
+                    .await?;
                 render_report(temp_dir.path(), true)
             }
             RunAccess::Starting(directory)
             | RunAccess::Finishing(directory, _)
             | RunAccess::Idle(directory) => {
-                let path = directory.path().join(PAGE);
-                match tokio::task::spawn_blocking(move || read(&path, MAX_REPORT_BYTES)).await {
+                let path = directory.path().join(HTML_REPORT);
+                match tokio::task::spawn_blocking(move || read_limited(&path, MAX_REPORT_BYTES))
+                    .await
+                {
                     Ok(Ok(text)) => Ok(String::from_utf8_lossy(&text).into_owned()),
                     _ => render_report(directory.path(), false),
                 }
@@ -195,7 +212,7 @@ impl Source {
     }
 
     /// Opens a file in a target's `evidence` directory, which holds diagnostics collected for failures.
-    pub(super) async fn evidence(
+    pub(super) async fn open_evidence_file(
         &self,
         run: &str,
         target: &str,
@@ -206,16 +223,17 @@ impl Source {
             path.split('/').take(2).any(|part| part == "evidence") && !target.starts_with('.');
         if let Some(client) = self.coordinator.as_ref().filter(|_| is_evidence) {
             let client = RunClient { run: run.to_owned(), ..client.clone() };
-            if let Some(file) = sent::fetch_worker_file(&client, target, path).await {
+            if let Some(file) = run_files::fetch_worker_file(&client, target, path).await {
                 return Ok(file.data.into());
             }
         }
         let open = async {
-            let results = self.location.results().canonicalize().ok()?;
+            let results = self.location.results_dir().canonicalize().ok()?;
             let file = parts().fold(results, |path, part| path.join(part));
             // Reject symlinks, which could lead out of the results directory.
-            let is_safe =
-                parts().all(is_plain_name) && file.canonicalize().ok()? == file && file.is_file();
+            let is_safe = parts().all(is_single_path_component)
+                && file.canonicalize().ok()? == file
+                && file.is_file();
             tokio::fs::File::open((is_evidence && is_safe).then_some(file)?).await.ok()
         };
         let file = open.await.ok_or_else(|| Error::input("there is no page at this address"))?;
@@ -223,7 +241,12 @@ impl Source {
     }
 
     /// Opens one of a target's result files, such as `e2e.log`.
-    pub(super) async fn file(&self, run: &str, target: u32, name: &str) -> Result<Body, Error> {
+    pub(super) async fn open_result_file(
+        &self,
+        run: &str,
+        target: u32,
+        name: &str,
+    ) -> Result<Body, Error> {
         let not_found = || Error::input(format!("run {run} has no such file"));
         if !TARGET_FILES.contains(&name) {
             return Err(not_found());
@@ -243,7 +266,7 @@ impl Source {
                 let run_results = read_results(&directory)?;
                 let target =
                     run_results.summary.targets.get(target as usize).ok_or_else(not_found)?;
-                let (file, _) = run_results.file(target, name)?;
+                let (file, _) = run_results.open_target_file(target, name)?;
                 Ok(Body::from_stream(ReaderStream::new(tokio::fs::File::from_std(file))))
             }
         }
@@ -254,7 +277,7 @@ fn read_results(directory: &RunDirectory) -> Result<RunResults, Error> {
     Ok(RunResults::in_directory(directory.path().to_owned())?)
 }
 
-fn log_from_files(directory: &RunDirectory, log_filter: &LogPageFilter) -> Result<Tail, Error> {
+fn log_from_files(directory: &RunDirectory, log_filter: &LogPageFilter) -> Result<LogTail, Error> {
     let targets = Vec::from_iter(
         read_results(directory)?.summary.targets.into_iter().map(|target| target.name),
     );
@@ -262,32 +285,32 @@ fn log_from_files(directory: &RunDirectory, log_filter: &LogPageFilter) -> Resul
     let filter =
         SpecLogFilter { target: target.map(String::as_str), spec: log_filter.spec.as_deref() };
     let (run, notices) = (directory.name(), Notices::default());
-    let mut tail = Tail::new(&run, targets.clone(), log_filter.clone());
-    rebuild_from_files(directory.results(), Some(&run), filter, &notices, &mut |_, lines| {
+    let mut tail = LogTail::new(&run, targets.clone(), log_filter.clone());
+    rebuild_log_from_files(directory.results(), Some(&run), filter, &notices, &mut |_, lines| {
         tail.add(lines)
     })?;
     Ok(tail)
 }
 
-/// Returns an empty [`Tail`], and a stream of the log's lines from the start.
+/// Returns an empty [`LogTail`], and a stream of the log's lines from the start.
 pub(super) async fn open_log(
     results: &ResultsClient<Endpoints>,
     run: &str,
     log_filter: LogPageFilter,
     until_now: bool,
-) -> Result<(Tail, Streaming<FollowResponse>), Error> {
+) -> Result<(LogTail, Streaming<FollowResponse>), Error> {
     let targets = fetch_summary(results, run).await?.targets.into_iter().map(|target| target.name);
     let LogPageFilter { target, spec } = log_filter.clone();
     let request = FollowRequest { run: run.to_owned(), target, spec, until_now };
     let lines = results.clone().follow(request).await?.into_inner();
-    Ok((Tail::new(run, targets.collect(), log_filter), lines))
+    Ok((LogTail::new(run, targets.collect(), log_filter), lines))
 }
 
 async fn read_log(
     results: &ResultsClient<Endpoints>,
     run: &str,
     log_filter: LogPageFilter,
-) -> Result<Tail, Error> {
+) -> Result<LogTail, Error> {
     let (mut tail, mut lines) = open_log(results, run, log_filter, true).await?;
     while let Some(part) = lines.message().await? {
         tail.add(part.lines);

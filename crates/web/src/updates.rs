@@ -11,7 +11,7 @@ use axum::response::sse::{Event, Sse};
 use futures::future::OptionFuture;
 use futures::{StreamExt as _, stream};
 use http::HeaderMap;
-use multibeam_results::layout::PAGE;
+use multibeam_results::layout::HTML_REPORT;
 use multibeam_results::summary::{RunState, Summary};
 use multibeam_runner::clock::now;
 use multibeam_runner::error::Error;
@@ -22,9 +22,9 @@ use tokio::time::{Instant, timeout};
 
 use super::log::{LogFollower, read_current_log};
 use super::response::{HandlerResult, html_response};
-use super::site::Website;
+use super::website::Website;
 use crate::pages::log::LogPageFilter;
-use crate::pages::{Document, run, runs};
+use crate::pages::{LiveDocument, run, runs};
 
 /// The time between two updates of a page. The long one is for a run that has ended.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
@@ -45,11 +45,11 @@ pub(super) async fn respond(
     live_page: LivePage,
 ) -> HandlerResult {
     if headers.get(http::header::ACCEPT).is_none_or(|kind| kind != "text/event-stream") {
-        return Ok(html_response(document(&website, &live_page).await?.page(&website.addresses)));
+        return Ok(html_response(document(&website, &live_page).await?.render_page(&website.urls)));
     }
     let restart_command = format_command(&["web"], website.source.run_location());
     let stop_message = format!(
-        "The server has stopped. Open {PAGE} in the results of a run, or start it again: {restart_command}"
+        "The server has stopped. Open {HTML_REPORT} in the results of a run, or start it again: {restart_command}"
     );
     let watcher = Watcher {
         website,
@@ -61,16 +61,16 @@ pub(super) async fn respond(
     };
     let events = stream::unfold(Some(watcher), |watcher| async {
         let mut watcher = watcher?;
-        // One more update follows the shutdown, so that the page shows how a run has ended.
+        // On shutdown, send one last update, so that the page shows how the run ended.
         let keep_running =
-            timeout(watcher.interval, watcher.website.drain.clone().requested()).await.is_err();
+            timeout(watcher.interval, watcher.website.shutdown.clone().requested()).await.is_err();
         Some((watcher.next().await, keep_running.then_some(watcher)))
     });
     let events = events.chain(stream::iter([event("stopped", &json!(stop_message))]));
     Ok(Sse::new(events.map(Ok::<_, Infallible>)).into_response())
 }
 
-async fn document(website: &Arc<Website>, live_page: &LivePage) -> Result<Document, Error> {
+async fn document(website: &Arc<Website>, live_page: &LivePage) -> Result<LiveDocument, Error> {
     match live_page {
         LivePage::Runs => {
             let mut runs = Vec::new();
@@ -82,7 +82,7 @@ async fn document(website: &Arc<Website>, live_page: &LivePage) -> Result<Docume
                 let live = OptionFuture::from(live).await.and_then(|live| live.ok()?.ok());
                 runs.push(live.unwrap_or(summary));
             }
-            Ok(runs::document(&runs, now(), &website.addresses))
+            Ok(runs::document(&runs, now(), &website.urls))
         }
         LivePage::Run(id) => {
             let mut summary = website.source.summary(id).await?;
@@ -94,10 +94,10 @@ async fn document(website: &Arc<Website>, live_page: &LivePage) -> Result<Docume
                     })
                     .await?;
             }
-            Ok(run::document(&summary, now(), &website.addresses))
+            Ok(run::document(&summary, now(), &website.urls))
         }
         LivePage::Log(id, filter) => {
-            Ok(read_current_log(website, id, filter).await?.document(&website.addresses))
+            Ok(read_current_log(website, id, filter).await?.document(&website.urls))
         }
     }
 }
@@ -112,7 +112,7 @@ struct Watcher {
     live_page: LivePage,
     log: Option<LogFollower>,
     /// The summary and the page of a run that is not running, so that its reports are read only once.
-    cached_final_page: Option<(Summary<'static>, Document)>,
+    cached_final_page: Option<(Summary<'static>, LiveDocument)>,
     /// The parts that the browser has received.
     sent: BTreeMap<&'static str, String>,
     interval: Duration,
@@ -141,7 +141,7 @@ impl Watcher {
         }
     }
 
-    async fn document(&mut self) -> Result<Document, Error> {
+    async fn document(&mut self) -> Result<LiveDocument, Error> {
         match self.live_page.clone() {
             LivePage::Runs => document(&self.website, &self.live_page).await,
             LivePage::Run(run) => self.run_document(&run).await,
@@ -149,11 +149,11 @@ impl Watcher {
         }
     }
 
-    async fn run_document(&mut self, run: &str) -> Result<Document, Error> {
+    async fn run_document(&mut self, run: &str) -> Result<LiveDocument, Error> {
         let summary = self.website.source.summary(run).await?;
         let page = match self.cached_final_page.take() {
             _ if summary.state.is_under_way() && summary.status.verdict.is_none() => {
-                return Ok(run::document(&summary, now(), &self.website.addresses));
+                return Ok(run::document(&summary, now(), &self.website.urls));
             }
             Some((cached, page)) if cached == summary => page,
             _ => document(&self.website, &self.live_page).await?,
@@ -162,13 +162,17 @@ impl Watcher {
         Ok(page)
     }
 
-    async fn log_document(&mut self, run: &str, filter: &LogPageFilter) -> Result<Document, Error> {
+    async fn log_document(
+        &mut self,
+        run: &str,
+        filter: &LogPageFilter,
+    ) -> Result<LiveDocument, Error> {
         let log = match &mut self.log {
             Some(log) => log,
             None => self
                 .log
                 .insert(LogFollower::new(read_current_log(&self.website, run, filter).await?)),
         };
-        Ok(log.advance(&self.website, run, filter).await?.document(&self.website.addresses))
+        Ok(log.advance(&self.website, run, filter).await?.document(&self.website.urls))
     }
 }

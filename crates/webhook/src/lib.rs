@@ -1,6 +1,8 @@
 //! The audit webhook: an HTTP server to which API servers post lists of audit events. The events show which API
 //! endpoints the tests cover. The webhook serves no data.
 
+mod compat;
+
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
@@ -21,7 +23,10 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio_stream::StreamExt as _;
 
-/// The largest list of events. 400 events without bodies have half a megabyte.
+pub use crate::compat::root_names::*;
+
+/// The size limit for one posted list of events. For comparison, 400 events without request bodies take half a
+/// megabyte.
 const MAX_BODY_BYTES: usize = 32 << 20;
 
 /// How many lists are in memory at once.
@@ -57,13 +62,13 @@ pub enum WebhookError {
 pub struct Webhook {
     /// The URL at which the webhook listens.
     pub url: String,
-    deliveries: mpsc::Receiver<Delivery>,
+    batches: mpsc::Receiver<AuditEventBatch>,
     _server: JoinSet<()>,
 }
 
-/// A received list of audit events. The API server waits until [`Delivery::answer`] is called.
+/// A received list of audit events. The API server waits until [`AuditEventBatch::answer`] is called.
 #[derive(Debug)]
-pub struct Delivery {
+pub struct AuditEventBatch {
     /// The path that the list was posted to.
     pub path: String,
     /// The events as lines of a log, without anything that may be a secret.
@@ -73,7 +78,7 @@ pub struct Delivery {
 
 /// The state shared by all connections.
 struct RequestHandler {
-    deliveries: mpsc::Sender<Delivery>,
+    batches: mpsc::Sender<AuditEventBatch>,
     permits: Semaphore,
     /// Only the first refusal is passed to `warn`, because API servers send a list every second.
     warning: Once,
@@ -96,25 +101,25 @@ impl Webhook {
         let listener = bind(address).await?;
         let scheme = if security.credentials().is_some() { "https" } else { "http" };
         let url = format!("{scheme}://{}", listener.local_addr().unwrap_or(address));
-        let (sender, deliveries) = mpsc::channel(1);
+        let (sender, batches) = mpsc::channel(1);
         let handler = RequestHandler {
-            deliveries: sender,
+            batches: sender,
             permits: Semaphore::new(MAX_CONCURRENT_REQUESTS),
             warning: Once::new(),
             warn: Box::new(warn),
         };
         let mut server = JoinSet::new();
         server.spawn(serve(security.incoming(listener), Arc::new(handler)));
-        Ok(Self { url, deliveries, _server: server })
+        Ok(Self { url, batches, _server: server })
     }
 
     /// Waits for the next list.
-    pub async fn next(&mut self) -> Option<Delivery> {
-        self.deliveries.recv().await
+    pub async fn next(&mut self) -> Option<AuditEventBatch> {
+        self.batches.recv().await
     }
 }
 
-impl Delivery {
+impl AuditEventBatch {
     /// Tells the API server whether the events were accepted.
     pub fn answer(self, result: Result<(), Refusal>) {
         let _ = self.reply.send(result);
@@ -138,7 +143,8 @@ async fn serve(mut incoming: Incoming, handler: Arc<RequestHandler>) {
         connections.spawn(async move {
             let mut server = auto::Builder::new(TokioExecutor::new());
             server.http1().timer(TokioTimer::new()).header_read_timeout(4 * BODY_TIMEOUT);
-            // Requests that wait for a permit must not exhaust the flow-control window of those being read.
+            // Keep each stream's window small. Requests that are still waiting for a permit could otherwise fill the
+            // connection's flow-control window, and stall the requests that are being read.
             server
                 .http2()
                 .max_concurrent_streams(16)
@@ -178,7 +184,7 @@ impl RequestHandler {
                 "expected a POST with audit events",
             ));
         }
-        // Any web page can make a browser post to a loopback address.
+        // Reject browsers, which send `Origin`. Otherwise any web page could post fake events to a loopback address.
         if request.headers().contains_key(ORIGIN) {
             return Err(refuse(StatusCode::FORBIDDEN, "expected an API server, not a browser"));
         }
@@ -199,8 +205,8 @@ impl RequestHandler {
             return Ok(());
         }
         let (reply, reply_receiver) = oneshot::channel();
-        let _ = self.deliveries.send(Delivery { path, lines, reply }).await;
-        // After this status, an API server sends the list again.
+        let _ = self.batches.send(AuditEventBatch { path, lines, reply }).await;
+        // If the batch is dropped without an answer, respond with 500, which makes the API server send the list again.
         reply_receiver.await.unwrap_or_else(|_| {
             Err(refuse(StatusCode::INTERNAL_SERVER_ERROR, "the webhook is ending"))
         })

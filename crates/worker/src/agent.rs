@@ -2,8 +2,9 @@
 //!
 //! One task owns all state (`Agent::run`). Each suite process has its own task, which exchanges messages with the
 //! agent. If the stream to the coordinator breaks, the processes continue and their events are queued. If the worker's
-//! lease expires meanwhile, each process is killed by its guard (a supervising parent process). A coordinator that
-//! takes over gets the inventory of processes, and adopts them.
+//! lease expires meanwhile, each process is killed by its guard (a supervising parent process). After a failover, the
+//! worker sends the new coordinator an inventory (the state of every suite process), so that the coordinator can adopt
+//! the processes.
 
 mod attempt_spans;
 mod blocking;
@@ -11,16 +12,16 @@ mod cache_warmer;
 mod catalog_uploads;
 mod cluster;
 mod cluster_holds;
-mod cover;
+mod coverage_profiles;
 mod credentials;
 mod end_reports;
 mod evidence;
 mod files;
-mod gauge;
 pub mod host;
 mod lease;
 mod ledger_upload;
 mod link;
+mod load_gauge;
 mod login;
 mod nodes;
 mod notify;
@@ -34,12 +35,12 @@ mod raw_output;
 mod rejoin;
 mod runs;
 mod setup;
-mod shared;
 mod shutdown;
 mod start;
 mod start_queue;
 mod target;
 mod teardown;
+mod worker_state;
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -53,10 +54,10 @@ use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::tasks::TaskGroup;
-use multibeam_rt::trace::Inject;
+use multibeam_rt::trace::InjectTraceContext;
 use tokio::sync::{mpsc, watch};
 
-pub use cluster::{AccessMistake, ReadinessCheckConfig, check_kubeconfig};
+pub use cluster::{InvalidKubeconfig, ReadinessCheckConfig, check_kubeconfig};
 use link::{CoordinatorLink, LinkEvent};
 pub use multibeam_kubernetes::Server;
 #[doc(hidden)]
@@ -92,7 +93,7 @@ pub struct HostLimits {
     memory: MemoryWatch,
     cache_warming_lock: cache_warmer::CacheWarmingLock,
     host_load: Arc<HostLoad>,
-    watchers: evidence::Watchers,
+    cluster_watchers: evidence::ClusterWatchers,
 }
 
 /// The configuration of a worker.
@@ -106,7 +107,7 @@ pub struct AgentConfig {
     pub kubeconfig: Option<PathBuf>,
     /// The kubeconfig's context.
     pub context: Option<String>,
-    /// How many suite processes the worker offers, or [`AUTO`].
+    /// How many suite processes the worker can run at once, or [`AUTO`].
     pub slots: u32,
     /// The suite binary on this host, if it replaces the path in the run file.
     pub suite: Option<PathBuf>,
@@ -134,7 +135,8 @@ pub struct AgentConfig {
 /// Why a worker cannot continue.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
-    /// The coordinator has expired the worker's lease, so its attempts are lost. It may reconnect under another id.
+    /// The coordinator has expired the worker's lease, and counts the worker's running specs as lost. The worker may
+    /// reconnect under another id.
     #[error("the coordinator has expired this worker's lease: {0}")]
     GivenUp(String),
     /// The coordinator refuses the worker permanently.
@@ -162,7 +164,7 @@ impl HostLimits {
             host_load: Arc::new(HostLoad::new(memory.clone())),
             memory,
             cache_warming_lock: cache_warmer::CacheWarmingLock::default(),
-            watchers: evidence::Watchers::default(),
+            cluster_watchers: evidence::ClusterWatchers::default(),
         }
     }
 }
@@ -180,15 +182,15 @@ impl Agent {
         coordinator: Endpoints,
         aggregator: Endpoints,
     ) -> Self {
-        let limit = multibeam_proto::MAX_MESSAGE_BYTES;
+        let max_message_bytes = multibeam_proto::MAX_MESSAGE_BYTES;
         let coordinators = coordinator.clone();
         let coordinator = CoordinatorClient::new(coordinator)
-            .max_decoding_message_size(limit)
-            .max_encoding_message_size(limit);
+            .max_decoding_message_size(max_message_bytes)
+            .max_encoding_message_size(max_message_bytes);
         let reports = end_reports::EndReports::new(aggregator.clone());
-        let ledger = LedgerClient::new(Inject::new(aggregator))
-            .max_decoding_message_size(limit)
-            .max_encoding_message_size(limit);
+        let ledger = LedgerClient::new(InjectTraceContext::new(aggregator))
+            .max_decoding_message_size(max_message_bytes)
+            .max_encoding_message_size(max_message_bytes);
         let (events_tx, events) = mpsc::channel(EVENT_QUEUE_CAPACITY);
         let endpoints = coordinators.clone();
         let runs = ActiveRuns::new(
@@ -224,7 +226,7 @@ impl Agent {
         let (hello_tx, hello) = watch::channel(self.hello());
         let (outgoing, outgoing_rx) = mpsc::channel(EVENT_QUEUE_CAPACITY);
         let (received_tx, mut received) = mpsc::channel(EVENT_QUEUE_CAPACITY);
-        let (idle_timeout_tx, idle_timeout) = watch::channel(self.runs.idle_timeout());
+        let (idle_timeout_tx, idle_timeout) = watch::channel(self.runs.coordinator_idle_timeout());
         let metrics = self.config.metrics.clone();
         let link = CoordinatorLink::new(
             self.coordinators.clone(),
@@ -240,11 +242,11 @@ impl Agent {
         let memory = self.config.limits.memory.clone();
         tasks.spawner().spawn("memory", async move { memory.run().await });
         let mut last_heartbeat: Option<tokio::time::Instant> = None;
-        let mut inventory_epoch = self.runs.epoch();
-        // Output expires even if no run ends.
+        let mut inventory_epoch = self.runs.coordinator_epoch();
+        // Prune on a timer too, so that expired output is deleted even if no run ends.
         let mut prune_timer = tokio::time::interval(PRUNE_INTERVAL);
         prune_timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        // A coordinator names the runs that are in progress before it answers the first heartbeat.
+        // Pruning waits for the first heartbeat reply, by which time the coordinator has named all active runs.
         let mut knows_active_runs = false;
         tokio::pin!(shutdown);
         let result = loop {
@@ -256,7 +258,7 @@ impl Agent {
             tokio::select! {
                 () = &mut shutdown => break Ok(()),
                 message = received.recv() => match message {
-                    Some(LinkEvent::Message { message, contexts }) => {
+                    Some(LinkEvent::Message { message, trace_contexts: contexts }) => {
                         let changes_hello = matches!(
                             message,
                             CoordinatorMessage::Welcome { .. } | CoordinatorMessage::Process { .. }
@@ -266,17 +268,17 @@ impl Agent {
                         if changes_hello {
                             hello_tx.send_replace(self.hello());
                         }
-                        idle_timeout_tx.send_replace(self.runs.idle_timeout());
+                        idle_timeout_tx.send_replace(self.runs.coordinator_idle_timeout());
                     }
                     Some(LinkEvent::Refused(error)) => break Err(error),
                     None => break Err(AgentError::Refused("the connection is closed".to_owned())),
                 },
-                // Take an event only when the outgoing queue has capacity. Otherwise a busy link would delay orders and
-                // the shutdown. A new coordinator gets the inventory after all events that it reflects, and before any
-                // later event.
+                // Take an event only when the outgoing queue has capacity. Otherwise a busy link would block this loop,
+                // and delay the coordinator's orders and the shutdown. After a failover, this branch first yields
+                // `None` instead of an event, so that the new coordinator gets the inventory before any later event.
                 Some((permit, event)) = async {
                     let permit = outgoing.reserve().await.ok()?;
-                    if inventory_epoch != self.runs.epoch() {
+                    if inventory_epoch != self.runs.coordinator_epoch() {
                         return Some((permit, None));
                     }
                     Some((permit, Some(self.events.recv().await?)))
@@ -286,7 +288,7 @@ impl Agent {
                         permit.send(event);
                     }
                     None => {
-                        inventory_epoch = self.runs.epoch();
+                        inventory_epoch = self.runs.coordinator_epoch();
                         permit.send(self.runs.inventory());
                     }
                 },
@@ -310,17 +312,19 @@ impl Agent {
         self.runs.shut_down().await;
         drop((outgoing, received));
         link.abort();
-        link.ended().await;
+        link.join().await;
         result
     }
 
+    /// The message with which the worker introduces itself on each connection.
     fn hello(&self) -> Hello {
         Hello {
             worker: self.config.worker.clone(),
             cluster: self.config.cluster.clone(),
-            // A coordinator that supports `auto` derives the number from the load readings instead.
+            // For `auto`, the default is only a fallback: a coordinator that supports `auto` derives the number of
+            // slots from the host's load readings.
             slots: if self.config.slots == AUTO { DEFAULT_PROCESSES } else { self.config.slots },
-            epoch: self.runs.epoch().unwrap_or(Epoch(0)),
+            epoch: self.runs.coordinator_epoch().unwrap_or(Epoch(0)),
             host: self.config.host.clone(),
             processes: self.runs.processes(),
             format: ORDER_FORMAT,

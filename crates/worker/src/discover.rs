@@ -1,21 +1,22 @@
 //! Discovery: lists a suite's specs by starting it without a cluster. If the Ginkgo version allows, none of the suite's
 //! nodes (hooks and specs) run.
 //!
-//! The specs can depend on any environment variable or file, so every discovery starts the suite. Only the long spec
-//! list of Kubernetes' suite is reused from the cache, after a quick start has validated it (see `reuse`).
+//! The specs can depend on any environment variable or file, so every discovery starts the suite. Only Kubernetes'
+//! suite, whose specs take long to list, uses a cached list. Even that suite is started briefly, to check that the list
+//! is still valid (see `reuse`).
 
 mod binary;
 mod cache;
+mod discoverer;
 mod error;
 mod fallback;
 mod file_memo;
 mod probe_session;
 mod protocol;
 mod quiet;
-mod required;
+mod required_tests;
 mod reuse;
-mod shared;
-mod steps;
+mod sharing;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -28,20 +29,20 @@ use multibeam_ginkgo::argv::SuiteOptions;
 pub use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_ginkgo::catalog::{Catalog, CatalogInputs};
 use multibeam_ginkgo::dryrun::DryRun;
-use multibeam_ginkgo::own_settings::own_settings;
+use multibeam_ginkgo::own_settings::describe_suite_overrides;
 use multibeam_ginkgo::probe::ProbeOutcome;
-use multibeam_ginkgo::serial::Neighbours;
+use multibeam_ginkgo::serial::AdjacentSpecPairs;
 use multibeam_ginkgo::version::Version;
 use multibeam_model::secrets::redact_arguments;
 
 pub(crate) use self::binary::BinaryTraits;
 pub use self::binary::{Binary, check_executable, inspect, inspect_blocking};
 #[doc(hidden)]
-pub use self::binary::{file_contains_strings, may_fail_in_main, tolerates_unknown_flags};
+pub use self::binary::{file_contains_strings, may_fail_in_test_main, tolerates_unknown_flags};
+use self::discoverer::Discoverer;
 pub use self::error::DiscoverError;
 pub(crate) use self::reuse::{invalidate_cache, is_catalog_reusable};
-pub(crate) use self::shared::share_with_workers;
-use self::steps::Discoverer;
+pub(crate) use self::sharing::share_with_workers;
 pub use crate::compat::discover_names::*;
 use crate::suite::process::GuardProgram;
 
@@ -55,7 +56,7 @@ pub struct DiscoverOptions {
     pub suite: PathBuf,
     /// The user's settings for the suite.
     pub options: SuiteOptions,
-    /// Seed of the target.
+    /// The random seed that determines the order of the specs.
     pub seed: i64,
     /// Added to the environment of the suite.
     pub env: Vec<(OsString, OsString)>,
@@ -76,8 +77,8 @@ pub struct Discovery {
     pub suite: PathBuf,
     /// Specs and groups.
     pub catalog: Catalog,
-    /// The JSON report of the dry run, which is used for the reports of specs that were not selected. It is
-    /// in the cache directory, and [`DryRun::parse`] reads it.
+    /// The path of the dry run's JSON report, in the cache directory. It supplies the reports for specs that are not
+    /// selected. [`DryRun::parse`] reads it.
     pub dry_run: PathBuf,
     /// Whether the list of specs came from the cache.
     pub cached: bool,
@@ -102,14 +103,16 @@ pub(crate) async fn discover_or_reuse(
 ) -> Result<Discovery, DiscoverError> {
     options.options.check()?;
     let binary = inspect(&options.suite).await?;
-    let cache = cache::Cache::open(&options.cache)?;
+    let cache = cache::DiscoveryCache::open(&options.cache)?;
     let key = cache::CacheKey::new(&binary, options);
-    let mut is_fresh = shared::lock_for(&key).lock_owned().await;
+    let mut is_fresh = sharing::lock_for(&key).lock_owned().await;
     let (catalog, dry_run, cached) = match cache.load(&key) {
-        Some((catalog, dry_run)) if is_worker && (*is_fresh || shared::is_shared(&catalog)) => {
+        Some((catalog, dry_run)) if is_worker && (*is_fresh || sharing::is_shared(&catalog)) => {
             (catalog, dry_run, true)
         }
-        cache_entry => reuse::discover(guard, options, &binary, &cache, cache_entry).await?,
+        cache_entry => {
+            reuse::reuse_or_list_specs(guard, options, &binary, &cache, cache_entry).await?
+        }
     };
     *is_fresh = true;
     if catalog.programmatic_focus && !options.allow_programmatic_focus {
@@ -123,22 +126,24 @@ pub(crate) async fn discover_or_reuse(
 ///
 /// # Errors
 /// [`DiscoverError`]. The next discovery is then only slower.
-pub async fn look_ahead(
+pub async fn warm_discovery_cache(
     guard: &GuardProgram,
     options: &DiscoverOptions,
     binary: &Binary,
 ) -> Result<(), DiscoverError> {
-    let cache = cache::Cache::open(&options.cache)?;
+    let cache = cache::DiscoveryCache::open(&options.cache)?;
     reuse::warm_cache(guard, options, binary, &cache).await
 }
 
 /// The raw results of listing a suite's specs.
 struct SpecListing {
-    /// The report of a dry run, or an equal one that was made without a dry run.
+    /// The JSON report of a dry run, or an equivalent report that was assembled without one.
     report: Bytes,
     dry_run: DryRun,
+    /// The specs as the suite revealed them through Ginkgo's parallel protocol.
     probe: ProbeOutcome,
-    always_adjacent: Neighbours,
+    /// Pairs of serial specs that are adjacent in every order, and so share an `Ordered` container.
+    always_adjacent: AdjacentSpecPairs,
     /// Ginkgo's version, if the suite printed it.
     version: Option<Version>,
 }
@@ -148,7 +153,7 @@ async fn build_catalog(
     guard: &GuardProgram,
     options: &DiscoverOptions,
     binary: &Binary,
-    cache: &cache::Cache,
+    cache: &cache::DiscoveryCache,
 ) -> Result<(Catalog, Bytes, bool), DiscoverError> {
     let scratch = cache.create_scratch_dir()?;
     let discoverer = Discoverer::new(guard, options, binary, scratch.path()).await;
@@ -158,7 +163,8 @@ async fn build_catalog(
             if version.is_some() { discoverer.required_tests().await } else { Vec::new() };
         (version, required)
     };
-    // Only Kubernetes' suite is started twice at once. Other suites may set up something with a fixed name.
+    // Query the metadata concurrently only for Kubernetes' suite. Two copies of another suite could collide, if they
+    // set up a resource with a fixed name.
     let (listing_result, metadata) = tokio::join!(
         discoverer.list_specs(),
         OptionFuture::from(discoverer.traits.is_kubernetes.then(query_metadata))
@@ -172,14 +178,14 @@ async fn build_catalog(
         // On a busy host, the concurrent queries may have timed out.
         _ => query_metadata().await,
     };
-    let catalog = Catalog::join(CatalogInputs {
+    let catalog = Catalog::from_discovery(CatalogInputs {
         suite_digest: binary.digest.clone(),
-        arguments: redact_arguments(&options.options.effective(options.seed)),
+        arguments: redact_arguments(&options.options.identifying_args(options.seed)),
         seed: options.seed,
         ginkgo: listing.dry_run.suite.ginkgo.with_exact(listing.version),
         suite_version,
         required_tests,
-        own_settings: own_settings(&listing.dry_run, &options.options),
+        own_settings: describe_suite_overrides(&listing.dry_run, &options.options),
         dry_run: &listing.dry_run,
         probe: &listing.probe,
         lasting: &listing.always_adjacent,
@@ -191,7 +197,7 @@ async fn build_catalog(
 }
 
 impl Discoverer<'_> {
-    /// Lists the suite's specs, without running any of its nodes if Ginkgo allows. The flag is true if none ran.
+    /// Lists the suite's specs, without running any of its nodes if Ginkgo allows. Also returns true if no node ran.
     async fn list_specs(&self) -> Result<(SpecListing, bool), DiscoverError> {
         if let Some(listing) = self.list_without_running_nodes().await? {
             return Ok((listing, true));

@@ -1,20 +1,20 @@
 //! The state machine that decides how the worker answers one suite process's Ginkgo protocol requests. It does no I/O.
 //!
 //! Each process has its own driver. Its inputs are the requests of the process, the orders of the coordinator, and the
-//! replies of the ledger (the run's durable record). Its outputs are answers, shipments (writes to the ledger), and
-//! events for the coordinator. A ticket identifies a request until it is answered. The supervisor (`agent::process`)
-//! owns the sockets and the child process.
+//! replies of the ledger (the run's durable record). Its outputs are answers, ledger uploads, and events for the
+//! coordinator. A ticket identifies a request until it is answered. The supervisor (`agent::process`) owns the sockets
+//! and the child process.
 //!
 //! What it guarantees:
 //! - A process is never more than two specs ahead of the ledger: the one that it runs, and one that passed and
 //!   whose report is on its way. Any other `/did-run` is answered only when the report is durable
 //!   (docs/decisions/0012).
 //! - The coordinator gets events in order, and the event for a report only once the report is durable (see
-//!   [`journal`]).
+//!   `output_queue`).
 //! - `/counter` never returns an index that was not assigned. If a process repeats that request it gets the same
-//!   index. If it has run the group meanwhile, the specs without a report count as failed (see [`missing`]).
+//!   index. If it has run the group meanwhile, the specs without a report count as failed (see `missing_reports`).
 //! - A report that does not belong to the assigned group never counts, and stops the target.
-//! - If a process crashes by itself, its spec fails and does not run again (see [`exit`]).
+//! - If a process crashes by itself, its spec fails and does not run again (see `exit`).
 
 mod consistency;
 mod convert;
@@ -22,9 +22,9 @@ mod deadline;
 mod descriptions;
 mod exit;
 mod failure;
-mod journal;
 mod message;
-mod missing;
+mod missing_reports;
+mod output_queue;
 mod parallel;
 mod recall;
 mod reports;
@@ -49,13 +49,13 @@ use convert::{from_ginkgo_state, to_ginkgo_state};
 use deadline::SuiteDeadline;
 use descriptions::SpecDescriptions;
 use failure::SuiteEnd;
-use journal::OutputQueue;
-pub use message::{Input, Output, ProcessExitEvent, Shipment, Ticket};
+pub use message::{Input, LedgerUpload, Output, ProcessExitEvent, Ticket};
+use output_queue::OutputQueue;
 use parallel::{CounterReply, ParallelGroups};
-use recall::Recall;
+use recall::SerialRecall;
 use retirement::Retirement;
 use serial::SerialGroups;
-pub(crate) use shutdown::Teardown;
+pub(crate) use shutdown::TeardownPermission;
 pub use suite_map::{ExpectedSpec, SuiteMap};
 
 pub use crate::compat::driver_names::*;
@@ -67,15 +67,16 @@ enum PendingRequest {
     Report { attempt: AttemptId, failed: bool, done: ProcessEvent, answer_early: bool },
     /// A suite node on its way to the ledger.
     SuiteNode { done: ProcessEvent },
-    /// A provisional report on its way to the ledger.
+    /// A provisional report on its way to the ledger. It records a spec that was interrupted by the worker's shutdown,
+    /// and is to run again.
     Provisional,
     /// A before-suite result on its way to the ledger.
-    Fact { fact: SessionFact },
-    /// A failed spec whose cluster is being checked before it is shipped.
-    Check { report: Report, done: ProcessEvent },
+    BeforeSuiteResult { fact: SessionFact },
+    /// A failed spec whose cluster is being checked before its report is uploaded.
+    ClusterCheck { report: Report, done: ProcessEvent },
     /// The process waits for its cluster to recover, because the next spec would fail too.
-    Cluster,
-    /// The process must not continue before it is stopped.
+    ClusterRecovery,
+    /// The request stays unanswered until the coordinator orders the process to stop.
     Stop,
 }
 
@@ -93,23 +94,24 @@ pub struct Driver {
     report_before_suite: Option<SpecState>,
     before_suite: Option<Bytes>,
     /// Whether process 1 has announced its before-suite as skipped.
-    is_skip_announced: bool,
+    is_before_suite_skipped: bool,
     /// How many suite nodes were reported so far.
     suite_node_count: u32,
     pending_requests: Vec<(Ticket, PendingRequest)>,
-    /// A request that waits until the substitute for a missing report is durable.
+    /// A request that is handled later. The process has omitted a spec's report, and the substitute that the driver
+    /// created must be durable first.
     postponed_request: Option<(Ticket, Request)>,
-    /// The state of an order to give up the remaining serial specs.
-    recall: Recall,
+    /// The state of a recall: an order to give up the remaining serial specs.
+    recall: SerialRecall,
     stop_mode: Option<StopMode>,
     /// Whether the worker shuts down. Specs that it interrupts run again elsewhere.
     is_shutting_down: bool,
-    teardown: Teardown,
+    teardown: TeardownPermission,
     /// Ginkgo's progress report for the node that was interrupted.
     pub(crate) progress_at_interrupt: Option<ProgressReport>,
     /// Whether the ledger may be of an earlier release, which knows no provisional reports.
     pub(crate) may_have_old_ledger: bool,
-    /// Whether a spec or suite node has failed, counted or not.
+    /// Whether any spec or suite node has failed, even if the failure does not count toward the result.
     has_failure: bool,
     /// The result that the process posted to `/suite-did-end`.
     suite_end: Option<SuiteEnd>,
@@ -117,10 +119,10 @@ pub struct Driver {
     has_mismatch: bool,
     descriptions: SpecDescriptions,
     /// For process 1: how many selected specs its filters exclude, because they run elsewhere.
-    excluded_specs: Option<usize>,
-    /// How many more specs the process selects than expected. Only excluded specs whose names have changed may explain
-    /// that.
-    surplus_specs: usize,
+    excluded_spec_count: Option<usize>,
+    /// How many more specs the process selects than expected. This is acceptable only for excluded specs whose names
+    /// have changed since discovery, so that their skip patterns no longer match.
+    surplus_spec_count: usize,
     /// Whether the process has skipped a selected spec for no known reason.
     has_unexplained_skip: bool,
     /// Whether the process must exit after its current group of specs.
@@ -133,13 +135,13 @@ pub struct Driver {
     pub(crate) isolates_disruptive: bool,
     /// The ticket of a failed disruptive spec's report, while the API server may be down.
     failed_disruptive: Option<Ticket>,
-    /// Whether a failure of the process itself was shipped. The ledger accepts only one.
-    shipped_process_failure: bool,
+    /// Whether a failure of the process itself was uploaded. The ledger accepts only one.
+    uploaded_process_failure: bool,
 }
 
 impl Driver {
-    /// The driver of a process that is about to start. `cluster` is the name of the cluster; failures do not
-    /// count while it does not answer. `None` if the suite uses none.
+    /// Creates the driver of a process that is about to start. `cluster` is the name of the cluster, or `None` if the
+    /// suite uses no cluster. Specs that fail while the cluster is unreachable do not count as failed.
     #[must_use]
     pub fn new(process: ProcessId, map: Arc<SuiteMap>, cluster: Option<String>) -> Self {
         Self {
@@ -152,22 +154,22 @@ impl Driver {
             output_queue: OutputQueue::default(),
             report_before_suite: None,
             before_suite: None,
-            is_skip_announced: false,
+            is_before_suite_skipped: false,
             suite_node_count: 0,
             pending_requests: Vec::new(),
             postponed_request: None,
-            recall: Recall::NotOrdered,
+            recall: SerialRecall::NotOrdered,
             stop_mode: None,
             is_shutting_down: false,
-            teardown: Teardown::Denied,
+            teardown: TeardownPermission::Denied,
             progress_at_interrupt: None,
             may_have_old_ledger: false,
             has_failure: false,
             suite_end: None,
             has_mismatch: false,
             descriptions: SpecDescriptions::default(),
-            excluded_specs: None,
-            surplus_specs: 0,
+            excluded_spec_count: None,
+            surplus_spec_count: 0,
             has_unexplained_skip: false,
             retirement: Retirement::NotRetiring,
             deadline: None,
@@ -175,17 +177,24 @@ impl Driver {
             detects_races: false,
             isolates_disruptive: false,
             failed_disruptive: None,
-            shipped_process_failure: false,
+            uploaded_process_failure: false,
         }
     }
 
-    /// Sets the serial groups that the process was started with (`share`), and the compressed spec catalog, which
-    /// includes the dry run.
-    pub(crate) fn started_with(self, share: &[GroupId], compressed_catalog: Bytes) -> Self {
-        let excluded =
-            self.process.number.is_first().then(|| self.suite_map.count_excluded_specs(share));
+    /// Sets the serial groups that the process was started with, and the compressed spec catalog, which includes the
+    /// dry run.
+    pub(crate) fn with_assignment(
+        self,
+        serial_groups: &[GroupId],
+        compressed_catalog: Bytes,
+    ) -> Self {
+        let excluded = self
+            .process
+            .number
+            .is_first()
+            .then(|| self.suite_map.count_excluded_specs(serial_groups));
         Self {
-            excluded_specs: excluded,
+            excluded_spec_count: excluded,
             descriptions: SpecDescriptions::new(compressed_catalog),
             ..self
         }
@@ -201,36 +210,41 @@ impl Driver {
         filler_group: Option<GroupId>,
     ) {
         self.parallel.unselected.extend(unselected.chain(markers.iter().copied()));
-        self.parallel.markers = markers;
+        self.parallel.invariant_markers = markers;
         self.serial.filler_group =
-            filler_group.and_then(|group| self.suite_map.serial_place(group));
+            filler_group.and_then(|group| self.suite_map.serial_index(group));
     }
 
-    /// Handles one input, and appends the resulting outputs to `out`.
+    /// Handles one input, and appends the resulting outputs to `out`. `Leave` means that the worker is shutting down,
+    /// and `Shipped` that the ledger has replied to an upload.
     pub fn handle(&mut self, input: Input, out: &mut Vec<Output>) {
         match input {
-            Input::Request { ticket, request } => self.receive(ticket, request, out),
+            Input::Request { ticket, request } => {
+                self.handle_or_postpone_request(ticket, request, out)
+            }
             Input::Order(order) => self.handle_order(order, out),
-            Input::Fact(fact) => self.record_fact(fact),
+            Input::Fact(before_suite_result) => {
+                self.record_before_suite_result(before_suite_result)
+            }
             Input::Leave => {
                 self.is_shutting_down = true;
-                self.parallel.drop_queue();
+                self.parallel.drain_queue();
                 self.stop_mode = self.stop_mode.or(Some(StopMode::Interrupt));
                 self.wind_down(out);
             }
-            Input::Shipped { ticket, reply } => self.on_shipped(ticket, &reply, out),
+            Input::Shipped { ticket, reply } => self.on_uploaded(ticket, &reply, out),
             Input::ClusterChecked { ticket, unreachable } => {
                 self.on_cluster_checked(ticket, unreachable, out);
             }
             Input::ClusterBack { ticket } => {
-                if let Some(PendingRequest::Cluster) = self.take_pending_request(ticket)
+                if let Some(PendingRequest::ClusterRecovery) = self.take_pending_request(ticket)
                     && !self.recall.hold_if_ordered(ticket)
                 {
                     self.continue_process(ticket, out);
                 }
             }
             Input::AbortSeen { ticket } => {
-                if let Recall::AbortSent(held) = self.recall
+                if let SerialRecall::AbortSent(held) = self.recall
                     && held == ticket
                 {
                     self.release_recalled(out);
@@ -242,9 +256,12 @@ impl Driver {
         self.resume_postponed(out);
     }
 
+    /// Answers or holds one request of the process. `Answer::TooEarly` (HTTP 425) makes Ginkgo ask again.
+    /// `Answer::Gone` (HTTP 410) tells Ginkgo that the process it waits for has died or, for the abort poll, that it
+    /// must abort.
     fn handle_request(&mut self, ticket: Ticket, request: Request, out: &mut Vec<Output>) {
         if matches!(request, Request::ShouldAbort) {
-            self.parallel.note_spec_started();
+            self.parallel.on_spec_started();
         }
         let answer = match request {
             Request::Up => {
@@ -264,12 +281,17 @@ impl Driver {
             }
             Request::ReportBeforeSuiteCompleted(state) => {
                 let state = from_ginkgo_state(state);
-                return self.ship_fact(ticket, SessionFact::ReportBeforeSuite { state }, out);
+                return self.upload_before_suite_result(
+                    ticket,
+                    SessionFact::ReportBeforeSuite { state },
+                    out,
+                );
             }
             Request::BeforeSuiteCompleted(BeforeSuite { state, raw }) => {
                 let data = Some(raw.to_vec());
-                let fact = SessionFact::BeforeSuite { state: from_ginkgo_state(state), data };
-                return self.ship_fact(ticket, fact, out);
+                let before_suite_result =
+                    SessionFact::BeforeSuite { state: from_ginkgo_state(state), data };
+                return self.upload_before_suite_result(ticket, before_suite_result, out);
             }
             // Keep a process that is being killed blocked. If it were told that process 1 has exited, it would report a
             // failed before-suite of its own.
@@ -304,10 +326,11 @@ impl Driver {
                 }
             },
             Request::DidRun(report) => return self.on_did_run(ticket, report, out),
-            // Process 1 ends without the others, and does not run the nodes that concern all of them.
+            // The suite continues on other workers. So make process 1 exit without waiting for the other processes, and
+            // without running the suite-wide teardown and reporting nodes.
             Request::HaveNonprimaryProcsFinished | Request::AggregatedNonprimaryProcsReport
                 if self.is_shutting_down
-                    && self.teardown == Teardown::Denied
+                    && self.teardown == TeardownPermission::Denied
                     && !self.serial.may_start() =>
             {
                 Answer::Gone
@@ -330,7 +353,9 @@ impl Driver {
                     out.push(Output::Answer(ticket, Answer::Gone));
                     return out.push(Output::AwaitAbort(held));
                 }
-                None if self.recall.is_abort_sent() || self.aborts_to_retire() => Answer::Gone,
+                None if self.recall.is_abort_sent() || self.must_abort_between_groups() => {
+                    Answer::Gone
+                }
                 None => Answer::Ok,
             },
             Request::Abort => {
@@ -351,13 +376,13 @@ impl Driver {
             ProcessOrder::HandOut { attempt } => {
                 if self.stop_mode.is_some() || self.retirement != Retirement::NotRetiring {
                     self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
-                } else if let Some((ticket, answer, started)) = self.parallel.hand_out(attempt) {
+                } else if let Some((ticket, answer, started)) = self.parallel.assign(attempt) {
                     self.emit_started(Some(started), out);
                     out.push(Output::Answer(ticket, answer));
                 }
             }
             ProcessOrder::TakeBack { attempt } => {
-                if self.parallel.take_back(attempt) {
+                if self.parallel.remove_queued(attempt) {
                     self.output_queue.emit(ProcessEvent::GivenBack { attempt }, out);
                 }
             }
@@ -365,14 +390,14 @@ impl Driver {
             ProcessOrder::SerialPhase { attempts } => self.serial.assign(attempts),
             ProcessOrder::Stop(StopMode::Recall) => {
                 if self.stop_mode.is_none() {
-                    self.recall.order();
+                    self.recall.mark_ordered();
                 }
             }
             ProcessOrder::Stop(mode) => {
                 if self.stop_mode.replace(mode.max(self.stop_mode.unwrap_or(mode))).is_some() {
                     return;
                 }
-                for attempt in self.parallel.drop_queue() {
+                for attempt in self.parallel.drain_queue() {
                     self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
                 }
                 // Keep a process that is being killed blocked. Otherwise it would start its next spec before it dies.
@@ -390,17 +415,17 @@ impl Driver {
         out.extend(self.parallel.close_queue());
     }
 
-    fn record_fact(&mut self, fact: SessionFact) {
-        match fact {
+    fn record_before_suite_result(&mut self, result: SessionFact) {
+        match result {
             SessionFact::ReportBeforeSuite { state } => self.report_before_suite = Some(state),
             SessionFact::BeforeSuite { data, state } => {
-                self.is_skip_announced = state == SpecState::Skipped;
+                self.is_before_suite_skipped = state == SpecState::Skipped;
                 self.before_suite = Some(data.unwrap_or_default().into());
             }
         }
     }
 
-    /// The suite did not run what it was assigned: nothing that it reports counts any more.
+    /// Reports that the process's specs differ from the expected ones. From now on, none of its reports count.
     fn report_mismatch(&mut self, message: String, out: &mut Vec<Output>) {
         self.has_mismatch = true;
         self.output_queue.emit(ProcessEvent::Mismatch { message }, out);
@@ -416,7 +441,7 @@ impl Driver {
         self.release_recalled(out);
         let (held, pending) =
             std::mem::take(&mut self.pending_requests).into_iter().partition(|(_, pending)| {
-                matches!(pending, PendingRequest::Cluster | PendingRequest::Stop)
+                matches!(pending, PendingRequest::ClusterRecovery | PendingRequest::Stop)
             });
         self.pending_requests = pending;
         out.extend(held.into_iter().map(|(ticket, _)| Output::Answer(ticket, Answer::Ok)));

@@ -7,10 +7,12 @@ use std::time::{Duration, Instant};
 use multibeam_model::load::MAX_PROCESSES;
 use nix::time::{ClockId, clock_gettime};
 
+pub use crate::compat::host_load_names::*;
 use crate::memory::MemoryWatch;
 
-/// The memory that a suite process is assumed to need, unless the running ones use more. It covers `e2e.test`, its
-/// guard, and an occasional `kubectl`, but not the executables' pages, which all processes share.
+/// The memory that a suite process is assumed to need, unless the running processes use more on average. It covers
+/// `e2e.test`, its supervising parent process, and an occasional `kubectl`, but not the executables' pages, which all
+/// processes share.
 const PROCESS_MEMORY: u64 = 224 << 20;
 
 /// The number of processes when the available capacity is unknown.
@@ -22,7 +24,7 @@ const SAMPLE_CPU_TIME: Duration = Duration::from_millis(20);
 /// How long all workers reuse a measurement.
 const SAMPLE_TTL: Duration = Duration::from_secs(1);
 
-/// A slowdown below this is far from overload, and is measured less often.
+/// Below this [`HostLoad::slowdown_percent`], the host is far from overloaded, so a measurement is reused for longer.
 const LOW_LOAD_PERCENT: u32 = 800;
 const LOW_LOAD_SAMPLE_TTL: Duration = Duration::from_secs(10);
 
@@ -31,33 +33,34 @@ const LOW_LOAD_SAMPLE_TTL: Duration = Duration::from_secs(10);
 pub(crate) struct HostLoad {
     memory: MemoryWatch,
     /// How many workers with `processes: auto` share the host.
-    pub(crate) workers: AtomicU32,
+    pub(crate) worker_count: AtomicU32,
     slowdown: Mutex<Option<(Instant, u32)>>,
 }
 
 /// How many suite processes each of `workers` workers could start on this host now.
 #[must_use]
-pub fn processes_on_this_host(workers: u32) -> u32 {
-    HostLoad { workers: workers.into(), ..HostLoad::new(MemoryWatch::for_current_process()) }
+pub fn max_processes_per_worker(workers: u32) -> u32 {
+    HostLoad { worker_count: workers.into(), ..HostLoad::new(MemoryWatch::for_current_process()) }
         .max_processes()
 }
 
 impl HostLoad {
     pub(crate) fn new(memory: MemoryWatch) -> Self {
-        Self { memory, workers: 0.into(), slowdown: Mutex::default() }
+        Self { memory, worker_count: 0.into(), slowdown: Mutex::default() }
     }
 
     /// How many suite processes each worker has memory for, including those that run.
     pub(crate) fn max_processes(&self) -> u32 {
         let (used, available) = self.memory.used_and_available();
-        let workers = self.workers.load(Ordering::Relaxed);
+        let workers = self.worker_count.load(Ordering::Relaxed);
         available
             .map_or(DEFAULT_PROCESSES, |available| processes_that_fit(&used, available, workers))
     }
 
-    /// The wall time of a busy loop, in percent of its CPU time. No kernel statistic covers other processes, cgroup
-    /// quotas, and a hypervisor at once. This call blocks.
-    pub(crate) fn slowdown(&self) -> u32 {
+    /// Measures CPU contention: the wall time of a busy loop, in percent of its CPU time, so 100 on an idle host. A
+    /// busy loop is used because no single kernel statistic reflects other processes, cgroup quotas, and hypervisor
+    /// steal time. This call blocks.
+    pub(crate) fn slowdown_percent(&self) -> u32 {
         let mut last = self.slowdown.lock().unwrap_or_else(PoisonError::into_inner);
         last.take_if(|(at, percent)| {
             at.elapsed()

@@ -21,7 +21,7 @@ pub mod suite;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::guard::tree::parent_pids;
-    pub use crate::suite::crash_output::{ErrorPipe, shorten_crash_output, split_at_crash};
+    pub use crate::suite::crash_output::{StderrPipe, shorten_crash_output, split_at_crash};
     pub use crate::suite::progress::progress_reports;
-    pub use crate::suite::rpc::Connection;
+    pub use crate::suite::rpc::RpcConnection;
 }

@@ -2,8 +2,10 @@
 //!
 //! In Kubernetes, the kernel kills all processes of a container at once when their cgroup runs out of memory
 //! (`memory.oom.group`), including the worker. So shortly before that, the worker kills the suite process that uses the
-//! most. Then only one attempt is lost, and is retried. Elsewhere the kernel kills a single process. It chooses a suite
-//! process because of its `oom_score_adj` (see the guard).
+//! most memory. Only that process's running spec is lost, and is retried.
+//!
+//! Without `memory.oom.group`, the worker need not intervene: the kernel kills a single process, and picks a suite
+//! process, because those are started with a raised `oom_score_adj`.
 
 mod available;
 mod cgroup;
@@ -77,7 +79,7 @@ impl MemoryWatch {
     }
 
     /// Watches a suite process, with everything that it starts.
-    pub(crate) fn add(&self, pid: i32) -> WatchedProcess {
+    pub(crate) fn watch_process(&self, pid: i32) -> WatchedProcess {
         let (sender, kill_request) = oneshot::channel();
         let mut processes = self.processes();
         let number = processes.next_number;
@@ -103,7 +105,7 @@ impl MemoryWatch {
         let Some(cgroup) = &self.cgroup else { return pending().await };
         let _lock = self.poller_lock.lock().await;
         loop {
-            let memory = cgroup.memory();
+            let memory = cgroup.usage();
             if memory.is_some_and(MemoryUsage::is_nearly_exhausted)
                 && let Some(pid) = memory.and_then(|memory| self.kill_largest(memory))
             {
@@ -114,7 +116,8 @@ impl MemoryWatch {
         }
     }
 
-    /// Tells the task of the process that uses the most memory to kill it.
+    /// Finds the suite process that uses the most memory, and asks its supervising task to kill it. Returns the process
+    /// id.
     fn kill_largest(&self, memory: MemoryUsage) -> Option<i32> {
         let mut processes = self.processes();
         let used = usage::bytes_per_tree(
@@ -194,9 +197,9 @@ mod tests {
         write("memory.current", "1073741824\n");
         let watch = MemoryWatch::from_cgroup(Some(MemoryCgroup::at(directory.path())));
         let other = spawn_small_process();
-        let mut modest = watch.add(i32::try_from(other.id()).unwrap());
+        let mut modest = watch.watch_process(i32::try_from(other.id()).unwrap());
         // The test binary uses more than `cat`.
-        let mut greedy = watch.add(i32::try_from(std::process::id()).unwrap());
+        let mut greedy = watch.watch_process(i32::try_from(std::process::id()).unwrap());
         let reason = tokio::select! {
             biased;
             () = watch.run() => unreachable!("it never ends"),
@@ -213,7 +216,7 @@ mod tests {
     #[tokio::test]
     async fn nothing_is_watched_where_the_kernel_ends_one_process() {
         let watch = MemoryWatch::from_cgroup(None);
-        let mut process = watch.add(i32::try_from(std::process::id()).unwrap());
+        let mut process = watch.watch_process(i32::try_from(std::process::id()).unwrap());
         tokio::select! {
             biased;
             () = watch.run() => panic!("it never ends"),

@@ -19,7 +19,7 @@ pub use crate::compat::metrics_names::*;
 use crate::guard::clock::BootMillis;
 
 /// The file with the output of a suite process, in the directory of that process.
-pub(crate) const SPOOL_FILE: &str = "output";
+pub(crate) const PROCESS_OUTPUT_FILE: &str = "output";
 
 /// The metrics of a worker. They are cheap to clone, and keep counting when the worker connects again under a
 /// new id.
@@ -51,7 +51,8 @@ pub enum CoordinatorConnection {
 impl WorkerMetrics {
     /// Subscribes to the state of the coordinator connection.
     #[must_use]
-    pub fn coordinator(&self) -> watch::Receiver<CoordinatorConnection> {
+    #[doc(hidden)]
+    pub fn watch_coordinator(&self) -> watch::Receiver<CoordinatorConnection> {
         self.coordinator.subscribe()
     }
 
@@ -145,11 +146,11 @@ struct ScrapeCollector {
 
 impl ScrapeCollector {
     /// The total size of the suite processes' output files, over all runs.
-    fn spooled_bytes(&self) -> u64 {
+    fn output_bytes_on_disk(&self) -> u64 {
         let entries = |path: PathBuf| fs::read_dir(path).into_iter().flatten().flatten();
         let processes = entries(self.data.clone()).flat_map(|run| entries(run.path()));
-        let spools = processes.map(|process| process.path().join(SPOOL_FILE));
-        spools.filter_map(|spool| Some(fs::metadata(spool).ok()?.len())).sum()
+        let output_files = processes.map(|process| process.path().join(PROCESS_OUTPUT_FILE));
+        output_files.filter_map(|output_file| Some(fs::metadata(output_file).ok()?.len())).sum()
     }
 }
 
@@ -166,7 +167,8 @@ impl Collector for ScrapeCollector {
         ConstGauge::new(seconds_left).encode(lease)?;
         let (name, help) = ("spool", "Output of suite processes on disk");
         let spool = encoder.encode_descriptor(name, help, Some(&Unit::Bytes), MetricType::Gauge)?;
-        ConstGauge::new(i64::try_from(self.spooled_bytes()).unwrap_or(i64::MAX)).encode(spool)
+        ConstGauge::new(i64::try_from(self.output_bytes_on_disk()).unwrap_or(i64::MAX))
+            .encode(spool)
     }
 }
 
@@ -176,7 +178,7 @@ mod tests {
 
     use super::*;
 
-    /// The value of a family without labels.
+    /// The value of a metric that has no labels.
     fn value(metrics: &Metrics, name: &str) -> f64 {
         let text = metrics.encode();
         let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
@@ -189,7 +191,7 @@ mod tests {
         for (process, bytes) in [("run-1/0", 10), ("run-1/1", 20), ("run-2/0", 5)] {
             let directory = data.path().join(process);
             fs::create_dir_all(&directory).unwrap();
-            fs::write(directory.join(SPOOL_FILE), vec![b'x'; bytes]).unwrap();
+            fs::write(directory.join(PROCESS_OUTPUT_FILE), vec![b'x'; bytes]).unwrap();
         }
         fs::write(data.path().join("lock"), "").unwrap();
         let (metrics, worker) = (Metrics::new("worker", "1"), WorkerMetrics::default());

@@ -10,8 +10,8 @@ use multibeam_model::RunId;
 
 pub use crate::compat::retention_names::*;
 
-/// Output that was written within this time is kept, because a worker that has just started may not know yet
-/// that its run is in progress.
+/// Output that was written within this time is always kept. It may belong to an active run that a freshly restarted
+/// worker has not been told about yet.
 const MIN_AGE: Duration = Duration::from_secs(60 * 60);
 
 /// How much output is kept.
@@ -27,8 +27,8 @@ pub struct OutputRetention {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct RunOutput {
     run: RunId,
-    /// The directories of the run's processes. They are emptied but not removed, because a resume has to know which
-    /// processes there were.
+    /// The directories of the run's processes. They are emptied but not removed, because a resumed run learns from
+    /// their names which processes existed.
     processes: Vec<PathBuf>,
     bytes: u64,
     /// How long ago something was last written there.

@@ -1,13 +1,15 @@
 //! A bounded file for the output of a suite process. The beginning is written to the file. The end is held in
 //! memory until the process has ended. What is in between is counted and dropped.
 //!
-//! A full disk does not end a suite. Writing stops and reading continues, and a note at the end says so if it
-//! can still be written. The first loss is reported at once.
+//! A full disk does not stop the suite: the spool stops writing, but keeps reading the output. If possible, a note
+//! about the loss is appended to the file at the end. The caller is told as soon as the first output is lost.
 
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::Path;
+
+pub use crate::compat::spool_names::*;
 
 /// How many bytes are kept from the end of the output.
 pub const TAIL: usize = 64 * 1024;
@@ -19,7 +21,7 @@ impl<W: Write> Sink for W {}
 
 /// Output that was not kept.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Loss {
+pub struct OutputLoss {
     /// How many bytes of output were lost.
     pub bytes: u64,
     /// The error of the disk, if that was the reason. Otherwise there was too much output.
@@ -57,7 +59,7 @@ impl<W: Sink> Spool<W> {
         Self { sink, remaining: limit, tail: VecDeque::new(), dropped: 0, error: None }
     }
 
-    /// Adds output. This never fails, and only ever waits for the disk.
+    /// Adds output. Never fails, but may block on a disk write.
     pub fn push(&mut self, bytes: &[u8]) {
         let head = usize::try_from(self.remaining).unwrap_or(usize::MAX).min(bytes.len());
         let (head, rest) = bytes.split_at(head);
@@ -83,14 +85,14 @@ impl<W: Sink> Spool<W> {
     }
 
     /// The output that is lost so far, if any.
-    pub fn loss(&self) -> Option<Loss> {
+    pub fn loss(&self) -> Option<OutputLoss> {
         let error = self.error.as_ref().map(ToString::to_string);
-        (self.dropped > 0 || error.is_some()).then_some(Loss { bytes: self.dropped, error })
+        (self.dropped > 0 || error.is_some()).then_some(OutputLoss { bytes: self.dropped, error })
     }
 
     /// Reads `source` to its end. A read error counts as the end. Calls `on_first_loss` when output is lost for the
     /// first time.
-    pub fn drain(&mut self, mut source: impl Read, on_first_loss: impl FnOnce(Loss)) {
+    pub fn drain(&mut self, mut source: impl Read, on_first_loss: impl FnOnce(OutputLoss)) {
         let mut buffer = vec![0; 64 * 1024];
         let mut on_first_loss = Some(on_first_loss);
         loop {
@@ -112,10 +114,10 @@ impl<W: Sink> Spool<W> {
     }
 
     /// Writes the buffered tail, and returns the sink and the total loss. Output written before an error is kept.
-    pub fn finish(mut self) -> (W, Option<Loss>) {
+    pub fn finish(mut self) -> (W, Option<OutputLoss>) {
         if let Some(error) = &self.error {
             let note = format!("\n[multibeam: output lost: {error}]\n");
-            // There may be some space again. If not, the error below says enough.
+            // The disk may have space again. If it does not, the returned `OutputLoss` still reports the error.
             let _ = self.sink.write_all(note.as_bytes());
         }
         if self.dropped > 0 {
@@ -166,7 +168,7 @@ mod tests {
         let dropped = 3 + 2 * TAIL + 7;
         assert!(kept.contains(&format!("{dropped} bytes of output left out")));
         assert!(kept.len() < TAIL + 100);
-        assert_eq!(loss, Some(Loss { bytes: dropped as u64, error: None }));
+        assert_eq!(loss, Some(OutputLoss { bytes: dropped as u64, error: None }));
     }
 
     #[test]
@@ -214,7 +216,7 @@ mod tests {
         let (sink, loss) = spool.finish();
         assert!(sink.kept.starts_with(b"abcde\n[multibeam: output lost: "));
         // Everything that came after the disk was full is lost, including the end.
-        assert_eq!(loss, Some(Loss { bytes: 5 + (1 << 20), error }));
+        assert_eq!(loss, Some(OutputLoss { bytes: 5 + (1 << 20), error }));
     }
 
     #[test]
@@ -224,7 +226,7 @@ mod tests {
         spool.drain(&vec![b'x'; 3 * TAIL][..], |loss| losses.push(loss));
         assert_eq!(losses.len(), 1, "{losses:?}");
         let (_, loss) = spool.finish();
-        assert_eq!(loss, Some(Loss { bytes: 2 * TAIL as u64 - 10, error: None }));
+        assert_eq!(loss, Some(OutputLoss { bytes: 2 * TAIL as u64 - 10, error: None }));
         assert!(losses[0].bytes < 2 * TAIL as u64 - 10);
     }
 

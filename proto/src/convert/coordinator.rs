@@ -1,4 +1,6 @@
-//! Converts the coordinator's messages to workers between model and protobuf types.
+//! Converts the coordinator's messages to workers between model and protobuf types. A `Fact` is a result that all
+//! processes of a Ginkgo run share, such as that of `BeforeSuite`. `HandOut` assigns a group of specs to a process, and
+//! `TakeBack` revokes an assignment.
 
 use std::time::Duration;
 
@@ -54,7 +56,9 @@ impl TryFrom<wire::CoordinatorMessage> for CoordinatorMessage {
         let path = FieldPath::root("coordinator_message");
         Ok(match path.required(wire.kind)? {
             Kind::Welcome(welcome) => Self::Welcome { epoch: Epoch(welcome.epoch) },
-            Kind::HeartbeatAck(beat) => Self::HeartbeatAck { sent_at: Moment(beat.sent_at_us) },
+            Kind::HeartbeatAck(heartbeat) => {
+                Self::HeartbeatAck { sent_at: Moment(heartbeat.sent_at_us) }
+            }
             Kind::Prepare(prepare) => {
                 let prepare = Prepare::from_wire(*prepare, path.field("prepare"))?;
                 Self::Prepare(Box::new(prepare))
@@ -64,20 +68,23 @@ impl TryFrom<wire::CoordinatorMessage> for CoordinatorMessage {
             }
             Kind::Process(command) => {
                 let path = path.field("process");
-                let order = path.field("order");
+                let order_path = path.field("order");
                 Self::Process {
                     run: RunId(command.run),
                     process: shared::required_process_id(command.process, &path)?,
-                    order: ProcessOrder::from_wire(order.required(command.order)?, order)?,
+                    order: ProcessOrder::from_wire(
+                        order_path.required(command.order)?,
+                        order_path,
+                    )?,
                 }
             }
             Kind::Fact(update) => {
                 let path = path.field("fact");
-                let fact = path.field("fact");
+                let fact_path = path.field("fact");
                 Self::Fact {
                     run: RunId(update.run),
                     session: SessionId(update.session),
-                    fact: SessionFact::from_wire(fact.required(update.fact)?, fact)?,
+                    fact: SessionFact::from_wire(fact_path.required(update.fact)?, fact_path)?,
                 }
             }
             Kind::CleanUp(ids) => {
@@ -218,7 +225,7 @@ impl From<ProcessOrder> for wire::ProcessOrder {
             ProcessOrder::SerialPhase { attempts } => Kind::SerialPhase(wire::SerialPhase {
                 attempts: attempts.into_iter().map(Into::into).collect(),
             }),
-            ProcessOrder::Stop(how) => Kind::Stop(wire::StopHow::from(how).into()),
+            ProcessOrder::Stop(mode) => Kind::Stop(wire::StopHow::from(mode).into()),
         };
         Self { kind: Some(kind) }
     }
@@ -244,7 +251,7 @@ impl FromWire<wire::ProcessOrder> for ProcessOrder {
             Kind::SerialPhase(phase) => Self::SerialPhase {
                 attempts: list_from_wire(phase.attempts, &path.field("serial_phase"), "attempts")?,
             },
-            Kind::Stop(how) => Self::Stop(StopMode::from_wire(how, path.field("stop"))?),
+            Kind::Stop(mode) => Self::Stop(StopMode::from_wire(mode, path.field("stop"))?),
         })
     }
 }

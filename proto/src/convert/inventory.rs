@@ -11,6 +11,9 @@ use super::{FieldPath, FromWire, WireError, list_from_wire, shared};
 use crate::coordinator::v1 as wire;
 
 impl From<(RunId, ListedProcess)> for wire::StandingProcess {
+    /// The flags describe the process: it has requested a group of specs (`asked`), is waiting for a group (`wants`),
+    /// was told that no groups are left (`released`), was told that all other processes have finished (`alone_told`),
+    /// or will run no group (`spoiled`).
     fn from((run, process): (RunId, ListedProcess)) -> Self {
         Self {
             run: run.0,

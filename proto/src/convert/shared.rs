@@ -11,7 +11,7 @@ use super::{FieldPath, FromWire, WireError};
 use crate::aggregator::v1 as ledger;
 use crate::coordinator::v1 as wire;
 
-/// A duration in nanoseconds. The maximum is 584 years.
+/// Converts a duration to nanoseconds, saturating at `u64::MAX` (584 years).
 pub(super) fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
@@ -112,8 +112,8 @@ impl FromWire<i32> for SpecState {
 }
 
 impl From<StopMode> for wire::StopHow {
-    fn from(how: StopMode) -> Self {
-        match how {
+    fn from(mode: StopMode) -> Self {
+        match mode {
             StopMode::Recall => Self::Recall,
             StopMode::Interrupt => Self::Interrupt,
             StopMode::Hung => Self::Hung,
@@ -207,9 +207,9 @@ impl FromWire<wire::LossCause> for LossCause {
         Ok(match path.required(wire.kind)? {
             Kind::ProcessDied(died) => {
                 let path = path.field("process_died");
-                let end = path.field("end");
+                let end_path = path.field("end");
                 Self::ProcessDied {
-                    end: ProcessEnd::from_wire(end.required(died.end)?, end)?,
+                    end: ProcessEnd::from_wire(end_path.required(died.end)?, end_path)?,
                     last_output: died.last_output,
                 }
             }

@@ -1,4 +1,7 @@
 //! Converts workers' messages to the coordinator between model and protobuf types.
+//!
+//! In the protobuf types, `news` is an event of a suite process, `Standing` is a worker's inventory (its list of
+//! processes), and `leaves` means that the worker is shutting down.
 
 use multibeam_model::incident::OutputCut;
 use multibeam_model::link::{
@@ -16,8 +19,8 @@ impl From<WorkerMessage> for wire::WorkerMessage {
         use wire::worker_message::Kind;
         let kind = match message {
             WorkerMessage::Hello(hello) => Kind::Hello(hello.into()),
-            WorkerMessage::Heartbeat { sent_at, leaves } => {
-                Kind::Heartbeat(wire::Heartbeat { sent_at_us: sent_at.0, leaves })
+            WorkerMessage::Heartbeat { sent_at, leaves: is_shutting_down } => {
+                Kind::Heartbeat(wire::Heartbeat { sent_at_us: sent_at.0, leaves: is_shutting_down })
             }
             WorkerMessage::Prepared { run, target, result } => {
                 Kind::Prepared(wire::PreparedTarget {
@@ -64,8 +67,8 @@ impl TryFrom<wire::WorkerMessage> for WorkerMessage {
         let path = FieldPath::root("worker_message");
         Ok(match path.required(wire.kind)? {
             Kind::Hello(hello) => Self::Hello(Hello::from_wire(hello, path.field("hello"))?),
-            Kind::Heartbeat(wire::Heartbeat { sent_at_us, leaves }) => {
-                Self::Heartbeat { sent_at: Moment(sent_at_us), leaves }
+            Kind::Heartbeat(wire::Heartbeat { sent_at_us, leaves: is_shutting_down }) => {
+                Self::Heartbeat { sent_at: Moment(sent_at_us), leaves: is_shutting_down }
             }
             Kind::Prepared(prepared) => {
                 let path = path.field("prepared");
@@ -170,6 +173,9 @@ impl From<wire::PrepareError> for PrepareError {
 }
 
 impl From<ProcessEvent> for wire::ProcessNews {
+    /// An attempt is one execution of a group of specs. It is `Sealed` once the ledger has all its reports, and
+    /// `GivenBack` if it was recalled before it started. A `Fact` is a result that other processes need, such as that
+    /// of `BeforeSuite`.
     fn from(update: ProcessEvent) -> Self {
         use wire::process_news::Kind;
         let kind = match update {
@@ -245,10 +251,10 @@ impl FromWire<wire::ProcessNews> for ProcessEvent {
             },
             Kind::Lost(lost) => {
                 let path = path.field("lost");
-                let cause = path.field("cause");
+                let cause_path = path.field("cause");
                 Self::Lost {
                     attempt: shared::required_attempt_id(lost.attempt, &path)?,
-                    cause: LossCause::from_wire(cause.required(lost.cause)?, cause)?,
+                    cause: LossCause::from_wire(cause_path.required(lost.cause)?, cause_path)?,
                 }
             }
             Kind::NotRun(attempt) => {
@@ -264,9 +270,9 @@ impl FromWire<wire::ProcessNews> for ProcessEvent {
             }
             Kind::Ended(ended) => {
                 let path = path.field("ended");
-                let end = path.field("end");
+                let end_path = path.field("end");
                 Self::Ended {
-                    end: ProcessEnd::from_wire(end.required(ended.end)?, end)?,
+                    end: ProcessEnd::from_wire(end_path.required(ended.end)?, end_path)?,
                     complete: ended.complete,
                     last_output: ended.last_output,
                 }

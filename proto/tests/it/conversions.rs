@@ -59,25 +59,25 @@ proptest! {
 
 /// Reads `bytes` as either message. If that works, the result must survive another round trip.
 fn read_both(bytes: &[u8]) {
-    if let Ok(read) = wire::WorkerMessage::decode(bytes)
-        && let Ok(message) = WorkerMessage::try_from(read)
+    if let Ok(decoded) = wire::WorkerMessage::decode(bytes)
+        && let Ok(message) = WorkerMessage::try_from(decoded)
     {
-        let again = wire::WorkerMessage::from(message.clone());
-        assert_eq!(WorkerMessage::try_from(again), Ok(message));
+        let round_trip = wire::WorkerMessage::from(message.clone());
+        assert_eq!(WorkerMessage::try_from(round_trip), Ok(message));
     }
-    if let Ok(read) = wire::CoordinatorMessage::decode(bytes)
-        && let Ok(message) = CoordinatorMessage::try_from(read)
+    if let Ok(decoded) = wire::CoordinatorMessage::decode(bytes)
+        && let Ok(message) = CoordinatorMessage::try_from(decoded)
     {
-        let again = wire::CoordinatorMessage::from(message.clone());
-        assert_eq!(CoordinatorMessage::try_from(again), Ok(message));
+        let round_trip = wire::CoordinatorMessage::from(message.clone());
+        assert_eq!(CoordinatorMessage::try_from(round_trip), Ok(message));
     }
 }
 
-fn from_worker(kind: Option<wire::worker_message::Kind>) -> String {
+fn worker_error_path(kind: Option<wire::worker_message::Kind>) -> String {
     WorkerMessage::try_from(wire::WorkerMessage { kind, ..Default::default() }).unwrap_err().path
 }
 
-fn from_coordinator(kind: wire::coordinator_message::Kind) -> String {
+fn coordinator_error_path(kind: wire::coordinator_message::Kind) -> String {
     CoordinatorMessage::try_from(wire::CoordinatorMessage {
         kind: Some(kind),
         ..Default::default()
@@ -86,7 +86,7 @@ fn from_coordinator(kind: wire::coordinator_message::Kind) -> String {
     .path
 }
 
-fn news(kind: wire::process_news::Kind) -> Option<wire::worker_message::Kind> {
+fn process_report(kind: wire::process_news::Kind) -> Option<wire::worker_message::Kind> {
     Some(wire::worker_message::Kind::Process(wire::ProcessReport {
         run: "run".to_owned(),
         process: Some(wire::ProcessId::default()),
@@ -96,13 +96,15 @@ fn news(kind: wire::process_news::Kind) -> Option<wire::worker_message::Kind> {
 
 #[test]
 fn a_missing_field_is_reported_with_its_path() {
-    assert_eq!(from_worker(None), "worker_message");
+    assert_eq!(worker_error_path(None), "worker_message");
     assert_eq!(
-        from_worker(news(wire::process_news::Kind::Sealed(wire::Sealed::default()))),
+        worker_error_path(process_report(
+            wire::process_news::Kind::Sealed(wire::Sealed::default())
+        )),
         "worker_message.process.news.sealed.attempt"
     );
     assert_eq!(
-        from_worker(news(wire::process_news::Kind::Lost(wire::Lost {
+        worker_error_path(process_report(wire::process_news::Kind::Lost(wire::Lost {
             attempt: Some(wire::AttemptId::default()),
             cause: Some(wire::LossCause {
                 kind: Some(wire::loss_cause::Kind::ProcessDied(wire::ProcessDied::default())),
@@ -113,18 +115,18 @@ fn a_missing_field_is_reported_with_its_path() {
     let process =
         wire::RunProcess { run: "run".to_owned(), process: Some(wire::ProcessId::default()) };
     assert_eq!(
-        from_worker(Some(wire::worker_message::Kind::Hello(wire::Hello {
+        worker_error_path(Some(wire::worker_message::Kind::Hello(wire::Hello {
             processes: vec![process, wire::RunProcess::default()],
             ..wire::Hello::default()
         }))),
         "worker_message.hello.processes[1].process"
     );
     assert_eq!(
-        from_coordinator(wire::coordinator_message::Kind::Prepare(Box::default())),
+        coordinator_error_path(wire::coordinator_message::Kind::Prepare(Box::default())),
         "coordinator_message.prepare.suite"
     );
     assert_eq!(
-        from_coordinator(wire::coordinator_message::Kind::Fact(wire::SessionNews::default())),
+        coordinator_error_path(wire::coordinator_message::Kind::Fact(wire::SessionNews::default())),
         "coordinator_message.fact.fact"
     );
 }
@@ -132,7 +134,7 @@ fn a_missing_field_is_reported_with_its_path() {
 #[test]
 fn unknown_and_absent_enumeration_values_are_told_apart() {
     let done = |state| {
-        let kind = news(wire::process_news::Kind::SuiteNodeDone(wire::SuiteNodeDone {
+        let kind = process_report(wire::process_news::Kind::SuiteNodeDone(wire::SuiteNodeDone {
             state,
             ..wire::SuiteNodeDone::default()
         }));
@@ -153,8 +155,8 @@ fn unknown_and_absent_enumeration_values_are_told_apart() {
 #[test]
 fn verdicts_round_trip() {
     for verdict in [Verdict::Passed, Verdict::Failed, Verdict::Incomplete, Verdict::Environment] {
-        let there = aggregator::v1::Verdict::from(verdict);
-        assert_eq!(Verdict::try_from(there), Ok(verdict));
+        let on_wire = aggregator::v1::Verdict::from(verdict);
+        assert_eq!(Verdict::try_from(on_wire), Ok(verdict));
     }
     assert!(Verdict::try_from(aggregator::v1::Verdict::Unspecified).is_err());
 }

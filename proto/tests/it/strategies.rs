@@ -125,7 +125,7 @@ fn prepared() -> impl Strategy<Value = Result<DiscoverySummary, PrepareError>> {
     ]
 }
 
-fn news() -> impl Strategy<Value = ProcessEvent> {
+fn process_event() -> impl Strategy<Value = ProcessEvent> {
     prop_oneof![
         Just(ProcessEvent::Up),
         fact().prop_map(ProcessEvent::Fact),
@@ -174,7 +174,7 @@ fn listed_process() -> impl Strategy<Value = ListedProcess> {
         .prop_map(|(attempt, elapsed, quiet)| ListedAttempt { attempt, elapsed, quiet });
     (
         (process(), any::<[bool; 5]>(), option::of(attempt()), option::of(stop())),
-        (vec(running, 0..3), vec(attempt(), 0..3), vec(news(), 0..3)),
+        (vec(running, 0..3), vec(attempt(), 0..3), vec(process_event(), 0..3)),
     )
         .prop_map(|((process, flags, queued, stop), (running, serial, news))| ListedProcess {
             process,
@@ -202,11 +202,8 @@ pub(crate) fn worker_message() -> impl Strategy<Value = WorkerMessage> {
             target,
             result,
         }),
-        (run(), process(), news()).prop_map(|(run, process, news)| WorkerMessage::Process {
-            run,
-            process,
-            news,
-        }),
+        (run(), process(), process_event())
+            .prop_map(|(run, process, news)| WorkerMessage::Process { run, process, news }),
         (any::<bool>(), text())
             .prop_map(|(ready, detail)| WorkerMessage::ClusterReady { ready, detail }),
         (run(), process(), vec(text(), 0..3)).prop_map(|(run, process, removed)| {

@@ -53,7 +53,7 @@ impl Outcome {
 }
 
 /// Panics unless two lists are equal, except for their order.
-pub fn assert_same<T: Ord + Debug>(what: &str, want: Vec<T>, got: Vec<T>) {
+pub fn assert_same<T: Ord + Debug>(label: &str, want: Vec<T>, got: Vec<T>) {
     let mut counts: BTreeMap<T, i64> = BTreeMap::new();
     for item in want {
         *counts.entry(item).or_default() += 1;
@@ -61,7 +61,7 @@ pub fn assert_same<T: Ord + Debug>(what: &str, want: Vec<T>, got: Vec<T>) {
     for item in got {
         *counts.entry(item).or_default() -= 1;
     }
-    let off: Vec<String> = counts
+    let differences: Vec<String> = counts
         .iter()
         .filter(|(_, count)| **count != 0)
         .map(|(item, count)| {
@@ -73,7 +73,7 @@ pub fn assert_same<T: Ord + Debug>(what: &str, want: Vec<T>, got: Vec<T>) {
             }
         })
         .collect();
-    assert!(off.is_empty(), "{what}:\n{}", off.join("\n"));
+    assert!(differences.is_empty(), "{label}:\n{}", differences.join("\n"));
 }
 
 #[derive(Deserialize)]

@@ -12,8 +12,7 @@ use nix::unistd::Pid;
 
 use crate::{WAIT_TIMEOUT, wait_for};
 
-/// The path of the program, which cargo builds for the tests of this package, or the value of
-/// `MULTIBEAM_BIN`.
+/// The path of the binary under test, which cargo builds for this package, or the value of `MULTIBEAM_BIN`.
 #[must_use]
 pub fn path() -> PathBuf {
     if let Some(path) = std::env::var_os("MULTIBEAM_BIN") {
@@ -39,7 +38,7 @@ pub fn copy(from: &Path, to: &Path) {
 #[derive(Debug)]
 pub struct Program {
     child: Child,
-    what: String,
+    command_line: String,
     stdout: Stream,
     stderr: Stream,
 }
@@ -47,7 +46,7 @@ pub struct Program {
 /// The exit status and output of a finished process.
 #[derive(Debug)]
 pub struct ProgramOutput {
-    what: String,
+    command_line: String,
     /// How it ended.
     pub status: ExitStatus,
     /// What it wrote to standard output.
@@ -91,15 +90,15 @@ impl Program {
     /// Starts a program.
     #[must_use]
     pub fn start(mut command: Command) -> Self {
-        let what = format!("{command:?}");
+        let command_line = format!("{command:?}");
         let mut child = command
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
-            .unwrap_or_else(|error| panic!("{what}: {error}"));
+            .unwrap_or_else(|error| panic!("{command_line}: {error}"));
         let stdout = Stream::new(child.stdout.take().unwrap());
         let stderr = Stream::new(child.stderr.take().unwrap());
-        Self { child, what, stdout, stderr }
+        Self { child, command_line, stdout, stderr }
     }
 
     /// Its process id.
@@ -113,8 +112,8 @@ impl Program {
         kill(Pid::from_raw(self.pid()), signal).unwrap();
     }
 
-    /// Sends it a signal that counts by itself. One that follows another within half a second does not, so the caller
-    /// must have seen the effect of the last one.
+    /// Sends another signal after a pause, because Multibeam ignores one that follows within half a second. The caller
+    /// must have seen the effect of the previous signal.
     pub fn signal_again(&self, signal: Signal) {
         std::thread::sleep(std::time::Duration::from_millis(600));
         self.signal(signal);
@@ -140,7 +139,7 @@ impl Program {
     /// Waits until its standard output contains a text.
     pub fn wait_for_output(&self, text: &str) {
         wait_for(
-            &format!("{text:?} from {}:\n{}{}", self.what, self.stdout(), self.stderr()),
+            &format!("{text:?} from {}:\n{}{}", self.command_line, self.stdout(), self.stderr()),
             || self.stdout().contains(text).then_some(()),
         );
     }
@@ -150,22 +149,22 @@ impl Program {
         self.child.try_wait().unwrap().is_some()
     }
 
-    /// Waits for its end.
+    /// Waits for the process to exit.
     #[must_use]
     pub fn wait(mut self) -> ProgramOutput {
-        let begun = Instant::now();
+        let started = Instant::now();
         let status = loop {
             if let Some(status) = self.child.try_wait().unwrap() {
                 break status;
             }
-            if begun.elapsed() > WAIT_TIMEOUT {
+            if started.elapsed() > WAIT_TIMEOUT {
                 let (out, err) = (self.stdout(), self.stderr());
-                panic!("{} has not ended after {WAIT_TIMEOUT:?}:\n{out}\n{err}", self.what);
+                panic!("{} has not ended after {WAIT_TIMEOUT:?}:\n{out}\n{err}", self.command_line);
             }
             std::thread::sleep(std::time::Duration::from_millis(10));
         };
         ProgramOutput {
-            what: self.what.clone(),
+            command_line: self.command_line.clone(),
             status,
             stdout: self.stdout.all(),
             stderr: self.stderr.all(),
@@ -178,7 +177,12 @@ impl Drop for Program {
         let _ = self.child.kill();
         let _ = self.child.wait();
         if std::thread::panicking() {
-            eprintln!("--- {}\n{}{}", self.what, tail(&self.stdout()), tail(&self.stderr()));
+            eprintln!(
+                "--- {}\n{}{}",
+                self.command_line,
+                tail(&self.stdout()),
+                tail(&self.stderr())
+            );
         }
     }
 }
@@ -201,8 +205,8 @@ impl ProgramOutput {
     /// Panics with all output unless it ended with this exit status.
     #[must_use = "or `let _ =`"]
     pub fn expect(self, code: i32) -> Self {
-        let Self { what, stdout, stderr, .. } = &self;
-        assert_eq!(self.code(), code, "{what}\n--- stdout\n{stdout}\n--- stderr\n{stderr}");
+        let Self { command_line, stdout, stderr, .. } = &self;
+        assert_eq!(self.code(), code, "{command_line}\n--- stdout\n{stdout}\n--- stderr\n{stderr}");
         self
     }
 }

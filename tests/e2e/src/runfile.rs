@@ -31,8 +31,8 @@ impl RunFile {
     /// Sets a key by its path, such as `["limits", "grace"]`.
     #[must_use]
     pub fn set(mut self, path: &[&str], value: impl Into<Value>) -> Self {
-        let place = path.iter().fold(&mut self.0, |place, key| &mut place[*key]);
-        *place = value.into();
+        let entry = path.iter().fold(&mut self.0, |entry, key| &mut entry[*key]);
+        *entry = value.into();
         self
     }
 

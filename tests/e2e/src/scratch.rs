@@ -64,7 +64,7 @@ impl Scratch {
         path
     }
 
-    /// A command that runs the program in this directory. Results go to `results`, and the cache is private.
+    /// A command that runs `multibeam` in this directory. Results go to `results`, and the cache is private.
     pub fn multibeam<A: AsRef<OsStr>>(&self, args: impl IntoIterator<Item = A>) -> Command {
         let program = self.program.lock().unwrap().clone();
         self.multibeam_at(&program, args)
@@ -86,12 +86,12 @@ impl Scratch {
         command
     }
 
-    /// Starts the program.
+    /// Starts `multibeam`.
     pub fn start<A: AsRef<OsStr>>(&self, args: impl IntoIterator<Item = A>) -> Program {
         Program::start(self.multibeam(args))
     }
 
-    /// Runs the program to its end.
+    /// Runs `multibeam`, and waits for it to exit.
     pub fn run<A: AsRef<OsStr>>(&self, args: impl IntoIterator<Item = A>) -> ProgramOutput {
         self.start(args).wait()
     }
@@ -114,9 +114,10 @@ impl Scratch {
     /// Runs a run file to its end, and returns the results.
     pub fn run_to_end(&self, file: RunFile) -> (ProgramOutput, Results) {
         let path = self.run_file("run.yaml", file);
-        let ended = self.run([OsStr::new("run"), "--plain".as_ref(), "-f".as_ref(), path.as_ref()]);
+        let output =
+            self.run([OsStr::new("run"), "--plain".as_ref(), "-f".as_ref(), path.as_ref()]);
         let results = self.results();
-        (ended, results)
+        (output, results)
     }
 
     /// The only run in `results`.
@@ -153,7 +154,8 @@ impl Scratch {
         file.env("SHAPED_GATE", self.path.join("gate").to_str().unwrap())
     }
 
-    /// Lets the specs of a [gated](Self::gated) run go on. The files `gate.parallel` and `gate.serial` do that for one phase each.
+    /// Unblocks the specs of a [gated](Self::gated) run. The files `gate.parallel` and `gate.serial` do that for one
+    /// phase each.
     pub fn open_gate(&self) {
         self.write("gate.parallel", "");
         self.write("gate.serial", "");
@@ -165,10 +167,10 @@ impl Scratch {
         wait_for("a spec to hang", || self.trace(cluster).iter().any(hangs).then_some(()));
     }
 
-    /// Waits until a spec has begun on a cluster.
+    /// Waits until a spec has started on a cluster.
     pub fn wait_for_a_spec(&self, cluster: &str) {
-        let begun = |line: &Line| line.event == "start";
-        wait_for("a spec", || self.trace(cluster).iter().any(begun).then_some(()));
+        let is_start = |line: &Line| line.event == "start";
+        wait_for("a spec", || self.trace(cluster).iter().any(is_start).then_some(()));
     }
 }
 

@@ -16,15 +16,19 @@ enum Rule {
     /// They must be equal.
     Same,
     /// Programs pass these values, so all recorded ones must still be accepted.
-    Takes,
+    Accepts,
     /// Programs receive these values, so there must be no new ones.
-    Gives,
+    Returns,
     /// These are requirements for programs. They may disappear, but there must be no new ones.
-    Asks,
+    Requires,
 }
 
-const RULES: [(Rule, &str); 4] =
-    [(Rule::Same, " = "), (Rule::Takes, " <- "), (Rule::Gives, " -> "), (Rule::Asks, " ! ")];
+const RULES: [(Rule, &str); 4] = [
+    (Rule::Same, " = "),
+    (Rule::Accepts, " <- "),
+    (Rule::Returns, " -> "),
+    (Rule::Requires, " ! "),
+];
 
 /// Things that programs rely on, by name, with their values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,37 +44,36 @@ struct Fact {
 
 impl Surface {
     /// Adds something that must not change.
-    pub fn same(&mut self, name: impl Into<String>, value: impl Into<String>) {
+    pub fn fixed(&mut self, name: impl Into<String>, value: impl Into<String>) {
         self.add(name.into(), Rule::Same, [value.into()]);
     }
 
-    /// Adds something that is passed to the program. It may accept further values later.
-    pub fn takes<V: Into<String>>(
+    /// Adds an input of Multibeam. It may accept further values later.
+    pub fn accepts<V: Into<String>>(
         &mut self,
         name: impl Into<String>,
         values: impl IntoIterator<Item = V>,
     ) {
-        self.add(name.into(), Rule::Takes, values.into_iter().map(Into::into));
+        self.add(name.into(), Rule::Accepts, values.into_iter().map(Into::into));
     }
 
-    /// Adds something that the program returns. It must never return a value that older readers do not
-    /// expect.
-    pub fn gives<V: Into<String>>(
+    /// Adds an output of Multibeam. It must never have a value that older readers do not expect.
+    pub fn returns<V: Into<String>>(
         &mut self,
         name: impl Into<String>,
         values: impl IntoIterator<Item = V>,
     ) {
-        self.add(name.into(), Rule::Gives, values.into_iter().map(Into::into));
+        self.add(name.into(), Rule::Returns, values.into_iter().map(Into::into));
     }
 
     /// Adds the requirements of something that was added before. Only new things may have new requirements.
-    pub fn asks<V: Into<String>>(
+    pub fn requires<V: Into<String>>(
         &mut self,
-        of: &str,
-        what: &str,
+        item: &str,
+        kind: &str,
         values: impl IntoIterator<Item = V>,
     ) {
-        self.add(format!("{of}: {what}"), Rule::Asks, values.into_iter().map(Into::into));
+        self.add(format!("{item}: {kind}"), Rule::Requires, values.into_iter().map(Into::into));
     }
 
     fn add(&mut self, name: String, rule: Rule, values: impl IntoIterator<Item = String>) {
@@ -93,10 +96,10 @@ impl Surface {
     /// What is recorded in a file.
     #[must_use]
     pub fn released(file: &str) -> Self {
-        Self(fs::read_to_string(path(file)).unwrap_or_default().lines().map(fact).collect())
+        Self(fs::read_to_string(path(file)).unwrap_or_default().lines().map(parse_fact).collect())
     }
 
-    /// The names of all that it has.
+    /// The names of all items.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }
@@ -111,7 +114,7 @@ impl Surface {
     ///
     /// # Panics
     /// If something that is recorded is missing or has changed.
-    pub fn hold(&self, file: &str) {
+    pub fn assert_compatible(&self, file: &str) {
         let recorded = Self::released(file);
         let broken = recorded.broken_by(self);
         assert!(
@@ -127,32 +130,34 @@ impl Surface {
 
     /// The changes that would break a program that relies on this.
     #[must_use]
-    pub fn broken_by(&self, today: &Self) -> Vec<String> {
-        let kept = self.0.iter().filter(|(_, was)| was.rule != Rule::Asks);
-        let broken = kept.filter_map(|(name, was)| match today.0.get(name) {
-            None => Some(format!("{} is missing", line(name, was))),
-            Some(is) => {
-                let holds = match was.rule {
-                    Rule::Takes => is.values.is_superset(&was.values),
-                    Rule::Gives => is.values.is_subset(&was.values),
-                    _ => is.values == was.values,
+    pub fn broken_by(&self, current: &Self) -> Vec<String> {
+        let kept = self.0.iter().filter(|(_, old_fact)| old_fact.rule != Rule::Requires);
+        let broken = kept.filter_map(|(name, old_fact)| match current.0.get(name) {
+            None => Some(format!("{} is missing", line(name, old_fact))),
+            Some(new_fact) => {
+                let holds = match old_fact.rule {
+                    Rule::Accepts => new_fact.values.is_superset(&old_fact.values),
+                    Rule::Returns => new_fact.values.is_subset(&old_fact.values),
+                    _ => new_fact.values == old_fact.values,
                 };
-                (!holds || is.rule != was.rule).then(|| change(name, was, is))
+                (!holds || new_fact.rule != old_fact.rule)
+                    .then(|| describe_change(name, old_fact, new_fact))
             }
         });
-        let new = |name: &String| today.0.contains_key(name) && !self.0.contains_key(name);
-        let asked = today.0.iter().filter(|(_, is)| is.rule == Rule::Asks);
-        let asked = asked.filter_map(|(name, is)| {
-            let known = name.rsplit_once(": ").is_some_and(|(of, _)| self.0.contains_key(of));
-            let before = self.0.get(name).map(|was| &was.values);
-            let more = is
+        let new = |name: &String| current.0.contains_key(name) && !self.0.contains_key(name);
+        let requirements = current.0.iter().filter(|(_, new_fact)| new_fact.rule == Rule::Requires);
+        let requirements = requirements.filter_map(|(name, new_fact)| {
+            let was_released =
+                name.rsplit_once(": ").is_some_and(|(item, _)| self.0.contains_key(item));
+            let before = self.0.get(name).map(|old_fact| &old_fact.values);
+            let more = new_fact
                 .values
                 .iter()
                 .filter(|value| before.is_none_or(|before| !before.contains(*value)));
-            let more = known && more.clone().any(|value| !new(value));
-            more.then(|| format!("{} has new requirements", line(name, is)))
+            let more = was_released && more.clone().any(|value| !new(value));
+            more.then(|| format!("{} has new requirements", line(name, new_fact)))
         });
-        broken.chain(asked).collect()
+        broken.chain(requirements).collect()
     }
 
     fn with(mut self, new: &Self) -> Self {
@@ -184,20 +189,20 @@ fn line(name: &str, fact: &Fact) -> String {
 }
 
 /// Says what has changed. A line can have many values, so those that have stayed are left out.
-fn change(name: &str, was: &Fact, is: &Fact) -> String {
+fn describe_change(name: &str, old: &Fact, new: &Fact) -> String {
     let only = |these: &Fact, others: &Fact| {
         let values = these.values.difference(&others.values).map(|value| format!("`{value}`"));
         values.collect::<Vec<_>>().join(", ")
     };
-    match (only(was, is).as_str(), only(is, was).as_str()) {
-        ("", "") => format!("{} is now {}", line(name, was), line(name, is)),
+    match (only(old, new).as_str(), only(new, old).as_str()) {
+        ("", "") => format!("{} is now {}", line(name, old), line(name, new)),
         (lost, "") => format!("{name} has lost {lost}"),
         ("", got) => format!("{name} has got {got}"),
         (lost, got) => format!("{name} has lost {lost}, and has got {got}"),
     }
 }
 
-fn fact(line: &str) -> (String, Fact) {
+fn parse_fact(line: &str) -> (String, Fact) {
     let padded = format!("{line} ");
     let matching = RULES.iter().filter_map(|(rule, sign)| Some((padded.find(sign)?, *rule, sign)));
     let (at, rule, sign) = matching.min_by_key(|(at, ..)| *at).unwrap_or_else(|| panic!("{line}"));
@@ -211,26 +216,26 @@ mod tests {
     use super::*;
 
     fn surface(text: &str) -> Surface {
-        Surface(text.lines().map(fact).collect())
+        Surface(text.lines().map(parse_fact).collect())
     }
 
-    const WAS: &str = "a = 1\na: needs ! x\nb <- x | y\nc -> x | y";
+    const RELEASED: &str = "a = 1\na: needs ! x\nb <- x | y\nc -> x | y";
 
     #[test]
     fn recorded_lines_can_be_read() {
-        assert_eq!(surface(WAS).text().trim_end(), WAS);
+        assert_eq!(surface(RELEASED).text().trim_end(), RELEASED);
     }
 
     #[test]
     fn only_additions_are_allowed() {
-        for free in [
-            WAS,
+        for compatible in [
+            RELEASED,
             "a = 1\nb <- x | y | z\nc -> x\nd = 5\nd: needs ! x",
             "a = 1\na: needs ! d | x\na: not with ! d\nb <- x | y\nc -> x | y\nd = 5",
         ] {
-            assert_eq!(surface(WAS).broken_by(&surface(free)), [""; 0], "{free}");
-            let recorded = surface(WAS).with(&surface(free));
-            assert_eq!(recorded.broken_by(&surface(free)), [""; 0], "{free}");
+            assert_eq!(surface(RELEASED).broken_by(&surface(compatible)), [""; 0], "{compatible}");
+            let recorded = surface(RELEASED).with(&surface(compatible));
+            assert_eq!(recorded.broken_by(&surface(compatible)), [""; 0], "{compatible}");
         }
         for broken in [
             "b <- x | y\nc -> x | y",
@@ -241,7 +246,7 @@ mod tests {
             "a = 1\na: needs ! x | y\nb <- x | y\nc -> x | y",
             "a = 1\na: not with ! b\nb <- x | y\nc -> x | y",
         ] {
-            assert_eq!(surface(WAS).broken_by(&surface(broken)).len(), 1, "{broken}");
+            assert_eq!(surface(RELEASED).broken_by(&surface(broken)).len(), 1, "{broken}");
         }
     }
 }

@@ -74,10 +74,11 @@ pub fn executions(lines: &[Line]) -> Vec<Execution> {
                 executions.push(Execution { start: line.clone(), end: None });
             }
             "end" => {
-                let begun = open.remove(&line.pid).map(|index| &mut executions[index]);
-                let begun = begun.unwrap_or_else(|| panic!("{:?} ends without a start", line.text));
-                assert_eq!(begun.start.text, line.text);
-                begun.end = Some(line.clone());
+                let execution = open.remove(&line.pid).map(|index| &mut executions[index]);
+                let execution =
+                    execution.unwrap_or_else(|| panic!("{:?} ends without a start", line.text));
+                assert_eq!(execution.start.text, line.text);
+                execution.end = Some(line.clone());
             }
             _ => {}
         }
@@ -85,20 +86,20 @@ pub fn executions(lines: &[Line]) -> Vec<Execution> {
     executions
 }
 
-/// The executions of the zoo on the clusters of one target, with only one of each that ran on all of them because of
-/// a skip. Panics unless every cluster has run those once, and its Serial specs alone.
+/// The zoo's executions on all clusters of a target. A spec that skips itself is offered to every cluster, and is
+/// included only once. Panics unless every cluster ran the same such specs, and ran its Serial specs alone.
 #[must_use]
-pub fn of_target(scratch: &Scratch, clusters: &[&str]) -> Vec<Execution> {
+pub fn target_executions(scratch: &Scratch, clusters: &[&str]) -> Vec<Execution> {
     let is_offered = |execution: &Execution| {
         execution.start.text.contains("skipping in the middle")
             || execution.end.as_ref().is_some_and(|end| end.state == "skipped")
     };
     let (mut all, mut first) = (Vec::new(), None);
     for cluster in clusters {
-        let here = executions(&scratch.trace(cluster));
-        assert_serial_alone(cluster, &here);
-        let (offered, own): (Vec<_>, Vec<_>) = here.into_iter().partition(is_offered);
-        all.extend(own);
+        let on_cluster = executions(&scratch.trace(cluster));
+        assert_serial_alone(cluster, &on_cluster);
+        let (offered, exclusive): (Vec<_>, Vec<_>) = on_cluster.into_iter().partition(is_offered);
+        all.extend(exclusive);
         let times = times_run(&offered);
         assert_eq!(times_run(first.get_or_insert(offered)), times, "what {cluster} was offered");
     }
@@ -118,7 +119,7 @@ pub fn times_run(executions: &[Execution]) -> BTreeMap<(String, String), usize> 
 
 /// The most executions that ran at the same time. Those without an end do not count.
 #[must_use]
-pub fn most_at_once<'a>(executions: impl Iterator<Item = &'a Execution>) -> usize {
+pub fn peak_concurrency<'a>(executions: impl Iterator<Item = &'a Execution>) -> usize {
     let ended = executions
         .filter_map(|execution| Some((execution.start.time, execution.end.as_ref()?.time)));
     // At the same moment, ends come first, because the next spec may begin exactly when the previous one
@@ -138,9 +139,9 @@ pub fn assert_serial_alone(cluster: &str, executions: &[Execution]) {
     let end = |execution: &Execution| execution.end.as_ref().unwrap_or(&execution.start).time;
     for (i, serial) in executions.iter().enumerate().filter(|(_, e)| e.start.serial) {
         for (j, other) in executions.iter().enumerate() {
-            let beside = serial.start.time < end(other) && other.start.time < end(serial);
+            let overlaps = serial.start.time < end(other) && other.start.time < end(serial);
             assert!(
-                i == j || !beside,
+                i == j || !overlaps,
                 "on {cluster}: Serial {:?} ran at the same time as {:?}",
                 serial.start.text,
                 other.start.text

@@ -61,7 +61,7 @@ targets! {
     submit: 20_000 inputs, 64 MiB, from messages::submissions();
 }
 
-/// A decoder, with the rules that it has to keep.
+/// A decoder, with the invariants that it must uphold.
 #[derive(Clone, Copy, Debug)]
 pub struct Target {
     name: &'static str,

@@ -1,7 +1,7 @@
 //! Inputs that consist of several messages.
 
-/// The parts of an input that is several messages: each stands behind its length (two bytes, little
-/// endian); what is too short for that ends the list.
+/// Splits an input into messages, each prefixed with its length (two bytes, little endian). A remainder too short for a
+/// prefix is ignored.
 pub(crate) fn split(mut data: &[u8]) -> Vec<&[u8]> {
     let mut parts = Vec::new();
     while let Some((length, rest)) = data.split_first_chunk::<2>() {
@@ -13,7 +13,7 @@ pub(crate) fn split(mut data: &[u8]) -> Vec<&[u8]> {
     parts
 }
 
-/// What [`split`] takes apart.
+/// The inverse of [`split`].
 pub(crate) fn join<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Vec<u8> {
     let mut data = Vec::new();
     for part in parts {

@@ -1,5 +1,5 @@
-//! Each module has a function `check`, which gives an input to a decoder, and returns whether the
-//! decoder has accepted it and found something in it.
+//! The fuzz targets. Each has a function `check`, which passes an input to a decoder, and returns whether the decoder
+//! accepted it with a non-empty result.
 
 pub(crate) mod admission;
 pub(crate) mod archive;

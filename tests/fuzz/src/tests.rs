@@ -62,7 +62,7 @@ fn a_decoder_that_allocates_too_much_fails() {
 }
 
 #[test]
-fn the_seeds_have_every_format_of_a_state() {
+fn the_seeds_cover_every_snapshot_format() {
     let formats: BTreeSet<u8> = seeds::ledger::snapshots().iter().map(|state| state[0]).collect();
     assert_eq!(formats, (2..=multibeam_ledger::SNAPSHOT_FORMAT).collect());
 }

@@ -7,7 +7,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use multibeam_ledger::node::disk::{LogEntry, NodeId};
 use multibeam_ledger::node::envelope::ReceivedMessage;
-use multibeam_ledger::node::io::{Answer, Input, OutgoingMessage, SnapshotOrder, Ticket, Work};
+use multibeam_ledger::node::io::{
+    Answer, Input, OutgoingMessage, SnapshotSendRequest, Ticket, Work,
+};
 use multibeam_ledger::node::{Compaction, Node, NodeConfig};
 use multibeam_model::Moment;
 use multibeam_model::command::{Change, Command};
@@ -21,32 +23,32 @@ use crate::scale;
 use crate::trouble::FaultEvent;
 use crate::world::{Event, Host, Timer, World, note};
 
-/// One node.
+/// A simulated ledger node with its disk.
 pub(crate) struct Aggregator {
     pub(crate) disk: Disk,
     pub(crate) node: Option<Node<Reader>>,
     boots: u64,
     pub(crate) inbox: VecDeque<CoreInput>,
-    /// What the disk is writing, and whether that has to be synced.
+    /// The disk operations in progress, and whether they must be synced.
     busy: Option<(Vec<Op>, bool)>,
-    making: Option<PendingCompaction>,
+    pending_compaction: Option<PendingCompaction>,
     tickets: BTreeMap<Ticket, WaitingClient>,
     next_ticket: u64,
-    /// How far the rules have checked its log.
+    /// The log index up to which the rules have checked this node.
     pub(crate) observed: u64,
-    pub(crate) full: bool,
-    pub(crate) slow: bool,
-    pub(crate) led: bool,
+    pub(crate) disk_full: bool,
+    pub(crate) disk_slow: bool,
+    pub(crate) was_leader: bool,
 }
 
-/// How many steps a node does while a newer state for its disk is being made.
-const MAKING: u32 = 3;
+/// How many steps of a node a compaction takes.
+const COMPACTION_STEPS: u32 = 3;
 
 /// A compaction in progress, which builds a newer snapshot for the disk.
 struct PendingCompaction {
     compaction: Compaction,
-    /// Steps since it was begun.
-    turns: u32,
+    /// Steps since the compaction started.
+    steps: u32,
     /// Payloads that have expired since.
     forgotten: BTreeSet<u64>,
 }
@@ -74,7 +76,7 @@ struct WaitingClient {
     attempt: u32,
     /// The first index that a read must include.
     floor: u64,
-    reads: bool,
+    is_read: bool,
 }
 
 impl Aggregator {
@@ -85,37 +87,38 @@ impl Aggregator {
             boots: 0,
             inbox: VecDeque::new(),
             busy: None,
-            making: None,
+            pending_compaction: None,
             tickets: BTreeMap::new(),
             next_ticket: 0,
             observed: multibeam_ledger::node::FOUNDING_INDEX,
-            full: false,
-            slow: false,
-            led: false,
+            disk_full: false,
+            disk_slow: false,
+            was_leader: false,
         }
     }
 }
 
 impl World {
-    pub(crate) fn found_nodes(&mut self) {
-        let recovered =
-            multibeam_ledger::node::founding(&crate::rules::members(self.setting.nodes));
+    pub(crate) fn bootstrap_nodes(&mut self) {
+        let recovered = multibeam_ledger::node::initial_disk_contents(&crate::rules::members(
+            self.setting.nodes,
+        ));
         let defects = Defects {
             hard_not_written: self.fault == Some(Fault::HardStateNotWritten),
             suffix_kept: self.fault == Some(Fault::SuffixKept),
         };
         for n in 0..self.setting.nodes {
-            self.nodes.push(Aggregator::new(Disk::founded(&recovered, defects)));
+            self.nodes.push(Aggregator::new(Disk::with_contents(&recovered, defects)));
             self.start_node(n);
         }
     }
 
     pub(crate) fn start_node(&mut self, n: usize) {
-        if self.machines[n].up || self.nodes[n].full {
+        if self.machines[n].up || self.nodes[n].disk_full {
             return;
         }
         self.boot(n);
-        let (low, high) = scale::ELECTION;
+        let (low, high) = scale::ELECTION_TICKS;
         let ticks = u32::try_from(self.rng.range(low, high - 1)).unwrap_or(6);
         let aggregator = &mut self.nodes[n];
         aggregator.boots += 1;
@@ -123,7 +126,7 @@ impl World {
         // With only one possible value, the raft crate uses no randomness.
         config.election_ticks = ticks..ticks + 1;
         config.heartbeat_ticks = scale::HEARTBEAT_TICKS;
-        config.office_silence = scale::SILENCE;
+        config.office_silence = scale::COORDINATOR_TIMEOUT;
         config.compact_every = self.setting.compact_every;
         // The setting decides how often, independent of the size of the state.
         config.state_bytes_per_entry = u64::MAX;
@@ -133,22 +136,26 @@ impl World {
         let recovered = aggregator.disk.recovered();
         if !recovered.terms.is_sorted_by_key(|(_, term)| *term) {
             let terms = &recovered.terms;
-            self.rules
-                .breaks(format!("the log of node {} has terms that go back: {terms:?}", n + 1));
+            self.rules.record_violation(format!(
+                "the log of node {} has terms that go back: {terms:?}",
+                n + 1
+            ));
         }
         aggregator.inbox.clear();
         aggregator.busy = None;
-        aggregator.making = None;
+        aggregator.pending_compaction = None;
         aggregator.tickets.clear();
-        aggregator.led = false;
+        aggregator.was_leader = false;
         aggregator.observed = aggregator.observed.min(recovered.base.index);
         match Node::new(config, &recovered, aggregator.disk.reader()) {
             Ok(node) => aggregator.node = Some(node),
-            Err(error) => self.rules.breaks(format!("node {} cannot start: {error:?}", n + 1)),
+            Err(error) => {
+                self.rules.record_violation(format!("node {} cannot start: {error:?}", n + 1))
+            }
         }
-        self.seen.count("node started");
+        self.counts.count("node started");
         note!(self, "node{} starts at {}..{}", n + 1, recovered.base.index, recovered.last);
-        self.wake(n, scale::TICK, Timer::Tick);
+        self.set_timer(n, scale::TICK, Timer::Tick);
     }
 
     pub(crate) fn crash_node(&mut self, n: usize) {
@@ -158,11 +165,11 @@ impl World {
         self.halt(n);
         let aggregator = &mut self.nodes[n];
         aggregator.node = None;
-        let under_way = aggregator.busy.take().map(|(ops, _)| ops).unwrap_or_default();
-        let lost = aggregator.disk.crash(under_way, &mut self.rng);
-        self.seen.count("node crashed");
+        let in_flight = aggregator.busy.take().map(|(ops, _)| ops).unwrap_or_default();
+        let lost = aggregator.disk.crash(in_flight, &mut self.rng);
+        self.counts.count("node crashed");
         if lost {
-            self.seen.count("unsynced writes lost");
+            self.counts.count("unsynced writes lost");
         }
         note!(self, "node{} crashes, lost writes: {lost}", n + 1);
         self.transfers.retain(|_, transfer| transfer.from != n);
@@ -172,63 +179,65 @@ impl World {
     }
 
     pub(crate) fn tick(&mut self, n: usize) {
-        self.wake(n, scale::TICK, Timer::Tick);
+        self.set_timer(n, scale::TICK, Timer::Tick);
         if self.nodes[n]
             .node
             .as_ref()
             .is_some_and(|node| node.ledger().format() < SKIP_RETRY_FORMAT)
         {
-            self.tell_formats(n);
+            self.announce_formats(n);
         }
-        self.tell_node(n, Input::Tick);
+        self.input_to_node(n, Input::Tick);
     }
 
     /// Tells a node which formats the others read, as their connections would.
-    fn tell_formats(&mut self, n: usize) {
+    fn announce_formats(&mut self, n: usize) {
         let format = if self.setting.has_old_ledger { REOPEN_FORMAT } else { SKIP_RETRY_FORMAT };
         for node in (1..=self.nodes.len() as u64).map(NodeId) {
             self.nodes[n].inbox.push_back(CoreInput::Plain(Input::Reads { node, format }));
         }
     }
 
-    pub(crate) fn raft_arrives(&mut self, n: usize, bytes: &Bytes) {
+    pub(crate) fn on_raft_message(&mut self, n: usize, bytes: &Bytes) {
         match ReceivedMessage::decode(bytes) {
-            Ok(received) => self.tell_node(n, Input::Message(received)),
-            Err(error) => self.rules.breaks(format!("a raft message cannot be read: {error}")),
+            Ok(received) => self.input_to_node(n, Input::Message(received)),
+            Err(error) => {
+                self.rules.record_violation(format!("a raft message cannot be read: {error}"))
+            }
         }
     }
 
-    pub(crate) fn tell_node(&mut self, n: usize, input: Input) {
+    pub(crate) fn input_to_node(&mut self, n: usize, input: Input) {
         self.nodes[n].inbox.push_back(CoreInput::Plain(input));
         self.drive(n);
     }
 
     /// Handles a call of a client.
-    pub(crate) fn asked(
+    pub(crate) fn on_ledger_request(
         &mut self,
         n: usize,
         host: Host,
         call: u64,
         attempt: u32,
-        ask: &LedgerRequest,
+        request: &LedgerRequest,
     ) {
-        let floor = self.rules.known();
+        let floor = self.rules.last_applied();
         let aggregator = &mut self.nodes[n];
         aggregator.next_ticket += 1;
         let ticket = Ticket(aggregator.next_ticket);
-        let reads = matches!(ask, LedgerRequest::Read);
-        let asker = WaitingClient { host, call, attempt, floor, reads };
+        let reads = matches!(request, LedgerRequest::Read);
+        let client = WaitingClient { host, call, attempt, floor, is_read: reads };
         let stale = self.fault == Some(Fault::ReadWithoutIndex);
-        aggregator.tickets.insert(ticket, asker);
-        match ask {
+        aggregator.tickets.insert(ticket, client);
+        match request {
             LedgerRequest::ReadStale => {
-                aggregator.tickets.insert(ticket, WaitingClient { floor: 0, ..asker });
+                aggregator.tickets.insert(ticket, WaitingClient { floor: 0, ..client });
                 self.answer(n, ticket, Answer::Readable);
             }
             LedgerRequest::Read if stale => self.answer(n, ticket, Answer::Readable),
-            LedgerRequest::Read => self.tell_node(n, Input::Read { ticket }),
+            LedgerRequest::Read => self.input_to_node(n, Input::Read { ticket }),
             LedgerRequest::Attend(epoch) => {
-                self.tell_node(n, Input::Attend { ticket, epoch: *epoch })
+                self.input_to_node(n, Input::Attend { ticket, epoch: *epoch })
             }
             LedgerRequest::Propose(commands) => {
                 let commands = commands.clone();
@@ -252,13 +261,13 @@ impl World {
                 Ok(None) => continue,
                 Err(error) => return self.node_fails(n, &error),
             };
-            self.begin_work(n, work);
+            self.start_work(n, work);
         }
     }
 
     /// Passes the waiting inputs to the core.
     fn feed(&mut self, n: usize) {
-        let now = self.local(n);
+        let now = self.local_time(n);
         while let Some(inbound) = self.nodes[n].inbox.pop_front() {
             let snapshot = matches!(inbound, CoreInput::Snapshot { .. });
             let (now, input) = self.input(n, now, inbound);
@@ -267,7 +276,7 @@ impl World {
                 return self.node_fails(n, &error);
             }
             if snapshot {
-                // Only one state at a time can be staged on the disk.
+                // Only one snapshot at a time can be staged on the disk.
                 return;
             }
         }
@@ -307,19 +316,19 @@ impl World {
     }
 
     fn node_fails(&mut self, n: usize, error: &multibeam_ledger::node::NodeError) {
-        self.rules.breaks(format!("node {} cannot continue: {error:?}", n + 1));
+        self.rules.record_violation(format!("node {} cannot continue: {error:?}", n + 1));
     }
 
-    fn begin_work(&mut self, n: usize, work: Work) {
+    fn start_work(&mut self, n: usize, work: Work) {
         let mut ops = Vec::new();
         let mut sync = false;
         if let Some(install) = work.install {
             let staged = self.nodes[n].disk.take_staged();
             // Entries that are in the log now may never have been committed.
             self.nodes[n].observed = install.base.index;
-            self.seen.count("snapshot installed");
+            self.counts.count("snapshot installed");
             note!(self, "node{} installs the state at {}", n + 1, install.base.index);
-            self.nodes[n].making = None;
+            self.nodes[n].pending_compaction = None;
             ops.push(Op::Install(Box::new(install), staged));
             sync = self.fault != Some(Fault::SnapshotNotSynced);
         }
@@ -330,7 +339,7 @@ impl World {
             self.answer(n, ticket, answer);
         }
         if work.unstage {
-            self.seen.count("snapshot not needed");
+            self.counts.count("snapshot not needed");
             self.nodes[n].disk.take_staged();
         }
         if let Some(write) = work.write {
@@ -341,24 +350,24 @@ impl World {
         if ops.is_empty() {
             return self.finish_work(n);
         }
-        if self.nodes[n].full {
+        if self.nodes[n].disk_full {
             // The node reports this and stops. The write is not on the disk.
-            self.seen.count("stopped because of a full disk");
+            self.counts.count("stopped because of a full disk");
             self.crash_node(n);
             return;
         }
-        let most = if self.nodes[n].slow { 900_000 } else { self.setting.sync };
-        let micros = if sync { self.rng.range(300, most) } else { 30 };
+        let max_micros = if self.nodes[n].disk_slow { 900_000 } else { self.setting.sync };
+        let micros = if sync { self.rng.range(300, max_micros) } else { 30 };
         self.nodes[n].busy = Some((ops, sync));
-        self.wake(n, Duration::from_micros(micros), Timer::Disk);
+        self.set_timer(n, Duration::from_micros(micros), Timer::Disk);
     }
 
     /// Counts a rare path: a follower replaces entries that another leader had sent.
-    fn watch_suffix(&mut self, n: usize, write: &multibeam_ledger::node::disk::Write) {
+    fn watch_suffix(&mut self, n: usize, write: &multibeam_ledger::node::disk::LogWrite) {
         if let Some(first) = write.entries.first()
             && self.nodes[n].disk.entry(first.index).is_some_and(|old| old.term != first.term)
         {
-            self.seen.count("conflict suffix replaced");
+            self.counts.count("conflict suffix replaced");
             self.crash_soon(n);
         }
     }
@@ -366,10 +375,10 @@ impl World {
     /// Sometimes lets the node crash, because this is an interesting moment.
     fn crash_soon(&mut self, n: usize) {
         if !self.healed && self.rng.chance(35) {
-            let after = self.some_ms(0, 100);
-            self.at(after, Event::Trouble(FaultEvent::CrashNode(n)));
-            let back = after + self.some_ms(200, 3_000);
-            self.at(back, Event::Trouble(FaultEvent::StartNode(n)));
+            let after = self.random_ms(0, 100);
+            self.at(after, Event::Fault(FaultEvent::CrashNode(n)));
+            let back = after + self.random_ms(200, 3_000);
+            self.at(back, Event::Fault(FaultEvent::StartNode(n)));
         }
     }
 
@@ -406,66 +415,73 @@ impl World {
         if !done.forget.is_empty() {
             self.nodes[n].disk.put(Op::Forget(done.forget.clone()));
         }
-        self.go_on_compacting(n, done.forget);
+        self.advance_compaction(n, done.forget);
         if let Some(compaction) = done.compact {
-            self.nodes[n].making =
-                Some(PendingCompaction { compaction, turns: 0, forgotten: BTreeSet::new() });
+            self.nodes[n].pending_compaction =
+                Some(PendingCompaction { compaction, steps: 0, forgotten: BTreeSet::new() });
         }
     }
 
-    /// Making a state takes as long as a few other steps.
-    fn go_on_compacting(&mut self, n: usize, forgotten: Vec<u64>) {
+    /// Advances a pending compaction by one step, and finishes it after `COMPACTION_STEPS`.
+    fn advance_compaction(&mut self, n: usize, forgotten: Vec<u64>) {
         let aggregator = &mut self.nodes[n];
-        let Some(making) = &mut aggregator.making else { return };
-        making.turns += 1;
-        making.forgotten.extend(forgotten);
-        if making.turns < MAKING {
+        let Some(pending) = &mut aggregator.pending_compaction else { return };
+        pending.steps += 1;
+        pending.forgotten.extend(forgotten);
+        if pending.steps < COMPACTION_STEPS {
             return;
         }
-        let Some(PendingCompaction { compaction, forgotten, .. }) = aggregator.making.take() else {
+        let Some(PendingCompaction { compaction, forgotten, .. }) =
+            aggregator.pending_compaction.take()
+        else {
             return;
         };
-        let mut compact = compaction.make();
-        compact.forget(&forgotten);
+        let mut compact = compaction.encode_snapshot();
+        compact.drop_expired_payloads(&forgotten);
         let bytes = compact.state.len() as u64;
         aggregator.disk.put(Op::Compact(compact));
         if let Some(node) = &mut aggregator.node {
-            node.compacted(bytes);
+            node.finish_compaction(bytes);
         }
-        self.seen.count("log compacted");
+        self.counts.count("log compacted");
     }
 
-    fn route(&mut self, n: usize, messages: Vec<OutgoingMessage>, snapshots: Vec<SnapshotOrder>) {
+    fn route(
+        &mut self,
+        n: usize,
+        messages: Vec<OutgoingMessage>,
+        snapshots: Vec<SnapshotSendRequest>,
+    ) {
         for OutgoingMessage { to, message } in messages {
             let to = usize::try_from(to.0).unwrap_or(1) - 1;
             self.send(n, to, Packet::Raft(message));
         }
         for order in snapshots {
-            self.begin_transfer(n, order);
+            self.start_transfer(n, order);
         }
     }
 
     fn answer(&mut self, n: usize, ticket: Ticket, answer: Answer) {
-        let Some(asker) = self.nodes[n].tickets.remove(&ticket) else { return };
-        let told = match answer {
+        let Some(client) = self.nodes[n].tickets.remove(&ticket) else { return };
+        let response = match answer {
             Answer::Replies(replies) => LedgerResponse::Replies(replies),
             Answer::Readable => {
                 let Some(node) = &self.nodes[n].node else { return };
-                self.seen.count("read answered");
-                self.rules.check_read(asker.floor, node.ledger().applied());
+                self.counts.count("read answered");
+                self.rules.check_read(client.floor, node.ledger().applied_index());
                 LedgerResponse::Record(node.ledger().run(&crate::rules::run_id()).cloned())
             }
             Answer::InOffice(answer) => LedgerResponse::StillActive(answer),
             Answer::NotLeader(hint) => {
                 // Any node can answer a read, but only after it has asked the leader.
-                let what = if asker.reads { "read refused" } else { "not the leader" };
-                self.seen.count(what);
+                let counter = if client.is_read { "read refused" } else { "not the leader" };
+                self.counts.count(counter);
                 LedgerResponse::NotLeader(hint.and_then(|id| usize::try_from(id.0 - 1).ok()))
             }
             Answer::Busy => LedgerResponse::Busy,
             Answer::Members(_) | Answer::Format { .. } => return,
         };
-        let (call, attempt) = (asker.call, asker.attempt);
-        self.send(n, asker.host, Packet::Answer { call, attempt, told });
+        let (call, attempt) = (client.call, client.attempt);
+        self.send(n, client.host, Packet::Response { call, attempt, response });
     }
 }

@@ -19,11 +19,11 @@ impl Clock {
         Self { offset, drift }
     }
 
-    /// What it shows at this real time.
+    /// The clock's reading at the real time `now`.
     pub(crate) fn at(self, now: Moment) -> Moment {
         let gained = i128::from(now.0) * i128::from(self.drift) / SECOND;
-        let shown = i128::from(now.0) + gained + i128::from(self.offset);
-        Moment(u64::try_from(shown).unwrap_or(0))
+        let reading = i128::from(now.0) + gained + i128::from(self.offset);
+        Moment(u64::try_from(reading).unwrap_or(0))
     }
 
     /// The real time that passes while it counts this duration.

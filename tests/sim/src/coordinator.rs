@@ -1,8 +1,8 @@
-//! A coordinator, which is active or on standby.
+//! A simulated coordinator, which is active or on standby.
 
 mod committer;
 mod hub;
-mod shown;
+mod status;
 mod takeover;
 mod workers;
 
@@ -15,7 +15,7 @@ use crate::message::LedgerRequest;
 use crate::scale;
 use crate::world::{Host, Timer, World, note};
 use hub::ActiveRun;
-use shown::PublishedStatus;
+use status::PublishedStatus;
 use takeover::Takeover;
 use workers::Workers;
 
@@ -24,7 +24,7 @@ use workers::Workers;
 pub(crate) struct Coordinator {
     number: usize,
     pub(crate) active_state: Option<Box<ActiveState>>,
-    /// When it asked to become active, by its own clock, if it has no answer yet.
+    /// When the pending claim to become active was sent, by this coordinator's clock.
     claiming: Option<Moment>,
 }
 
@@ -36,18 +36,18 @@ pub(crate) struct ActiveState {
     since: Moment,
     /// Whether the takeover was forced, so that the previous one may still have been active.
     forced: bool,
-    /// When it sent the last sign of life that was answered.
-    attended: Moment,
+    /// When the last acknowledged heartbeat was sent.
+    last_confirmed: Moment,
     workers: Workers,
     stage: Stage,
-    pub(crate) shown: PublishedStatus,
+    pub(crate) published: PublishedStatus,
 }
 
-/// How far it has come with the run.
+/// The active coordinator's progress with the run.
 #[derive(Debug)]
 enum Stage {
     /// It waits for the record of the run, or for the effect of its first decisions.
-    Asking,
+    Loading,
     /// It waits until no process that others have started can be alive.
     Waiting(Takeover),
     Active(Box<ActiveRun>),
@@ -68,8 +68,8 @@ impl World {
         }
         self.boot(host);
         self.coordinators[n] = Coordinator::new(n);
-        let after = self.some_ms(0, 1_500);
-        self.wake(host, after, Timer::Claim);
+        let after = self.random_ms(0, 1_500);
+        self.set_timer(host, after, Timer::Claim);
     }
 
     pub(crate) fn crash_coordinator(&mut self, n: usize) {
@@ -77,9 +77,9 @@ impl World {
         if !self.machines[host].up {
             return;
         }
-        self.seen.count("coordinator crashed");
+        self.counts.count("coordinator crashed");
         if self.coordinators[n].active_state.is_some() {
-            self.seen.count("active coordinator crashed");
+            self.counts.count("active coordinator crashed");
         }
         note!(self, "coordinator{n} crashes");
         self.halt(host);
@@ -93,7 +93,7 @@ impl World {
     /// A standby asks to become active.
     pub(crate) fn claim(&mut self, n: usize, take_over: bool) {
         let host = self.coordinator_host(n);
-        let at = self.local(host);
+        let at = self.local_time(host);
         let coordinator = &mut self.coordinators[n];
         if coordinator.active_state.is_some() || coordinator.claiming.is_some() {
             return;
@@ -107,50 +107,50 @@ impl World {
         self.call(host, Purpose::Claim, LedgerRequest::Propose(vec![claim]));
     }
 
-    pub(crate) fn claimed(&mut self, n: usize, ask: &LedgerRequest, replies: &[Reply]) {
+    pub(crate) fn on_claim_reply(&mut self, n: usize, request: &LedgerRequest, replies: &[Reply]) {
         let host = self.coordinator_host(n);
-        let Some(asked) = self.coordinators[n].claiming.take() else { return };
-        let forced = match ask {
+        let Some(claimed_at) = self.coordinators[n].claiming.take() else { return };
+        let forced = match request {
             LedgerRequest::Propose(commands) => {
                 matches!(commands.first(), Some(Command::Claim { take_over: true, .. }))
             }
             _ => false,
         };
         match replies.first() {
-            Some(Reply::Claimed(epoch)) => self.become_active(n, *epoch, asked, forced),
+            Some(Reply::Claimed(epoch)) => self.become_active(n, *epoch, claimed_at, forced),
             Some(Reply::Refused(Refusal::InOffice { .. })) => {
-                self.seen.count("claim refused");
-                let pause = self.some_ms(0, 400);
-                self.wake(host, scale::CLAIM + pause, Timer::Claim);
+                self.counts.count("claim refused");
+                let pause = self.random_ms(0, 400);
+                self.set_timer(host, scale::CLAIM_INTERVAL + pause, Timer::Claim);
             }
-            other => self.rules.breaks(format!("the answer to a claim is {other:?}")),
+            other => self.rules.record_violation(format!("the answer to a claim is {other:?}")),
         }
     }
 
-    fn become_active(&mut self, n: usize, epoch: Epoch, asked: Moment, forced: bool) {
+    fn become_active(&mut self, n: usize, epoch: Epoch, claimed_at: Moment, forced: bool) {
         let host = self.coordinator_host(n);
         note!(self, "coordinator{n} is active, epoch {epoch}, forced: {forced}");
         if epoch > Epoch(1) {
-            self.seen.count("takeover");
+            self.counts.count("takeover");
             self.rules.takeovers += 1;
         }
         if forced {
-            self.seen.count("takeover by force");
+            self.counts.count("takeover by force");
         }
-        let since = self.local(host);
+        let since = self.local_time(host);
         let active_state = ActiveState {
             epoch,
             since,
             forced,
-            attended: asked,
+            last_confirmed: claimed_at,
             workers: Workers::default(),
-            stage: Stage::Asking,
-            shown: PublishedStatus::default(),
+            stage: Stage::Loading,
+            published: PublishedStatus::default(),
         };
         self.coordinators[n].active_state = Some(Box::new(active_state));
         self.check_only_one_active(n);
-        self.wake(host, scale::ATTEND, Timer::Attend);
-        self.wake(host, scale::LEASE_CHECK, Timer::LeaseCheck);
+        self.set_timer(host, scale::COORDINATOR_HEARTBEAT, Timer::CoordinatorHeartbeat);
+        self.set_timer(host, scale::LEASE_CHECK, Timer::LeaseCheck);
         self.read_run(n);
     }
 
@@ -162,14 +162,14 @@ impl World {
         for other in (0..self.coordinators.len()).filter(|other| *other != n) {
             let before = self.coordinators[other].active_state.as_ref();
             let older = before.is_some_and(|active_state| active_state.epoch < epoch);
-            if older && self.is_fresh(other) {
+            if older && self.considers_itself_active(other) {
                 if forced {
-                    self.seen.count("two active coordinators for a moment");
+                    self.counts.count("two active coordinators for a moment");
                 } else {
-                    let why = format!(
+                    let violation = format!(
                         "coordinator{n} became active while coordinator{other} still considers itself active"
                     );
-                    self.rules.breaks(why);
+                    self.rules.record_violation(violation);
                 }
             }
         }
@@ -184,47 +184,53 @@ impl World {
             return;
         };
         let mut others = self.coordinators.iter().filter_map(|other| other.active_state.as_ref());
-        if others.any(|other| other.epoch > epoch && !other.forced) && self.is_fresh(n) {
-            self.rules.breaks(format!("coordinator{n} considers itself active again"));
+        if others.any(|other| other.epoch > epoch && !other.forced)
+            && self.considers_itself_active(n)
+        {
+            self.rules.record_violation(format!("coordinator{n} considers itself active again"));
         }
     }
 
     /// Whether a coordinator considers itself active: as far as it knows, no other one can have been
     /// admitted.
-    pub(crate) fn is_fresh(&self, n: usize) -> bool {
-        let now = self.local(self.coordinator_host(n));
-        self.coordinators[n]
-            .active_state
-            .as_ref()
-            .is_some_and(|active_state| now.since(active_state.attended) <= scale::CONFIRMED)
+    pub(crate) fn considers_itself_active(&self, n: usize) -> bool {
+        let now = self.local_time(self.coordinator_host(n));
+        self.coordinators[n].active_state.as_ref().is_some_and(|active_state| {
+            now.since(active_state.last_confirmed) <= scale::COORDINATOR_LEASE
+        })
     }
 
-    pub(crate) fn attend(&mut self, n: usize) {
+    pub(crate) fn send_coordinator_heartbeat(&mut self, n: usize) {
         let host = self.coordinator_host(n);
-        let sent = self.local(host);
+        let sent = self.local_time(host);
         let Some(active_state) = self.active_state(n) else { return };
         let epoch = active_state.epoch;
-        self.wake(host, scale::ATTEND, Timer::Attend);
+        self.set_timer(host, scale::COORDINATOR_HEARTBEAT, Timer::CoordinatorHeartbeat);
         // There is one call at a time, because only the newest one matters.
         self.drop_calls(host, |purpose| matches!(purpose, Purpose::Attend { .. }));
         self.call(host, Purpose::Attend { sent }, LedgerRequest::Attend(epoch));
     }
 
-    pub(crate) fn attended(&mut self, n: usize, sent: Moment, answer: Result<(), Epoch>) {
+    pub(crate) fn on_coordinator_heartbeat_reply(
+        &mut self,
+        n: usize,
+        sent: Moment,
+        answer: Result<(), Epoch>,
+    ) {
         let host = self.coordinator_host(n);
-        let now = self.local(host);
+        let now = self.local_time(host);
         let from_answer = self.fault == Some(Fault::OfficeFromAnswer);
         match answer {
             Ok(()) => {
                 if let Some(active_state) = self.active_state(n) {
-                    active_state.attended =
-                        active_state.attended.max(if from_answer { now } else { sent });
+                    active_state.last_confirmed =
+                        active_state.last_confirmed.max(if from_answer { now } else { sent });
                 }
                 self.check_not_replaced(n);
             }
             Err(newest) => {
                 if self.active_state(n).is_some_and(|active_state| active_state.epoch < newest) {
-                    self.fenced(n);
+                    self.on_fenced(n);
                 }
             }
         }
@@ -232,9 +238,9 @@ impl World {
 
     /// Another coordinator is active. Unless that one adopts them, workers that are still connected here are told
     /// to end their processes.
-    pub(crate) fn fenced(&mut self, n: usize) {
+    pub(crate) fn on_fenced(&mut self, n: usize) {
         let host = self.coordinator_host(n);
-        self.seen.count("coordinator fenced");
+        self.counts.count("coordinator fenced");
         note!(self, "coordinator{n} is fenced");
         if !self.setting.adopts {
             self.release_workers(n);
@@ -242,17 +248,17 @@ impl World {
         self.close_streams(n);
         self.coordinators[n].active_state = None;
         self.drop_calls(host, |_| true);
-        self.wake(host, scale::CLAIM, Timer::Claim);
+        self.set_timer(host, scale::CLAIM_INTERVAL, Timer::Claim);
     }
 
     /// Closes all streams if a coordinator is not sure that it is active, so that workers look for another
     /// one.
     fn close_streams_if_unsure(&mut self, n: usize) {
         if self.coordinators[n].active_state.is_some()
-            && !self.is_fresh(n)
+            && !self.considers_itself_active(n)
             && self.fault != Some(Fault::AcksOutOfOffice)
         {
-            self.seen.count("coordinator not sure that it is active");
+            self.counts.count("coordinator not sure that it is active");
             self.close_streams(n);
         }
     }
@@ -262,14 +268,14 @@ impl World {
         if self.coordinators[n].active_state.is_none() {
             return;
         }
-        self.wake(host, scale::LEASE_CHECK, Timer::LeaseCheck);
+        self.set_timer(host, scale::LEASE_CHECK, Timer::LeaseCheck);
         self.close_streams_if_unsure(n);
         self.expire_workers(n);
         self.finish_takeover(n);
     }
 
     /// The coordinator with the highest epoch among those that are up and active.
-    pub(crate) fn acting(&self) -> Option<usize> {
+    pub(crate) fn newest_active_coordinator(&self) -> Option<usize> {
         let up = |n: &usize| self.machines[self.coordinator_host(*n)].up;
         let all_active = (0..self.coordinators.len()).filter(up);
         let all_active =

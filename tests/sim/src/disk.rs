@@ -7,26 +7,27 @@ use std::rc::Rc;
 
 use multibeam_fixtures::Rng;
 use multibeam_ledger::node::disk::{
-    Base, CompactedSnapshot, DiskContents, HardState, Install, LogEntry, ReadLog, Start, Write,
+    CompactedSnapshot, DiskContents, HardState, LogEntry, LogStart, LogWrite, ReadLog,
+    SnapshotBase, SnapshotInstall,
 };
 
 /// A write to the disk.
 #[derive(Clone, Debug)]
 pub(crate) enum Op {
-    Write(Write),
+    Write(LogWrite),
     Compact(CompactedSnapshot),
     Forget(Vec<u64>),
-    /// A state from another node, with the payloads that were staged for it.
-    Install(Box<Install>, Vec<LogEntry>),
+    /// A snapshot from another node, with the payloads that were staged for it.
+    Install(Box<SnapshotInstall>, Vec<LogEntry>),
 }
 
 /// What the disk holds.
 #[derive(Clone, Debug, Default)]
 struct Content {
-    base: Base,
+    base: SnapshotBase,
     state: Rc<Vec<u8>>,
     hard: HardState,
-    start: Start,
+    start: LogStart,
     log: BTreeMap<u64, LogEntry>,
     kept: BTreeMap<u64, LogEntry>,
 }
@@ -61,7 +62,7 @@ impl ReadLog for Reader {
 // === impl Disk ===
 
 impl Disk {
-    pub(crate) fn founded(recovered: &DiskContents, defects: Defects) -> Self {
+    pub(crate) fn with_contents(recovered: &DiskContents, defects: Defects) -> Self {
         let content = Content {
             base: recovered.base.clone(),
             state: Rc::new(recovered.state.clone()),
@@ -118,9 +119,9 @@ impl Disk {
         }
     }
 
-    /// Simulates a crash: of the writes that were not synced, a random number of the first ones survive.
-    pub(crate) fn crash(&mut self, under_way: Vec<Op>, rng: &mut Rng) -> bool {
-        self.pending.extend(under_way);
+    /// Simulates a crash: a random prefix of the unsynced writes survives. Returns whether any write was lost.
+    pub(crate) fn crash(&mut self, in_flight: Vec<Op>, rng: &mut Rng) -> bool {
+        self.pending.extend(in_flight);
         let survives = rng.below(self.pending.len() + 1);
         let lost = survives < self.pending.len();
         for op in std::mem::take(&mut self.pending).into_iter().take(survives) {
@@ -180,10 +181,10 @@ impl Content {
                 self.base = compact.base.clone();
                 self.state = Rc::new(compact.state.clone());
                 self.start = compact.start;
-                let behind = self.log.split_off(&compact.start.first);
-                let gone = std::mem::replace(&mut self.log, behind);
-                let stays = |(index, _): &(u64, LogEntry)| compact.keep.contains(index);
-                self.kept.extend(gone.into_iter().filter(stays));
+                let tail = self.log.split_off(&compact.start.first);
+                let compacted = std::mem::replace(&mut self.log, tail);
+                let is_kept = |(index, _): &(u64, LogEntry)| compact.keep.contains(index);
+                self.kept.extend(compacted.into_iter().filter(is_kept));
             }
             Op::Forget(indices) => {
                 for index in indices {
@@ -197,7 +198,7 @@ impl Content {
                 self.kept.extend(staged.iter().map(|entry| (entry.index, entry.clone())));
                 let base = install.base.clone();
                 self.hard = install.hard;
-                self.start = Start { first: base.index + 1, before: base.term };
+                self.start = LogStart { first: base.index + 1, before: base.term };
                 self.state = Rc::new(install.state.clone());
                 self.base = base;
             }

@@ -12,9 +12,9 @@ pub enum Fault {
     HardStateNotWritten,
     /// When entries replace others, the later ones stay in the log.
     SuffixKept,
-    /// A state is sent without the payloads that it refers to.
+    /// A snapshot is sent without the payloads that it refers to.
     SnapshotWithoutPayloads,
-    /// A state from another node is acknowledged before it is synced.
+    /// A snapshot from another node is acknowledged before it is synced.
     SnapshotNotSynced,
     /// Decisions of a replaced coordinator are accepted.
     EpochNotChecked,
@@ -59,19 +59,19 @@ pub enum Fault {
     ReportNotAwaited,
     /// A worker obeys a repeated order again.
     OrderTwice,
-    /// Whether a sealed attempt has failed is only taken from its worker's news.
+    /// Whether a sealed attempt has failed is only taken from its worker's events.
     SealByHearsay,
     /// The serial phase begins while other processes still run.
     SerialTooEarly,
     /// A process 1 is started without the list of serial specs that it should skip.
     ShareNotNarrowed,
-    /// The end of a run shows the workers' news, and not what the ledger has.
+    /// The final status of a run comes from the workers' events instead of the ledger.
     ShownByHearsay,
     /// The scheduler does not hear that specs have skipped themselves.
     SkipsNotOffered,
 }
 
-/// All of them.
+/// All faults that can be planted.
 pub const FAULTS: &[Fault] = &[
     Fault::NoSync,
     Fault::HardStateNotWritten,
@@ -107,7 +107,7 @@ pub const FAULTS: &[Fault] = &[
 ];
 
 impl Fault {
-    /// The part of it that is in the ledger.
+    /// The bug to plant in the ledger's core, if this fault is there.
     pub(crate) fn plant(self) -> Option<Plant> {
         match self {
             Self::SealTwice => Some(Plant::SealTwice),

@@ -10,15 +10,15 @@ use multibeam_model::link::{ProcessEvent, ProcessOrder, SessionFact};
 use multibeam_model::record::RunRecord;
 use multibeam_model::{Epoch, Moment, ProcessId, SessionId, TargetId, WorkerId};
 
-/// One message on its way.
+/// A message in flight.
 #[derive(Clone, Debug)]
 pub(crate) enum Packet {
     /// From node to node.
     Raft(Bytes),
     /// A call to the ledger. The number of the attempt identifies late answers.
-    Ask { call: u64, attempt: u32, ask: Rc<LedgerRequest> },
-    /// Its answer.
-    Answer { call: u64, attempt: u32, told: LedgerResponse },
+    Request { call: u64, attempt: u32, request: Rc<LedgerRequest> },
+    /// The ledger's response to a call.
+    Response { call: u64, attempt: u32, response: LedgerResponse },
     /// A worker opens a stream to a coordinator.
     Connect { stream: u64, hello: Hello },
     /// A message in a stream.
@@ -71,7 +71,7 @@ pub(crate) struct Frame {
 /// The content of a message, for both directions.
 #[derive(Clone, Debug)]
 pub(crate) enum Body {
-    News(WorkerUpdate),
+    Update(WorkerUpdate),
     Order(Order),
 }
 
@@ -88,7 +88,7 @@ pub(crate) enum WorkerUpdate {
     },
     Process {
         process: ProcessId,
-        news: ProcessEvent,
+        event: ProcessEvent,
     },
     ClusterReady {
         ready: bool,

@@ -13,19 +13,19 @@ pub(crate) struct Net {
     next: u64,
     blocked: Vec<(Host, Host)>,
     /// The longest that a message takes, in microseconds.
-    pub(crate) slowest: u64,
+    pub(crate) max_latency: u64,
     /// How many of 1,000 messages are lost, and how many are duplicated.
     pub(crate) loss: u64,
-    pub(crate) double: u64,
+    pub(crate) duplication: u64,
 }
 
 /// The shortest time that a message takes, in microseconds.
-pub(crate) const FASTEST: u64 = 300;
+pub(crate) const MIN_LATENCY: u64 = 300;
 
 impl Net {
     pub(crate) fn new(setting: &Setting) -> Self {
-        let Setting { slowest, loss, double, .. } = *setting;
-        Self { slowest, loss, double, ..Self::default() }
+        let Setting { max_latency: slowest, loss, duplication: double, .. } = *setting;
+        Self { max_latency: slowest, loss, duplication: double, ..Self::default() }
     }
 
     pub(crate) fn reaches(&self, from: Host, to: Host) -> bool {
@@ -35,21 +35,21 @@ impl Net {
     pub(crate) fn cut(&mut self, links: Vec<(Host, Host)>) -> u64 {
         self.next += 1;
         self.partitions.insert(self.next, links);
-        self.count();
+        self.update_blocked();
         self.next
     }
 
-    pub(crate) fn mend(&mut self, partition: u64) {
+    pub(crate) fn heal(&mut self, partition: u64) {
         self.partitions.remove(&partition);
-        self.count();
+        self.update_blocked();
     }
 
-    pub(crate) fn mend_all(&mut self) {
+    pub(crate) fn heal_all(&mut self) {
         self.partitions.clear();
-        self.count();
+        self.update_blocked();
     }
 
-    fn count(&mut self) {
+    fn update_blocked(&mut self) {
         self.blocked = self.partitions.values().flatten().copied().collect();
     }
 }

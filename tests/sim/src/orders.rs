@@ -1,4 +1,4 @@
-//! Orders for suite processes.
+//! Applies a coordinator's orders to simulated suite processes.
 
 use multibeam_model::link::{ProcessEvent, ProcessOrder, StopMode};
 use multibeam_model::outcome::ProcessEnd;
@@ -10,10 +10,10 @@ use crate::world::{Host, World};
 impl World {
     pub(crate) fn order_suite(&mut self, host: Host, process: ProcessId, order: ProcessOrder) {
         match &order {
-            ProcessOrder::HandOut { attempt } => self.rules.handed(*attempt, process),
+            ProcessOrder::HandOut { attempt } => self.rules.check_assigned(*attempt, process),
             ProcessOrder::SerialPhase { attempts } => {
                 for attempt in attempts {
-                    self.rules.handed(*attempt, process);
+                    self.rules.check_assigned(*attempt, process);
                 }
             }
             _ => {}
@@ -23,47 +23,49 @@ impl World {
             return;
         }
         match &order {
-            ProcessOrder::Stop(how) => return self.stop_suite(host, process, *how),
+            ProcessOrder::Stop(mode) => return self.stop_suite(host, process, *mode),
             ProcessOrder::HandOut { attempt } if suite.orders.is_interrupted() => {
-                return self.tell(host, process, ProcessEvent::NotRun { attempt: *attempt });
+                return self.send_event(host, process, ProcessEvent::NotRun { attempt: *attempt });
             }
             ProcessOrder::SerialPhase { attempts } if suite.orders.stop.is_none() => {
-                let given: Vec<GroupId> = attempts.iter().map(|attempt| attempt.group).collect();
+                let assigned: Vec<GroupId> = attempts.iter().map(|attempt| attempt.group).collect();
                 let (target, share) = suite.share.clone();
-                for group in share.into_iter().filter(|group| !given.contains(group)) {
-                    self.rules.runs_unasked(process, target, group);
+                for group in share.into_iter().filter(|group| !assigned.contains(group)) {
+                    self.rules.record_unassigned_group(process, target, group);
                 }
             }
             _ => {}
         }
         let Some(suite) = self.suite_mut(host, process) else { return };
-        if let Some(news) = suite.orders.take(order) {
-            self.seen.count("group taken back");
-            self.tell(host, process, news);
+        if let Some(event) = suite.orders.apply(order) {
+            self.counts.count("group taken back");
+            self.send_event(host, process, event);
         } else if suite.stage == Stage::Idle {
-            self.go_on(host, process);
+            self.advance_process(host, process);
         }
     }
 
-    fn stop_suite(&mut self, host: Host, process: ProcessId, how: StopMode) {
+    fn stop_suite(&mut self, host: Host, process: ProcessId, mode: StopMode) {
         let Some(suite) = self.suite_mut(host, process) else { return };
-        suite.orders.take(ProcessOrder::Stop(how));
+        suite.orders.apply(ProcessOrder::Stop(mode));
         let stage = suite.stage;
-        match how {
+        match mode {
             // It is held at the end of its group, and then skips the rest.
-            StopMode::Recall => return self.seen.count("process 1 recalled"),
+            StopMode::Recall => return self.counts.count("process 1 recalled"),
             StopMode::Kill => return self.kill(host, process, ProcessEnd::Signal(9), 60),
             StopMode::Interrupt | StopMode::Hung => {}
         }
         if let Some(attempt) = suite.orders.queued.take() {
-            self.tell(host, process, ProcessEvent::NotRun { attempt });
+            self.send_event(host, process, ProcessEvent::NotRun { attempt });
         }
         match stage {
             Stage::Running { attempt, ordinal } => {
-                let time = self.some_ms(1, 1_500);
+                let time = self.random_ms(1, 1_500);
                 self.step_after(host, process, Stage::Running { attempt, ordinal }, time);
             }
-            Stage::Idle | Stage::Held | Stage::WaitingForFact => self.go_on(host, process),
+            Stage::Idle | Stage::Held | Stage::WaitingForFact => {
+                self.advance_process(host, process)
+            }
             _ => {}
         }
     }

@@ -1,7 +1,7 @@
 //! The invariants, which must hold under any fault. [`Rules`] follows the log as the nodes apply it, keeps its own
 //! state, and tracks what every suite process is doing.
 
-mod ends;
+mod final_checks;
 pub(crate) mod log;
 mod runs;
 
@@ -39,9 +39,9 @@ pub(crate) struct Rules {
     /// The content of each report, by attempt and ordinal.
     shipped: BTreeMap<(AttemptId, u32), Vec<u8>>,
     running: BTreeMap<(Host, ProcessId), ProcessActivity>,
-    begun: BTreeSet<AttemptId>,
+    started: BTreeSet<AttemptId>,
     pub(crate) takeovers: u32,
-    attempts: u32,
+    max_attempts: u32,
 }
 
 /// What a suite process is doing at the moment.
@@ -77,7 +77,7 @@ impl Rules {
     pub(crate) fn new(setting: &Setting) -> Self {
         Self {
             broken: None,
-            state: Ledger::founded(members(setting.nodes)),
+            state: Ledger::with_founding_members(members(setting.nodes)),
             log: Vec::new(),
             hashes: BTreeMap::new(),
             proposed: BTreeSet::new(),
@@ -87,19 +87,19 @@ impl Rules {
             leaders: BTreeMap::new(),
             shipped: BTreeMap::new(),
             running: BTreeMap::new(),
-            begun: BTreeSet::new(),
+            started: BTreeSet::new(),
             takeovers: 0,
-            attempts: setting.shape.limits.attempts,
+            max_attempts: setting.shape.limits.attempts,
         }
     }
 
-    /// Records a broken rule. Only the first one is kept, because it says the most.
-    pub(crate) fn breaks(&mut self, why: String) {
-        self.broken.get_or_insert(why);
+    /// Records a broken rule. Only the first one is kept, because it is the most informative.
+    pub(crate) fn record_violation(&mut self, violation: String) {
+        self.broken.get_or_insert(violation);
     }
 
     /// The last index that any node is known to have applied.
-    pub(crate) fn known(&self) -> u64 {
+    pub(crate) fn last_applied(&self) -> u64 {
         FOUNDING_INDEX + self.log.len() as u64
     }
 }

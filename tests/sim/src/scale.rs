@@ -11,33 +11,33 @@ const fn ms(ms: u64) -> Duration {
 
 /// The interval of a node's election clock.
 pub(crate) const TICK: Duration = ms(200);
-/// How many ticks without a leader lead to an election, from and to.
-pub(crate) const ELECTION: (u64, u64) = (6, 12);
+/// The range of election timeouts, in ticks.
+pub(crate) const ELECTION_TICKS: (u64, u64) = (6, 12);
 /// The number of ticks between a leader's heartbeats.
 pub(crate) const HEARTBEAT_TICKS: u32 = 2;
 /// How long the active coordinator may be silent before another one is admitted.
-pub(crate) const SILENCE: Duration = ms(7_500);
-/// The interval between two signs of life of the active coordinator.
-pub(crate) const ATTEND: Duration = ms(1_500);
-/// How long a coordinator considers itself active after it sent its last answered sign of life. This is
-/// shorter than the silence, because clocks run at different speeds.
-pub(crate) const CONFIRMED: Duration = ms(6_000);
+pub(crate) const COORDINATOR_TIMEOUT: Duration = ms(7_500);
+/// The interval between heartbeats of the active coordinator.
+pub(crate) const COORDINATOR_HEARTBEAT: Duration = ms(1_500);
+/// How long a coordinator considers itself active after sending its last acknowledged heartbeat. This is shorter than
+/// [`COORDINATOR_TIMEOUT`], because clocks run at different speeds.
+pub(crate) const COORDINATOR_LEASE: Duration = ms(6_000);
 /// The interval between two attempts of a standby to become active.
-pub(crate) const CLAIM: Duration = ms(1_200);
+pub(crate) const CLAIM_INTERVAL: Duration = ms(1_200);
 /// How often the coordinator looks for silent workers.
 pub(crate) const LEASE_CHECK: Duration = ms(500);
 /// How long a call waits for its answer before the next endpoint is asked.
-pub(crate) const CALL: Duration = ms(1_500);
+pub(crate) const CALL_TIMEOUT: Duration = ms(1_500);
 /// How long a worker waits for a welcome or an acknowledgement before it tries another coordinator.
-pub(crate) const STREAM: Duration = ms(3_500);
-/// How many heartbeats in a row may find a worker with a coordinator that serves nobody: as many as there are in
-/// [`STREAM`], and some for messages that were on their way. A lease has more of them.
-pub(crate) const UNSERVED: u32 = 9;
+pub(crate) const STREAM_TIMEOUT: Duration = ms(3_500);
+/// For how many consecutive heartbeats a worker may stay with a coordinator that is not serving: those within
+/// [`STREAM_TIMEOUT`], plus some for messages in flight. A lease lasts longer.
+pub(crate) const MAX_UNSERVED_HEARTBEATS: u32 = 9;
 /// How long a run may take after all faults were repaired.
-pub(crate) const BOUND: Duration = ms(1_200_000);
+pub(crate) const RUN_TIMEOUT: Duration = ms(1_200_000);
 
 /// How long the nodes may take after the run until all have the same data.
-pub(crate) const AFTERWARDS: Duration = ms(8_000);
+pub(crate) const CONVERGENCE_TIME: Duration = ms(8_000);
 
 /// The run's limits.
 pub(crate) fn limits(cleanup: bool) -> Limits {

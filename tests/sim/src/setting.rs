@@ -7,7 +7,7 @@ use multibeam_fixtures::Rng;
 use multibeam_ledger::merge::PlannedGroup;
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 use multibeam_model::{ClusterId, GroupId, SpecIndex, TargetId};
-use multibeam_sched::{RunShape, TargetShape};
+use multibeam_sched::{SchedulerConfig, SchedulerTarget};
 
 use crate::scale;
 
@@ -32,9 +32,9 @@ pub(crate) enum ClusterDefect {
 #[derive(Clone, Debug)]
 pub(crate) struct SimGroup {
     pub(crate) plan: GroupPlan,
-    pub(crate) nature: GroupBehavior,
+    pub(crate) behavior: GroupBehavior,
     /// How long each of its specs runs.
-    pub(crate) spec: Duration,
+    pub(crate) spec_duration: Duration,
 }
 
 /// The cluster and process count of a worker.
@@ -55,29 +55,29 @@ pub(crate) struct Setting {
     /// Whether a new coordinator adopts what runs, as in production. Otherwise it waits until nothing can be
     /// alive, and resumes the run.
     pub(crate) adopts: bool,
-    pub(crate) seats: Vec<WorkerPlacement>,
-    pub(crate) shape: RunShape,
-    /// After how much routine news the schedulers do a full pass; `None` to let the size of the run decide.
-    pub(crate) seldom: Option<usize>,
+    pub(crate) worker_placements: Vec<WorkerPlacement>,
+    pub(crate) shape: SchedulerConfig,
+    /// After how many routine events the schedulers do a full pass; `None` to let the size of the run decide.
+    pub(crate) full_pass_every: Option<usize>,
     pub(crate) groups: BTreeMap<TargetId, BTreeMap<GroupId, SimGroup>>,
-    /// In a world with a sick cluster, some specs also skip themselves on the others.
-    pub(crate) sickness: Option<ClusterDefect>,
-    /// Whether the aggregators are too old for offers.
+    /// The defect of cluster 0. If it has one, some specs also skip themselves on the other clusters.
+    pub(crate) cluster_defect: Option<ClusterDefect>,
+    /// Whether the aggregators are too old to retry skipped specs on other clusters.
     pub(crate) has_old_ledger: bool,
     /// How much clocks gain or lose at most, in microseconds per second.
     pub(crate) drift: u64,
     /// The longest time that a message takes, in microseconds.
-    pub(crate) slowest: u64,
+    pub(crate) max_latency: u64,
     pub(crate) loss: u64,
-    pub(crate) double: u64,
+    pub(crate) duplication: u64,
     /// The longest time that a sync takes, in microseconds.
     pub(crate) sync: u64,
     /// How many of 1,000 specs kill their process.
     pub(crate) spec_death: u64,
     /// When the last fault is repaired.
-    pub(crate) heal: Duration,
+    pub(crate) heal_after: Duration,
     /// How many faults there are.
-    pub(crate) troubles: u64,
+    pub(crate) fault_count: u64,
     pub(crate) compact_every: u64,
     pub(crate) trailing: u64,
 }
@@ -86,7 +86,7 @@ impl Setting {
     pub(crate) fn random(rng: &mut Rng, seed: u64) -> Self {
         let clusters = [1, 1, 2, 2, 3][rng.below(5)];
         let targets = if rng.chance(25) { 2 } else { 1 };
-        let mut shape = RunShape {
+        let mut shape = SchedulerConfig {
             targets: Vec::new(),
             clusters: (0..clusters).map(|c| format!("c{c}")).collect(),
             limits: scale::limits(rng.chance(50)),
@@ -100,28 +100,28 @@ impl Setting {
             if serves.is_empty() {
                 serves.push(ClusterId(0));
             }
-            shape.targets.push(TargetShape { name: format!("t{t}"), clusters: serves });
+            shape.targets.push(SchedulerTarget { name: format!("t{t}"), clusters: serves });
             groups.insert(TargetId(t), random_groups(rng));
         }
-        let mut seats = Vec::new();
+        let mut worker_placements = Vec::new();
         for cluster in 0..clusters {
             for _ in 0..rng.range(1, 2) {
                 let slots = u32::try_from(rng.range(1, 3)).unwrap_or(1);
-                seats.push(WorkerPlacement { cluster, slots });
+                worker_placements.push(WorkerPlacement { cluster, slots });
             }
         }
-        let rough = rng.chance(40);
+        let is_lossy = rng.chance(40);
         Self {
             seed,
             nodes: if rng.chance(30) { 5 } else { 3 },
             coordinators: if rng.chance(30) { 3 } else { 2 },
-            seats,
+            worker_placements,
             shape,
-            // These five are not random, so that the rest of what a seed means does not change.
+            // These five do not use `rng`, so that they do not change a seed's other values.
             one_address: seed.is_multiple_of(4),
             adopts: seed.is_multiple_of(4),
-            seldom: (seed % 2 == 1).then_some(seed as usize / 2 % 12),
-            sickness: [
+            full_pass_every: (seed % 2 == 1).then_some(seed as usize / 2 % 12),
+            cluster_defect: [
                 None,
                 Some(ClusterDefect::Skips),
                 None,
@@ -132,13 +132,13 @@ impl Setting {
             has_old_ledger: seed % 13 == 12,
             groups,
             drift: if rng.chance(60) { 45_000 } else { 100 },
-            slowest: [3_000, 20_000, 150_000][rng.below(3)],
-            loss: if rough { rng.range(1, 30) } else { 0 },
-            double: if rough { rng.range(1, 30) } else { 0 },
+            max_latency: [3_000, 20_000, 150_000][rng.below(3)],
+            loss: if is_lossy { rng.range(1, 30) } else { 0 },
+            duplication: if is_lossy { rng.range(1, 30) } else { 0 },
             sync: [2_000, 10_000, 60_000][rng.below(3)],
             spec_death: if rng.chance(30) { rng.range(1, 40) } else { 0 },
-            heal: Duration::from_secs(rng.range(20, 90)),
-            troubles: rng.range(0, 8),
+            heal_after: Duration::from_secs(rng.range(20, 90)),
+            fault_count: rng.range(0, 8),
             compact_every: [8, 12, 30, 200][rng.below(4)],
             trailing: [2, 4, 12][rng.below(3)],
         }
@@ -146,23 +146,23 @@ impl Setting {
 
     /// Whether nothing goes wrong in this world, except that coordinators hang.
     pub(crate) fn is_calm(&self) -> bool {
-        self.one_address && self.troubles == 0
+        self.one_address && self.fault_count == 0
     }
 
     /// Whether a worker is cut off from the coordinators, perhaps for longer than skips wait for it.
-    pub(crate) fn has_cut(&self) -> bool {
+    pub(crate) fn isolates_a_worker(&self) -> bool {
         self.seed % 4 == 1
     }
 
-    /// What is wrong with a cluster.
-    pub(crate) fn sickness_of(&self, cluster: ClusterId) -> Option<ClusterDefect> {
-        self.sickness.filter(|_| cluster == ClusterId(0))
+    /// The defect of a cluster, if it has one.
+    pub(crate) fn defect_of(&self, cluster: ClusterId) -> Option<ClusterDefect> {
+        self.cluster_defect.filter(|_| cluster == ClusterId(0))
     }
 
     /// Whether a spec skips itself on a cluster: some do everywhere, and some on one.
     pub(crate) fn skips(&self, spec: SpecIndex, cluster: ClusterId) -> bool {
-        self.sickness_of(cluster) == Some(ClusterDefect::Skips)
-            || self.sickness.is_some() && [3, cluster.0].contains(&(spec.0 % 7))
+        self.defect_of(cluster) == Some(ClusterDefect::Skips)
+            || self.cluster_defect.is_some() && [3, cluster.0].contains(&(spec.0 % 7))
     }
 
     /// The plan of a target, as discovery would find it.
@@ -196,24 +196,24 @@ fn random_groups(rng: &mut Rng) -> BTreeMap<GroupId, SimGroup> {
     let mut groups = BTreeMap::new();
     let longest = [1_500, 5_000, 12_000, 24_000][rng.below(4)];
     for n in 0..parallel + serial {
-        let nature = match rng.range(0, 99) {
+        let behavior = match rng.range(0, 99) {
             0..2 => GroupBehavior::Poison,
             2..10 => GroupBehavior::Fail,
             _ => GroupBehavior::Pass,
         };
         let reports = u32::try_from(rng.range(1, 3)).unwrap_or(1);
-        let spec = Duration::from_millis(rng.range(50, longest));
+        let spec_duration = Duration::from_millis(rng.range(50, longest));
         let plan = GroupPlan {
             id: GroupId(n),
             serial: n >= parallel,
             reports,
-            expected: spec * reports,
+            expected: spec_duration * reports,
             twin: None,
             avoid_first: false,
             limit: None,
             tag_limits: Vec::new(),
         };
-        groups.insert(plan.id, SimGroup { plan, nature, spec });
+        groups.insert(plan.id, SimGroup { plan, behavior, spec_duration });
     }
     groups
 }

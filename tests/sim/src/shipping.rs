@@ -14,7 +14,7 @@ use crate::suite::Stage;
 use crate::trouble::FaultEvent;
 use crate::world::{Host, World, note};
 
-/// Something that is on its way to the ledger.
+/// A report, suite node, or session fact that the ledger has not acknowledged yet.
 #[derive(Clone, Debug)]
 pub(crate) struct InFlightShipment {
     number: u64,
@@ -38,14 +38,14 @@ struct InFlightReport {
     /// Whether a spec of the group has failed so far.
     failed: bool,
     /// Whether the process continued meanwhile.
-    went_on: bool,
+    continued: bool,
 }
 
 impl World {
-    fn ship(&mut self, host: Host, process: ProcessId, what: Shipment, change: Change) {
-        let number = self.number();
+    fn ship(&mut self, host: Host, process: ProcessId, shipment: Shipment, change: Change) {
+        let number = self.next_id();
         let Some(suite) = self.suite_mut(host, process) else { return };
-        suite.shipping = Some(InFlightShipment { number, shipment: what });
+        suite.shipping = Some(InFlightShipment { number, shipment });
         let command = Command::Run { run: run_id(), change };
         self.call(host, Purpose::Ship { process, number }, LedgerRequest::Propose(vec![command]));
     }
@@ -53,7 +53,7 @@ impl World {
     pub(crate) fn drop_shipping(&mut self, host: Host, process: ProcessId) {
         self.drop_calls(
             host,
-            |purpose| matches!(purpose, Purpose::Ship { process: of, .. } if *of == process),
+            |purpose| matches!(purpose, Purpose::Ship { process: sender, .. } if *sender == process),
         );
     }
 
@@ -77,10 +77,10 @@ impl World {
             let before = shipping.shipment.clone();
             if !unawaited {
                 suite.next_report = Some((attempt, ordinal));
-                return self.seen.count("report waited for an earlier one");
+                return self.counts.count("report waited for an earlier one");
             }
             if let Shipment::Report(sent) = before {
-                self.rules.durable(sent.attempt, sent.ordinal);
+                self.rules.check_durable(sent.attempt, sent.ordinal);
             }
         }
         let suite = &self.suites[&(host, process)];
@@ -89,15 +89,15 @@ impl World {
         let cluster = suite.cluster;
         if stopped && self.rng.chance(30) {
             // The suite has skipped it.
-            self.rules.ends(host, process);
-            self.tell(host, process, ProcessEvent::NotRun { attempt });
-            return self.go_on(host, process);
+            self.rules.end_activity(host, process);
+            self.send_event(host, process, ProcessEvent::NotRun { attempt });
+            return self.advance_process(host, process);
         }
         let lost = self.unready[cluster.0 as usize] && !stopped;
         let state = if lost { SpecState::Failed } else { state };
-        let mut payload = format!("{attempt} {ordinal} {}", self.numbers).into_bytes();
+        let mut payload = format!("{attempt} {ordinal} {}", self.last_id).into_bytes();
         payload.resize(40 + payload.len() % 7, b'.');
-        self.rules.ships(attempt, ordinal, &payload);
+        self.rules.check_shipped_report(attempt, ordinal, &payload);
         let report = Report {
             attempt,
             ordinal,
@@ -110,15 +110,16 @@ impl World {
         let failed = state.is_failure();
         let Some(suite) = self.suite_mut(host, process) else { return };
         suite.failed |= failed;
-        let went_on = !failed;
-        let sent = InFlightReport { attempt, ordinal, state, lost, failed: suite.failed, went_on };
+        let continued = !failed;
+        let sent =
+            InFlightReport { attempt, ordinal, state, lost, failed: suite.failed, continued };
         self.ship(host, process, Shipment::Report(sent), Change::Report(report));
-        if went_on {
+        if continued {
             self.after_report(host, process, attempt, ordinal);
         }
     }
 
-    pub(crate) fn shipped(
+    pub(crate) fn on_shipped(
         &mut self,
         host: Host,
         process: ProcessId,
@@ -136,36 +137,40 @@ impl World {
                 let session = process.session;
                 let node = "SynchronizedBeforeSuite".to_owned();
                 let (state, message) = (SpecState::Passed, String::new());
-                self.tell(host, process, ProcessEvent::SuiteNodeDone { node, state, message });
+                self.send_event(
+                    host,
+                    process,
+                    ProcessEvent::SuiteNodeDone { node, state, message },
+                );
                 self.ship(host, process, Shipment::Fact, Change::Fact { session, fact });
                 return;
             }
             Shipment::Fact => {
                 let fact = Self::passed_fact();
-                self.tell(host, process, ProcessEvent::Fact(fact.clone()));
-                self.tell_unheard(host, process);
+                self.send_event(host, process, ProcessEvent::Fact(fact.clone()));
+                self.send_held_events(host, process);
                 self.learn_fact(host, process.session, &fact);
-                self.go_on(host, process);
+                self.advance_process(host, process);
             }
             Shipment::Report(sent) => self.report_shipped(host, process, sent, reply),
         }
         self.ship_next(host, process);
         let ended = self.suite_mut(host, process).and_then(|suite| suite.ended);
-        let under_way = self.suite_mut(host, process).is_some_and(|suite| suite.shipping.is_some());
-        if under_way {
+        let in_flight = self.suite_mut(host, process).is_some_and(|suite| suite.shipping.is_some());
+        if in_flight {
             return;
         }
         if let Some((end, complete)) = ended {
-            self.seen.count("shipped after the end of its process");
-            self.tell_end(host, process, end, complete);
+            self.counts.count("shipped after the end of its process");
+            self.report_exit(host, process, end, complete);
         }
     }
 
-    /// Sends the news that had to wait.
-    fn tell_unheard(&mut self, host: Host, process: ProcessId) {
+    /// Sends the events that were held during a shipment.
+    fn send_held_events(&mut self, host: Host, process: ProcessId) {
         let Some(suite) = self.suite_mut(host, process) else { return };
-        for news in std::mem::take(&mut suite.unheard) {
-            self.tell(host, process, news);
+        for event in std::mem::take(&mut suite.held_events) {
+            self.send_event(host, process, event);
         }
     }
 
@@ -184,12 +189,12 @@ impl World {
         sent: InFlightReport,
         reply: Option<&Reply>,
     ) {
-        let InFlightReport { attempt, ordinal, state, lost, failed, went_on } = sent;
-        self.rules.durable(attempt, ordinal);
+        let InFlightReport { attempt, ordinal, state, lost, failed, continued } = sent;
+        self.rules.check_durable(attempt, ordinal);
         note!(self, "{process} on {}: report {ordinal} of {attempt}: {reply:?}", self.name(host));
         let Some(suite) = self.suite_mut(host, process) else { return };
         let cluster = suite.cluster;
-        let news = if lost {
+        let event = if lost {
             let cause = self.cluster_lost(cluster);
             ProcessEvent::Lost { attempt, cause }
         } else {
@@ -197,44 +202,46 @@ impl World {
             let message = String::new();
             ProcessEvent::SpecDone { attempt, spec, state, run_time_us: 1, message }
         };
-        self.tell(host, process, news);
+        self.send_event(host, process, event);
         match reply {
             Some(Reply::Sealed) => {
-                self.rules.acknowledged(attempt);
-                self.tell(host, process, ProcessEvent::Sealed { attempt, failed });
+                self.rules.check_acknowledged_seal(attempt);
+                self.send_event(host, process, ProcessEvent::Sealed { attempt, failed });
                 if failed {
-                    self.die_with_news(host);
+                    self.maybe_kill_worker(host);
                 }
             }
-            Some(Reply::Refused(Refusal::AttemptLost)) => self.seen.count("report after the loss"),
+            Some(Reply::Refused(Refusal::AttemptLost)) => {
+                self.counts.count("report after the loss")
+            }
             Some(Reply::Done | Reply::Duplicate) => {}
-            other => self
-                .rules
-                .breaks(format!("the reply to report {ordinal} of {attempt} is {other:?}")),
+            other => self.rules.record_violation(format!(
+                "the reply to report {ordinal} of {attempt} is {other:?}"
+            )),
         }
-        self.tell_unheard(host, process);
-        if went_on {
-            self.seen.count("continued before its report was durable");
+        self.send_held_events(host, process);
+        if continued {
+            self.counts.count("continued before its report was durable");
             return;
         }
         if lost {
-            self.seen.count("spec lost because of its cluster");
-            self.rules.ends(host, process);
+            self.counts.count("spec lost because of its cluster");
+            self.rules.end_activity(host, process);
             if self.unready[cluster.0 as usize] {
-                return self.rest(host, process, Stage::Held);
+                return self.wait_in_stage(host, process, Stage::Held);
             }
-            return self.go_on(host, process);
+            return self.advance_process(host, process);
         }
         self.after_report(host, process, attempt, ordinal);
     }
 
-    /// Sometimes lets a worker die at a bad moment: when it has news that nobody else knows.
-    fn die_with_news(&mut self, host: Host) {
+    /// Sometimes kills a worker at a bad moment: before its coordinator has received its latest events.
+    fn maybe_kill_worker(&mut self, host: Host) {
         if !self.healed && self.rng.chance(8) {
             let n = host - self.worker_host(0);
-            let trouble = |trouble| crate::world::Event::Trouble(trouble);
+            let trouble = |trouble| crate::world::Event::Fault(trouble);
             self.at(std::time::Duration::ZERO, trouble(FaultEvent::KillWorker(n)));
-            let back = self.some_ms(500, 20_000);
+            let back = self.random_ms(500, 20_000);
             self.at(back, trouble(FaultEvent::StartWorker(n)));
         }
     }
@@ -242,13 +249,13 @@ impl World {
     /// The process continues with the next spec of its group, or asks for another group.
     fn after_report(&mut self, host: Host, process: ProcessId, attempt: AttemptId, ordinal: u32) {
         if ordinal + 1 == self.reports(attempt) {
-            return self.go_on(host, process);
+            return self.advance_process(host, process);
         }
         if self.suites.get(&(host, process)).is_some_and(|suite| suite.orders.is_interrupted()) {
-            self.rules.ends(host, process);
-            self.tell(host, process, ProcessEvent::NotRun { attempt });
-            return self.go_on(host, process);
+            self.rules.end_activity(host, process);
+            self.send_event(host, process, ProcessEvent::NotRun { attempt });
+            return self.advance_process(host, process);
         }
-        self.begin_spec(host, process, attempt, ordinal + 1);
+        self.start_spec(host, process, attempt, ordinal + 1);
     }
 }

@@ -6,7 +6,7 @@ use multibeam_model::Moment;
 use crate::message::{Frame, Packet};
 use crate::world::{Event, Host, Timer, World};
 
-/// A stream.
+/// A stream between a worker and a coordinator.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stream {
     pub(crate) worker: Host,
@@ -21,7 +21,7 @@ pub(crate) struct Stream {
 
 impl World {
     pub(crate) fn open_stream(&mut self, worker: Host, coordinator: Host) -> u64 {
-        let id = self.number();
+        let id = self.next_id();
         let stream = Stream {
             worker,
             coordinator,
@@ -36,10 +36,10 @@ impl World {
 
     /// Sends a message in a stream.
     pub(crate) fn send_frame(&mut self, from: Host, id: u64, frame: Frame) {
-        self.send_within(from, id, Packet::Frame { stream: id, frame });
+        self.send_on_stream(from, id, Packet::Frame { stream: id, frame });
     }
 
-    pub(crate) fn send_within(&mut self, from: Host, id: u64, packet: Packet) {
+    pub(crate) fn send_on_stream(&mut self, from: Host, id: u64, packet: Packet) {
         let Some(stream) = self.streams.get(&id).copied().filter(|stream| !stream.broken) else {
             return;
         };
@@ -57,7 +57,7 @@ impl World {
         self.at(after, Event::Arrival { from, to, packet });
     }
 
-    /// Breaks all streams at once, so that everybody notices.
+    /// Breaks all streams at once. Both sides notice quickly.
     pub(crate) fn reset_streams(&mut self) {
         for id in self.streams.keys().copied().collect::<Vec<_>>() {
             self.break_within(id, 60);
@@ -69,24 +69,28 @@ impl World {
         self.break_within(id, 3_000);
     }
 
-    fn break_within(&mut self, id: u64, most: u64) {
+    fn break_within(&mut self, id: u64, max_ms: u64) {
         let Some(stream) = self.streams.get_mut(&id) else { return };
         stream.disconnected = true;
         if std::mem::replace(&mut stream.broken, true) {
             return;
         }
         let (worker, coordinator) = (stream.worker, stream.coordinator);
-        self.seen.count("stream broken");
+        self.counts.count("stream broken");
         for host in [worker, coordinator] {
-            let after = self.some_ms(5, most);
-            self.wake(host, after, Timer::Broken { stream: id });
+            let after = self.random_ms(5, max_ms);
+            self.set_timer(host, after, Timer::Broken { stream: id });
         }
     }
 
     pub(crate) fn break_streams_of(&mut self, host: Host) {
-        let of = |stream: &Stream| stream.worker == host || stream.coordinator == host;
-        let ids: Vec<u64> =
-            self.streams.iter().filter(|(_, stream)| of(stream)).map(|(id, _)| *id).collect();
+        let involves_host = |stream: &Stream| stream.worker == host || stream.coordinator == host;
+        let ids: Vec<u64> = self
+            .streams
+            .iter()
+            .filter(|(_, stream)| involves_host(stream))
+            .map(|(id, _)| *id)
+            .collect();
         for id in ids {
             self.break_stream(id);
             self.streams.remove(&id);
@@ -94,18 +98,18 @@ impl World {
     }
 
     /// Whether a message that is on its way will still arrive.
-    pub(crate) fn stream_holds(&mut self, from: Host, to: Host, id: u64) -> bool {
-        let holds = self.streams.get(&id).is_some_and(|stream| !stream.broken);
-        if holds && !self.net.reaches(from, to) {
+    pub(crate) fn stream_delivers(&mut self, from: Host, to: Host, id: u64) -> bool {
+        let is_intact = self.streams.get(&id).is_some_and(|stream| !stream.broken);
+        if is_intact && !self.net.reaches(from, to) {
             self.break_stream(id);
             return false;
         }
-        holds
+        is_intact
     }
 
     /// Closes a stream from one side.
     pub(crate) fn close_stream(&mut self, from: Host, id: u64, refused: bool) {
-        self.send_within(from, id, Packet::Close { stream: id, refused });
+        self.send_on_stream(from, id, Packet::Close { stream: id, refused });
         if let Some(stream) = self.streams.get_mut(&id) {
             stream.broken = true;
         }
@@ -124,7 +128,7 @@ impl World {
     pub(crate) fn frame_arrives(&mut self, to: Host, id: u64, frame: Frame) {
         let Some(stream) = self.streams.get(&id).copied() else { return };
         let from = if to == stream.worker { stream.coordinator } else { stream.worker };
-        if self.stream_holds(from, to, id) {
+        if self.stream_delivers(from, to, id) {
             self.read_frame(to, id, frame);
         }
     }
@@ -134,7 +138,7 @@ impl World {
         if to == stream.worker {
             self.order_arrives(to, id, frame);
         } else {
-            self.news_arrive(to, id, frame);
+            self.on_worker_frame(to, id, frame);
         }
     }
 }

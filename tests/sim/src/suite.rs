@@ -1,8 +1,8 @@
-//! A suite process, and the driver of its worker, as far as Ginkgo's protocol allows.
+//! Simulates a suite process and its driver in the worker, following Ginkgo's protocol.
 
 use std::time::Duration;
 
-use multibeam_forecast::{Next, Orders};
+use multibeam_forecast::{PendingOrders, ProcessAction};
 use multibeam_model::link::{ProcessEvent, SessionFact, StartProcess};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{
@@ -40,21 +40,21 @@ pub(crate) struct Suite {
     pub(crate) cluster: ClusterId,
     pub(crate) stage: Stage,
     generation: u64,
-    pub(crate) orders: Orders,
+    pub(crate) orders: PendingOrders,
     /// For process 1: the target, and the serial groups that its filters select, which may differ from those
     /// that are assigned to it.
     pub(crate) share: (TargetId, Vec<GroupId>),
     /// Whether a spec of the running group has failed.
     pub(crate) failed: bool,
-    /// What is being sent to the ledger.
+    /// The shipment that the ledger has not acknowledged yet.
     pub(crate) shipping: Option<crate::shipping::InFlightShipment>,
-    /// A report that waits until that is done.
+    /// A report that waits until `shipping` is acknowledged.
     pub(crate) next_report: Option<(AttemptId, u32)>,
-    /// Updates that wait until that is in the ledger.
-    pub(crate) unheard: Vec<ProcessEvent>,
-    /// Whether it is gone and its worker does not know yet.
+    /// Events that wait until `shipping` is acknowledged.
+    pub(crate) held_events: Vec<ProcessEvent>,
+    /// Whether the process has exited, which its worker may not know yet.
     pub(crate) dead: bool,
-    /// Set if it is gone, but its last report is still on its way.
+    /// Set if the process has exited, but its last report is still in flight.
     pub(crate) ended: Option<(ProcessEnd, bool)>,
 }
 
@@ -69,13 +69,13 @@ pub(crate) enum ProcessMessage {
 
 impl World {
     pub(crate) fn suites_of(&self, host: Host) -> Vec<ProcessId> {
-        let of = self.suites.keys().filter(|(on, _)| *on == host);
-        of.map(|(_, process)| *process).collect()
+        let on_host = self.suites.keys().filter(|(suite_host, _)| *suite_host == host);
+        on_host.map(|(_, process)| *process).collect()
     }
 
     pub(crate) fn start_suite(&mut self, host: Host, process: ProcessId, start: StartProcess) {
         let n = host - self.worker_host(0);
-        let cluster = ClusterId(self.workers[n].seat.cluster);
+        let cluster = ClusterId(self.workers[n].placement.cluster);
         if self.suites.contains_key(&(host, process)) {
             return;
         }
@@ -86,22 +86,22 @@ impl World {
             cluster,
             stage: Stage::Booting,
             generation: 0,
-            orders: Orders::default(),
+            orders: PendingOrders::default(),
             share: (start.target, self.share_of(process, &start)),
             failed: false,
             shipping: None,
             next_report: None,
-            unheard: Vec::new(),
+            held_events: Vec::new(),
             dead: false,
             ended: None,
         };
         self.suites.insert((host, process), suite);
-        self.begun(host, process);
+        self.register_process(host, process);
         if self.lease_is_over(host) && self.fault != Some(Fault::GuardSleeps) {
-            self.seen.count("started after the end of the lease");
+            self.counts.count("started after the end of the lease");
             return self.kill(host, process, ProcessEnd::LeaseExpired, 60);
         }
-        let time = self.some_ms(100, 900);
+        let time = self.random_ms(100, 900);
         self.step_after(host, process, Stage::Booting, time);
     }
 
@@ -138,8 +138,8 @@ impl World {
         self.at(time, Event::Suite { host, process, generation });
     }
 
-    /// Puts a process into a stage that somebody else has to end.
-    pub(crate) fn rest(&mut self, host: Host, process: ProcessId, stage: Stage) {
+    /// Puts a process into a stage without a timer, which only an outside event ends.
+    pub(crate) fn wait_in_stage(&mut self, host: Host, process: ProcessId, stage: Stage) {
         let Some(suite) = self.suite_mut(host, process) else { return };
         if !matches!(suite.stage, Stage::Dying(_)) {
             suite.stage = stage;
@@ -148,8 +148,8 @@ impl World {
     }
 
     /// Kills a process. It is dead after at most this many milliseconds.
-    pub(crate) fn kill(&mut self, host: Host, process: ProcessId, end: ProcessEnd, most: u64) {
-        let time = self.some_ms(1, most);
+    pub(crate) fn kill(&mut self, host: Host, process: ProcessId, end: ProcessEnd, max_ms: u64) {
+        let time = self.random_ms(1, max_ms);
         if self.suite_mut(host, process).is_some() {
             self.step_after(host, process, Stage::Dying(end), time);
         }
@@ -157,7 +157,7 @@ impl World {
 
     // === the process ===
 
-    pub(crate) fn suite(&mut self, host: Host, process: ProcessId, generation: u64) {
+    pub(crate) fn step_suite(&mut self, host: Host, process: ProcessId, generation: u64) {
         let Some(suite) = self.suite_mut(host, process) else { return };
         if suite.generation != generation {
             return;
@@ -165,28 +165,28 @@ impl World {
         let stage = suite.stage;
         match stage {
             Stage::Booting => {
-                self.rest(host, process, Stage::Waiting);
-                self.reaches_worker(host, process, ProcessMessage::Up);
+                self.wait_in_stage(host, process, Stage::Waiting);
+                self.notify_worker(host, process, ProcessMessage::Up);
             }
             Stage::BeforeSuite => {
-                self.rules.ends(host, process);
-                self.rest(host, process, Stage::Waiting);
-                self.reaches_worker(host, process, ProcessMessage::BeforeSuite);
+                self.rules.end_activity(host, process);
+                self.wait_in_stage(host, process, Stage::Waiting);
+                self.notify_worker(host, process, ProcessMessage::BeforeSuite);
             }
             Stage::Running { attempt, ordinal } => self.spec_ends(host, process, attempt, ordinal),
-            Stage::AfterSuite => self.dies(host, process, ProcessEnd::Exit(0), true),
-            Stage::Dying(end) => self.dies(host, process, end, false),
+            Stage::AfterSuite => self.exit_process(host, process, ProcessEnd::Exit(0), true),
+            Stage::Dying(end) => self.exit_process(host, process, end, false),
             _ => {}
         }
     }
 
     /// Passes something to the worker. If the worker is paused, it waits.
-    fn reaches_worker(&mut self, host: Host, process: ProcessId, heard: ProcessMessage) {
-        self.wake(host, Duration::from_micros(200), Timer::Heard { process, heard });
+    fn notify_worker(&mut self, host: Host, process: ProcessId, message: ProcessMessage) {
+        self.set_timer(host, Duration::from_micros(200), Timer::FromProcess { process, message });
     }
 
-    fn dies(&mut self, host: Host, process: ProcessId, end: ProcessEnd, complete: bool) {
-        self.rules.ends(host, process);
+    fn exit_process(&mut self, host: Host, process: ProcessId, end: ProcessEnd, complete: bool) {
+        self.rules.end_activity(host, process);
         note!(self, "{process} on {} ends: {end}, complete: {complete}", self.name(host));
         if let Some(suite) = self.suite_mut(host, process) {
             suite.generation += 1;
@@ -194,30 +194,30 @@ impl World {
             suite.dead = true;
         }
         if self.machines[host].up && self.agent(host).knows(process) {
-            self.reaches_worker(host, process, ProcessMessage::Ended { end, complete });
+            self.notify_worker(host, process, ProcessMessage::Ended { end, complete });
         } else {
             self.suites.remove(&(host, process));
         }
     }
 
     fn spec_ends(&mut self, host: Host, process: ProcessId, attempt: AttemptId, ordinal: u32) {
-        let nature = self.setting.groups[&attempt.target][&attempt.group].nature;
+        let behavior = self.setting.groups[&attempt.target][&attempt.group].behavior;
         let stopped = self.suites[&(host, process)].orders.is_interrupted();
-        let sickness = self.setting.sickness_of(self.suites[&(host, process)].cluster);
+        let defect = self.setting.defect_of(self.suites[&(host, process)].cluster);
         let dies = !stopped
-            && (nature == GroupBehavior::Poison
-                || sickness == Some(ClusterDefect::Kills)
+            && (behavior == GroupBehavior::Poison
+                || defect == Some(ClusterDefect::Kills)
                 || self.rng.permille(self.setting.spec_death));
         if dies {
-            self.seen.count("spec killed its process");
-            return self.dies(host, process, ProcessEnd::Signal(11), false);
+            self.counts.count("spec killed its process");
+            return self.exit_process(host, process, ProcessEnd::Signal(11), false);
         }
         let last = ordinal + 1 == self.reports(attempt);
         if last {
-            self.rules.ends(host, process);
+            self.rules.end_activity(host, process);
         }
-        self.rest(host, process, Stage::Waiting);
-        self.reaches_worker(host, process, ProcessMessage::Spec { attempt, ordinal });
+        self.wait_in_stage(host, process, Stage::Waiting);
+        self.notify_worker(host, process, ProcessMessage::Spec { attempt, ordinal });
     }
 
     pub(crate) fn reports(&self, attempt: AttemptId) -> u32 {
@@ -226,31 +226,36 @@ impl World {
 
     // === its worker ===
 
-    pub(crate) fn heard(&mut self, host: Host, process: ProcessId, heard: ProcessMessage) {
+    pub(crate) fn on_process_message(
+        &mut self,
+        host: Host,
+        process: ProcessId,
+        message: ProcessMessage,
+    ) {
         let Some(suite) = self.suite_mut(host, process) else { return };
-        match heard {
+        match message {
             ProcessMessage::Ended { end, complete } => {
-                let keeps = suite.shipping.is_some();
-                if keeps && self.agent(host).processes.contains(&process) {
+                let is_shipping = suite.shipping.is_some();
+                if is_shipping && self.agent(host).processes.contains(&process) {
                     if let Some(suite) = self.suite_mut(host, process) {
                         suite.ended = Some((end, complete));
                     }
                 } else {
                     self.drop_shipping(host, process);
-                    self.tell_end(host, process, end, complete);
+                    self.report_exit(host, process, end, complete);
                 }
             }
             _ if matches!(suite.stage, Stage::Dying(_)) => {}
             ProcessMessage::Up => {
-                self.tell(host, process, ProcessEvent::Up);
+                self.send_event(host, process, ProcessEvent::Up);
                 if process.number.is_first() {
                     let cluster = self.suites[&(host, process)].cluster;
-                    self.rules.begins(host, process, cluster, Activity::SuiteNode);
-                    let time = self.some_ms(50, 1_500);
+                    self.rules.start_activity(host, process, cluster, Activity::SuiteNode);
+                    let time = self.random_ms(50, 1_500);
                     self.step_after(host, process, Stage::BeforeSuite, time);
                 } else {
-                    self.rest(host, process, Stage::WaitingForFact);
-                    self.go_on_after_fact(host, process.session);
+                    self.wait_in_stage(host, process, Stage::WaitingForFact);
+                    self.advance_after_fact(host, process.session);
                 }
             }
             ProcessMessage::BeforeSuite => self.ship_before_suite(host, process),
@@ -260,7 +265,7 @@ impl World {
         }
     }
 
-    pub(crate) fn tell_end(
+    pub(crate) fn report_exit(
         &mut self,
         host: Host,
         process: ProcessId,
@@ -268,85 +273,89 @@ impl World {
         complete: bool,
     ) {
         let suite = self.suites.remove(&(host, process));
-        for news in suite.into_iter().flat_map(|suite| suite.unheard) {
-            self.tell(host, process, news);
+        for event in suite.into_iter().flat_map(|suite| suite.held_events) {
+            self.send_event(host, process, event);
         }
         let last_output = String::new();
-        self.tell(host, process, ProcessEvent::Ended { end, complete, last_output });
-        self.gone(host, process);
+        self.send_event(host, process, ProcessEvent::Ended { end, complete, last_output });
+        self.unregister_process(host, process);
     }
 
-    pub(crate) fn go_on_after_fact(&mut self, host: Host, session: SessionId) {
-        let waiting = self.suites.iter().filter(|((on, process), suite)| {
-            *on == host && process.session == session && suite.stage == Stage::WaitingForFact
+    pub(crate) fn advance_after_fact(&mut self, host: Host, session: SessionId) {
+        let waiting = self.suites.iter().filter(|((suite_host, process), suite)| {
+            *suite_host == host
+                && process.session == session
+                && suite.stage == Stage::WaitingForFact
         });
         let waiting: Vec<ProcessId> = waiting.map(|((_, process), _)| *process).collect();
         if !self.agent(host).facts.contains_key(&session) {
             return;
         }
         for process in waiting {
-            self.go_on(host, process);
+            self.advance_process(host, process);
         }
     }
 
-    /// The process runs no group, and does what it was told to do next.
-    pub(crate) fn go_on(&mut self, host: Host, process: ProcessId) {
+    /// Lets a process that runs no group follow its next order.
+    pub(crate) fn advance_process(&mut self, host: Host, process: ProcessId) {
         let Some(suite) = self.suite_mut(host, process) else { return };
         if matches!(suite.stage, Stage::Dying(_)) {
             return;
         }
         let next = suite.orders.next(process.number.is_first());
-        self.rest(host, process, Stage::Idle);
+        self.wait_in_stage(host, process, Stage::Idle);
         match next {
-            Next::Begin { attempt, asks } => self.begin_group(host, process, attempt, asks),
-            Next::Skip { attempt, .. } => {
-                self.tell(host, process, ProcessEvent::NotRun { attempt });
-                self.go_on(host, process);
+            ProcessAction::Begin { attempt, asks } => {
+                self.start_group(host, process, attempt, asks)
             }
-            Next::Ask => self.tell(host, process, ProcessEvent::WantsGroup),
-            Next::Wait => {}
-            Next::Finish => self.after_suite(host, process),
+            ProcessAction::Skip { attempt, .. } => {
+                self.send_event(host, process, ProcessEvent::NotRun { attempt });
+                self.advance_process(host, process);
+            }
+            ProcessAction::Ask => self.send_event(host, process, ProcessEvent::WantsGroup),
+            ProcessAction::Wait => {}
+            ProcessAction::Finish => self.after_suite(host, process),
         }
     }
 
-    fn begin_group(&mut self, host: Host, process: ProcessId, attempt: AttemptId, asks: bool) {
+    fn start_group(&mut self, host: Host, process: ProcessId, attempt: AttemptId, asks: bool) {
         let Some(suite) = self.suite_mut(host, process) else { return };
         suite.failed = false;
-        self.tell(host, process, ProcessEvent::Started { attempt });
+        self.send_event(host, process, ProcessEvent::Started { attempt });
         if asks {
-            self.tell(host, process, ProcessEvent::WantsGroup);
+            self.send_event(host, process, ProcessEvent::WantsGroup);
         }
         let group = self.setting.groups[&attempt.target][&attempt.group].clone();
         let cluster = self.suites[&(host, process)].cluster;
-        let what = Activity::Group { attempt, serial: group.plan.serial };
+        let activity = Activity::Group { attempt, serial: group.plan.serial };
         note!(self, "{process} on {} begins {attempt}", self.name(host));
-        self.rules.begins(host, process, cluster, what);
-        self.begin_spec(host, process, attempt, 0);
+        self.rules.start_activity(host, process, cluster, activity);
+        self.start_spec(host, process, attempt, 0);
     }
 
-    pub(crate) fn begin_spec(
+    pub(crate) fn start_spec(
         &mut self,
         host: Host,
         process: ProcessId,
         attempt: AttemptId,
         ordinal: u32,
     ) {
-        let time = self.setting.groups[&attempt.target][&attempt.group].spec;
+        let time = self.setting.groups[&attempt.target][&attempt.group].spec_duration;
         self.step_after(host, process, Stage::Running { attempt, ordinal }, time);
     }
 
     fn after_suite(&mut self, host: Host, process: ProcessId) {
         let cluster = self.suites[&(host, process)].cluster;
-        self.rules.begins(host, process, cluster, Activity::SuiteNode);
-        let time = self.some_ms(20, 900);
+        self.rules.start_activity(host, process, cluster, Activity::SuiteNode);
+        let time = self.random_ms(20, 900);
         self.step_after(host, process, Stage::AfterSuite, time);
     }
 
     /// The state in which a spec ends.
     pub(crate) fn state_of(&self, suite: &Suite, attempt: AttemptId, ordinal: u32) -> SpecState {
-        match self.setting.groups[&attempt.target][&attempt.group].nature {
+        match self.setting.groups[&attempt.target][&attempt.group].behavior {
             _ if suite.orders.is_interrupted() => SpecState::Interrupted,
-            _ if self.setting.sickness_of(suite.cluster) == Some(ClusterDefect::Fails) => {
+            _ if self.setting.defect_of(suite.cluster) == Some(ClusterDefect::Fails) => {
                 SpecState::Failed
             }
             _ if self.setting.skips(spec_of(attempt.group, ordinal), suite.cluster) => {
@@ -358,14 +367,14 @@ impl World {
     }
 
     /// A cluster answers again, so the processes that were held continue.
-    pub(crate) fn let_go(&mut self, cluster: ClusterId) {
+    pub(crate) fn release_held_processes(&mut self, cluster: ClusterId) {
         let held = self
             .suites
             .iter()
             .filter(|(_, suite)| suite.cluster == cluster && suite.stage == Stage::Held);
         let held: Vec<(Host, ProcessId)> = held.map(|(key, _)| *key).collect();
         for (host, process) in held {
-            self.go_on(host, process);
+            self.advance_process(host, process);
         }
     }
 

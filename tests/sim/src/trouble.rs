@@ -24,7 +24,7 @@ pub(crate) enum FaultEvent {
     FullDisk(usize, bool),
     /// Cuts links for a while.
     Cut(Vec<(Host, Host)>, Duration),
-    Mend(u64),
+    HealPartition(u64),
     /// Cuts the active coordinator off from the nodes or from its workers.
     CutActive {
         from_nodes: bool,
@@ -33,10 +33,10 @@ pub(crate) enum FaultEvent {
     /// Cuts the leader off from the other nodes.
     CutLeader(Duration),
     /// Suspends a worker while an acknowledgement arrives, and cuts it off when it wakes up.
-    Nap {
+    SuspendWorker {
         worker: usize,
-        asleep: Duration,
-        apart: Duration,
+        suspended_for: Duration,
+        isolated_for: Duration,
     },
     /// Cuts a worker off from the coordinators for longer than its lease. Its reports still reach the ledger.
     CutFromCoordinators(usize, Duration),
@@ -58,105 +58,105 @@ pub(crate) enum FaultEvent {
 }
 
 impl World {
-    pub(crate) fn trouble(&mut self, trouble: FaultEvent) {
+    pub(crate) fn inject(&mut self, event: FaultEvent) {
         if self.healed
-            && !matches!(trouble, FaultEvent::StartWorker(_) | FaultEvent::Unready(_, false))
+            && !matches!(event, FaultEvent::StartWorker(_) | FaultEvent::Unready(_, false))
         {
             return;
         }
-        note!(self, "! {trouble:?}");
-        match trouble {
+        note!(self, "! {event:?}");
+        match event {
             FaultEvent::CrashNode(n) => self.crash_node(n),
             FaultEvent::CrashLeader(time) => {
-                if let Some(n) = (0..self.nodes.len()).find(|n| self.nodes[*n].led) {
-                    self.seen.count("leader crashed");
+                if let Some(n) = (0..self.nodes.len()).find(|n| self.nodes[*n].was_leader) {
+                    self.counts.count("leader crashed");
                     self.crash_node(n);
-                    self.at(time, Event::Trouble(FaultEvent::StartNode(n)));
+                    self.at(time, Event::Fault(FaultEvent::StartNode(n)));
                 }
             }
             FaultEvent::StartNode(n) => self.start_node(n),
             FaultEvent::Pause(host, time) => {
-                self.seen.count(match self.name(host).as_bytes()[0] {
+                self.counts.count(match self.name(host).as_bytes()[0] {
                     b'n' => "node paused",
                     b'c' => "coordinator paused",
                     _ => "worker paused",
                 });
                 self.pause(host);
-                self.at(time, Event::Trouble(FaultEvent::Resume(host)));
+                self.at(time, Event::Fault(FaultEvent::Resume(host)));
             }
             FaultEvent::PauseActive(time) => {
-                if let Some(n) = self.acting() {
-                    self.seen.count("active coordinator paused");
+                if let Some(n) = self.newest_active_coordinator() {
+                    self.counts.count("active coordinator paused");
                     let host = self.coordinator_host(n);
                     self.pause(host);
-                    self.at(time, Event::Trouble(FaultEvent::Resume(host)));
+                    self.at(time, Event::Fault(FaultEvent::Resume(host)));
                 }
             }
             FaultEvent::PauseBoth(time) => {
-                let leader = (0..self.nodes.len()).find(|n| self.nodes[*n].led);
-                let active = self.acting().map(|n| self.coordinator_host(n));
+                let leader = (0..self.nodes.len()).find(|n| self.nodes[*n].was_leader);
+                let active = self.newest_active_coordinator().map(|n| self.coordinator_host(n));
                 if let (Some(leader), Some(active)) = (leader, active) {
-                    self.seen.count("leader and active coordinator paused");
+                    self.counts.count("leader and active coordinator paused");
                     for host in [leader, active] {
                         self.pause(host);
                         self.machines[host].asleep = true;
-                        self.at(time, Event::Trouble(FaultEvent::Resume(host)));
+                        self.at(time, Event::Fault(FaultEvent::Resume(host)));
                     }
                 }
             }
             FaultEvent::Resume(host) => self.resume(host),
             FaultEvent::SlowDisk(n, slow) => {
-                self.seen.count("slow disk");
-                self.nodes[n].slow = slow;
+                self.counts.count("slow disk");
+                self.nodes[n].disk_slow = slow;
             }
             FaultEvent::FullDisk(n, full) => {
-                self.nodes[n].full = full;
+                self.nodes[n].disk_full = full;
                 if full && self.rng.chance(50) && self.machines[n].up {
                     // The node notices that its disk is nearly full, and gives up its leadership.
-                    self.tell_node(n, multibeam_ledger::node::io::Input::Abdicate);
+                    self.input_to_node(n, multibeam_ledger::node::io::Input::Abdicate);
                 }
                 if !full {
                     self.start_node(n);
                 }
             }
             FaultEvent::Cut(links, time) => {
-                self.seen.count("partition");
+                self.counts.count("partition");
                 let id = self.net.cut(links);
-                self.at(time, Event::Trouble(FaultEvent::Mend(id)));
+                self.at(time, Event::Fault(FaultEvent::HealPartition(id)));
             }
-            FaultEvent::Mend(id) => self.net.mend(id),
+            FaultEvent::HealPartition(id) => self.net.heal(id),
             FaultEvent::CutActive { from_nodes, time } => self.cut_active(from_nodes, time),
             FaultEvent::CutLeader(time) => {
-                if let Some(n) = (0..self.nodes.len()).find(|n| self.nodes[*n].led) {
-                    self.seen.count("leader cut off");
-                    let id = self.net.cut(self.alone(n, self.setting.nodes));
-                    self.at(time, Event::Trouble(FaultEvent::Mend(id)));
+                if let Some(n) = (0..self.nodes.len()).find(|n| self.nodes[*n].was_leader) {
+                    self.counts.count("leader cut off");
+                    let id = self.net.cut(self.links_of(n, self.setting.nodes));
+                    self.at(time, Event::Fault(FaultEvent::HealPartition(id)));
                 }
             }
-            FaultEvent::Nap { worker, asleep, apart } => {
-                self.workers[worker].nap = Some((asleep, apart));
+            FaultEvent::SuspendWorker { worker, suspended_for, isolated_for } => {
+                self.workers[worker].planned_suspension = Some((suspended_for, isolated_for));
             }
             FaultEvent::CutFromCoordinators(n, time) => {
-                self.seen.count("worker cut off from coordinators");
+                self.counts.count("worker cut off from coordinators");
                 let host = self.worker_host(n);
                 let others = (0..self.setting.coordinators).map(|c| self.coordinator_host(c));
                 let links = others.flat_map(|other| [(host, other), (other, host)]).collect();
                 let id = self.net.cut(links);
-                self.at(time, Event::Trouble(FaultEvent::Mend(id)));
+                self.at(time, Event::Fault(FaultEvent::HealPartition(id)));
             }
             FaultEvent::SlowNet(slow) => {
-                self.seen.count("slow network");
-                self.net.slowest = if slow { 3_000_000 } else { self.setting.slowest };
+                self.counts.count("slow network");
+                self.net.max_latency = if slow { 3_000_000 } else { self.setting.max_latency };
             }
             FaultEvent::ResetStreams => {
-                self.seen.count("streams reset");
+                self.counts.count("streams reset");
                 self.reset_streams();
             }
             FaultEvent::CrashCoordinator(n) => self.crash_coordinator(n),
             FaultEvent::CrashActive(time) => {
-                if let Some(n) = self.acting() {
+                if let Some(n) = self.newest_active_coordinator() {
                     self.crash_coordinator(n);
-                    self.at(time, Event::Trouble(FaultEvent::StartCoordinator(n)));
+                    self.at(time, Event::Fault(FaultEvent::StartCoordinator(n)));
                 }
             }
             FaultEvent::StartCoordinator(n) => self.start_coordinator(n),
@@ -167,7 +167,7 @@ impl World {
                 let host = self.worker_host(n);
                 let processes = self.suites_of(host);
                 if !processes.is_empty() {
-                    self.seen.count("suite process killed");
+                    self.counts.count("suite process killed");
                     let process = processes[self.rng.below(processes.len())];
                     self.kill(host, process, ProcessEnd::Signal(9), 5);
                 }
@@ -175,12 +175,12 @@ impl World {
             FaultEvent::Unready(cluster, unready) => self.set_unready(cluster, unready),
             FaultEvent::TakeOver(n) => {
                 if self.machines[self.coordinator_host(n)].up {
-                    self.seen.count("takeover by an operator");
+                    self.counts.count("takeover by an operator");
                     self.claim(n, true);
                 }
             }
             FaultEvent::Cancel(force) => {
-                if let Some(n) = self.acting() {
+                if let Some(n) = self.newest_active_coordinator() {
                     self.cancel(n, force);
                 }
             }
@@ -190,9 +190,9 @@ impl World {
 
     /// Cuts the active coordinator off.
     fn cut_active(&mut self, from_nodes: bool, time: Duration) {
-        let Some(n) = self.acting() else { return };
+        let Some(n) = self.newest_active_coordinator() else { return };
         let host = self.coordinator_host(n);
-        self.seen.count("active coordinator cut off");
+        self.counts.count("active coordinator cut off");
         let nodes = self.setting.nodes;
         let others: Vec<Host> = if from_nodes {
             (0..nodes).collect()
@@ -207,51 +207,56 @@ impl World {
             .flat_map(|other| [(host, *other), (*other, host)])
             .collect();
         if from_nodes && ally < nodes {
-            links.extend(self.alone(ally, nodes));
+            links.extend(self.links_of(ally, nodes));
         }
         let id = self.net.cut(links);
-        self.at(time, Event::Trouble(FaultEvent::Mend(id)));
+        self.at(time, Event::Fault(FaultEvent::HealPartition(id)));
     }
 
     /// Suspends a worker that has just sent a heartbeat.
-    pub(crate) fn nap(&mut self, host: Host, asleep: Duration, apart: Duration) {
-        self.seen.count("worker asleep during an acknowledgement");
+    pub(crate) fn suspend_worker(
+        &mut self,
+        host: Host,
+        suspended_for: Duration,
+        isolated_for: Duration,
+    ) {
+        self.counts.count("worker asleep during an acknowledgement");
         self.pause(host);
-        self.at(asleep, Event::Trouble(FaultEvent::Resume(host)));
-        let alone = self.alone(host, self.setting.nodes + self.setting.coordinators);
-        self.at(Duration::from_millis(900), Event::Trouble(FaultEvent::Cut(alone, apart)));
+        self.at(suspended_for, Event::Fault(FaultEvent::Resume(host)));
+        let links = self.links_of(host, self.setting.nodes + self.setting.coordinators);
+        self.at(Duration::from_millis(900), Event::Fault(FaultEvent::Cut(links, isolated_for)));
     }
 
     fn set_unready(&mut self, cluster: u32, unready: bool) {
-        let place = cluster as usize;
-        if self.unready[place] == unready {
+        let index = cluster as usize;
+        if self.unready[index] == unready {
             return;
         }
-        self.seen.count(if unready { "cluster not ready" } else { "cluster ready again" });
-        self.unready[place] = unready;
+        self.counts.count(if unready { "cluster not ready" } else { "cluster ready again" });
+        self.unready[index] = unready;
         for n in 0..self.workers.len() {
-            if self.workers[n].seat.cluster == cluster {
+            if self.workers[n].placement.cluster == cluster {
                 let host = self.worker_host(n);
-                self.ready(host, !unready);
+                self.report_readiness(host, !unready);
             }
         }
         if !unready {
-            self.let_go(ClusterId(cluster));
+            self.release_held_processes(ClusterId(cluster));
         }
     }
 
     fn heal(&mut self) {
         self.healed = true;
-        self.net.mend_all();
-        self.net.slowest = self.setting.slowest;
+        self.net.heal_all();
+        self.net.max_latency = self.setting.max_latency;
         self.net.loss = 0;
-        self.net.double = 0;
+        self.net.duplication = 0;
         for host in 0..self.machines.len() {
             self.resume(host);
         }
         for n in 0..self.nodes.len() {
-            self.nodes[n].full = false;
-            self.nodes[n].slow = false;
+            self.nodes[n].disk_full = false;
+            self.nodes[n].disk_slow = false;
             self.start_node(n);
         }
         for n in 0..self.coordinators.len() {

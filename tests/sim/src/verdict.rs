@@ -3,9 +3,9 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
+use crate::event_counts::EventCounts;
 use crate::fault::Fault;
 use crate::rules::run_id;
-use crate::seen::EventCounts;
 use crate::world::World;
 
 /// The result of a seed.
@@ -14,7 +14,7 @@ pub struct Outcome {
     /// Which rule was broken, if one was.
     pub broken: Option<String>,
     /// Which faults and rare paths occurred.
-    pub seen: EventCounts,
+    pub counts: EventCounts,
     /// The virtual time it took.
     pub took: Duration,
 }
@@ -37,25 +37,25 @@ fn simulate(seed: u64, fault: Option<Fault>, traced: bool) -> (Outcome, Vec<Stri
     // A core panics if it finds that its own rules are broken.
     let panicked = catch_unwind(AssertUnwindSafe(|| world.run())).err();
     multibeam_ledger::plant::set(None);
-    let said = panicked.map(|panic| {
+    let panic_message = panicked.map(|panic| {
         let text = panic.downcast_ref::<String>().cloned();
         let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
         format!("a core panicked: {}", text.unwrap_or_default())
     });
-    let broken = said.or(world.rules.broken.take());
+    let broken = panic_message.or(world.rules.broken.take());
     let took = Duration::from_micros(world.now.0);
-    (Outcome { broken, seen: world.seen, took }, world.trace.unwrap_or_default())
+    (Outcome { broken, counts: world.counts, took }, world.trace.unwrap_or_default())
 }
 
 impl World {
-    /// Whether the run has ended, and everybody had enough time to notice.
+    /// Whether the run has ended, and all nodes have had time to catch up.
     pub(crate) fn is_over(&mut self) -> bool {
         let ended = self.rules.state.run(&run_id()).is_some_and(|run| run.ended.is_some());
         if !ended || !self.healed {
             return false;
         }
-        let (at, _) = *self.over_since.get_or_insert((self.now, self.rules.known()));
-        self.now.since(at) > crate::scale::AFTERWARDS
+        let (at, _) = *self.over_since.get_or_insert((self.now, self.rules.last_applied()));
+        self.now.since(at) > crate::scale::CONVERGENCE_TIME
     }
 
     pub(crate) fn write_down(&mut self, line: String) {
@@ -67,24 +67,25 @@ impl World {
 
     /// Describes what the world waits for, if it takes too long.
     pub(crate) fn describe(&self) -> String {
-        let acting = self.acting();
+        let acting = self.newest_active_coordinator();
         let active_state = acting.and_then(|n| self.coordinators[n].active_state.as_ref());
-        let leaders: Vec<usize> = (0..self.nodes.len()).filter(|n| self.nodes[*n].led).collect();
+        let leaders: Vec<usize> =
+            (0..self.nodes.len()).filter(|n| self.nodes[*n].was_leader).collect();
         format!("acting: {acting:?}, leaders: {leaders:?}, active: {active_state:?}")
     }
 }
 
-/// Runs seeds on two threads until one breaks a rule, there are no more seeds, or `goes_on` returns false.
-/// That function gets the number of seeds done and what was seen so far.
+/// Runs seeds on two threads until one breaks a rule, there are no more seeds, or `should_continue` returns false. That
+/// function gets the number of finished seeds and the event counts so far.
 pub fn run_all(
     seeds: std::ops::Range<u64>,
-    goes_on: impl Fn(u64, &EventCounts) -> bool + Sync,
+    should_continue: impl Fn(u64, &EventCounts) -> bool + Sync,
 ) -> (EventCounts, Option<(u64, String)>) {
     use std::sync::atomic::{AtomicU64, Ordering};
     use std::sync::{Mutex, PoisonError};
 
     let next = AtomicU64::new(seeds.start);
-    let all = Mutex::new((0, EventCounts::default(), None::<(u64, String)>));
+    let totals = Mutex::new((0, EventCounts::default(), None::<(u64, String)>));
     std::thread::scope(|scope| {
         for _ in 0..2 {
             scope.spawn(|| {
@@ -94,21 +95,21 @@ pub fn run_all(
                         return;
                     }
                     let outcome = run(seed, None);
-                    let mut all = all.lock().unwrap_or_else(PoisonError::into_inner);
-                    all.0 += 1;
-                    all.1.add(&outcome.seen);
-                    if let Some(why) = outcome.broken
-                        && all.2.as_ref().is_none_or(|(first, _)| seed < *first)
+                    let mut totals = totals.lock().unwrap_or_else(PoisonError::into_inner);
+                    totals.0 += 1;
+                    totals.1.add(&outcome.counts);
+                    if let Some(violation) = outcome.broken
+                        && totals.2.as_ref().is_none_or(|(first, _)| seed < *first)
                     {
-                        all.2 = Some((seed, why));
+                        totals.2 = Some((seed, violation));
                     }
-                    if all.2.is_some() || !goes_on(all.0, &all.1) {
+                    if totals.2.is_some() || !should_continue(totals.0, &totals.1) {
                         return;
                     }
                 }
             });
         }
     });
-    let (_, seen, broken) = all.into_inner().unwrap_or_else(PoisonError::into_inner);
-    (seen, broken)
+    let (_, counts, broken) = totals.into_inner().unwrap_or_else(PoisonError::into_inner);
+    (counts, broken)
 }

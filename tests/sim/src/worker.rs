@@ -1,4 +1,4 @@
-//! A worker: its stream to the active coordinator, and its lease.
+//! A simulated worker: its stream to the active coordinator, and its lease.
 
 mod connection;
 mod handover;
@@ -20,17 +20,17 @@ use crate::world::{Event, Host, Timer, World, note};
 use connection::Connection;
 use handover::Handover;
 
-/// A place for a worker, and the program that runs there.
+/// A worker host, and the worker process on it.
 #[derive(Debug)]
 pub(crate) struct Worker {
-    pub(crate) seat: WorkerPlacement,
+    pub(crate) placement: WorkerPlacement,
     pub(crate) id: WorkerId,
     pub(crate) agent: Agent,
     /// Set if it will be suspended after its next heartbeat, and then be cut off for a while.
-    pub(crate) nap: Option<(Duration, Duration)>,
+    pub(crate) planned_suspension: Option<(Duration, Duration)>,
 }
 
-/// The state of the program, which is lost when it ends.
+/// The in-memory state of a worker process, which is lost when it exits.
 #[derive(Debug, Default)]
 pub(crate) struct Agent {
     epoch: Option<Epoch>,
@@ -40,9 +40,9 @@ pub(crate) struct Agent {
     welcomed: bool,
     connection: Connection,
     /// When something last came from the coordinator.
-    sign: Moment,
+    last_received: Moment,
     /// When the last acknowledged heartbeat was sent.
-    heard: Moment,
+    lease_start: Moment,
     /// Processes that can still get orders.
     pub(crate) processes: BTreeSet<ProcessId>,
     /// Whether each before-suite that it knows about has passed.
@@ -51,18 +51,23 @@ pub(crate) struct Agent {
     ready: bool,
     /// Whether it is shutting down: it interrupts its processes and starts no more.
     leaving: bool,
-    /// When it last said that it leaves.
-    farewell: Option<Moment>,
+    /// When the worker last announced that it is leaving.
+    leave_sent_at: Option<Moment>,
 }
 
 impl Worker {
-    pub(crate) fn new(seat: WorkerPlacement) -> Self {
-        Self { seat, id: WorkerId(String::new()), agent: Agent::default(), nap: None }
+    pub(crate) fn new(placement: WorkerPlacement) -> Self {
+        Self {
+            placement,
+            id: WorkerId(String::new()),
+            agent: Agent::default(),
+            planned_suspension: None,
+        }
     }
 }
 
 impl Agent {
-    /// Whether this program has started a process.
+    /// Whether this worker process started the suite process.
     pub(crate) fn knows(&self, process: ProcessId) -> bool {
         self.handover.alive.contains(&process)
     }
@@ -84,16 +89,22 @@ impl World {
             return;
         }
         self.boot(host);
-        let number = self.number();
-        let now = self.local(host);
+        let number = self.next_id();
+        let now = self.local_time(host);
         let connection = Connection::new(self.rng.below(self.setting.coordinators));
         let worker = &mut self.workers[n];
         worker.id = WorkerId(format!("w{n}-{number}"));
-        worker.agent = Agent { heard: now, sign: now, ready: true, connection, ..Agent::default() };
+        worker.agent = Agent {
+            lease_start: now,
+            last_received: now,
+            ready: true,
+            connection,
+            ..Agent::default()
+        };
         self.set_guard(host);
-        let after = self.some_ms(0, 2_000);
-        self.wake(host, after, Timer::Connect);
-        self.wake(host, after, Timer::Heartbeat);
+        let after = self.random_ms(0, 2_000);
+        self.set_timer(host, after, Timer::Connect);
+        self.set_timer(host, after, Timer::Heartbeat);
     }
 
     pub(crate) fn kill_worker(&mut self, n: usize) {
@@ -101,7 +112,7 @@ impl World {
         if !self.machines[host].up {
             return;
         }
-        self.seen.count("worker killed");
+        self.counts.count("worker killed");
         note!(self, "worker{n} ({}) is killed", self.workers[n].id);
         self.halt(host);
         // Its guards see the end of their pipes.
@@ -117,57 +128,57 @@ impl World {
         if !self.machines[host].up {
             return;
         }
-        self.seen.count("worker shut down cleanly");
+        self.counts.count("worker shut down cleanly");
         self.agent(host).leaving = true;
         for process in self.suites_of(host) {
             self.kill(host, process, ProcessEnd::Exit(1), 3_000);
         }
     }
 
-    /// A coordinator knows that the worker leaves. The program is started again soon.
-    fn left(&mut self, host: Host) {
+    /// Handles a coordinator's acknowledgement that the worker leaves. The worker restarts soon.
+    fn on_leave_acknowledged(&mut self, host: Host) {
         let n = host - self.worker_host(0);
         note!(self, "worker{n} has left");
         self.halt(host);
         self.workers[n].agent = Agent::default();
-        let after = self.some_ms(200, 4_000);
-        self.at(after, Event::Trouble(crate::trouble::FaultEvent::StartWorker(n)));
+        let after = self.random_ms(200, 4_000);
+        self.at(after, Event::Fault(crate::trouble::FaultEvent::StartWorker(n)));
     }
 
     // === the stream ===
 
     /// The coordinator has given this worker up. It connects again under a new id.
-    pub(crate) fn turned_away(&mut self, host: Host, stream: u64) {
+    pub(crate) fn on_worker_refused(&mut self, host: Host, stream: u64) {
         let n = host - self.worker_host(0);
         if self.agent(host).stream != Some(stream) {
             return;
         }
-        self.seen.count("worker started again under a new id");
+        self.counts.count("worker started again under a new id");
         note!(self, "worker{n} was given up and starts again under a new id");
         self.halt(host);
         for process in self.suites_of(host) {
             self.kill(host, process, ProcessEnd::Signal(9), 60);
         }
         self.workers[n].agent = Agent::default();
-        let after = self.some_ms(200, 2_000);
-        self.at(after, Event::Trouble(crate::trouble::FaultEvent::StartWorker(n)));
+        let after = self.random_ms(200, 2_000);
+        self.at(after, Event::Fault(crate::trouble::FaultEvent::StartWorker(n)));
     }
 
     pub(crate) fn order_arrives(&mut self, host: Host, stream: u64, frame: Frame) {
-        let now = self.local(host);
+        let now = self.local_time(host);
         let twice = self.fault == Some(Fault::OrderTwice);
         let any_epoch = self.fault == Some(Fault::EpochsIgnored);
         let agent = self.agent(host);
         if agent.stream != Some(stream) {
             return;
         }
-        agent.sign = now;
+        agent.last_received = now;
         agent.outbox.acknowledge(frame.acknowledged);
         let Body::Order(order) = frame.body else { return };
         if let Order::Welcome { epoch } = &order {
             let older = agent.epoch.is_some_and(|highest| *epoch < highest);
             if older && !any_epoch {
-                self.seen.count("old coordinator ignored");
+                self.counts.count("old coordinator ignored");
                 return self.worker_lost_stream(host, stream);
             }
             if agent.epoch != Some(*epoch) {
@@ -176,45 +187,46 @@ impl World {
             }
             agent.welcomed = true;
             if older {
-                let why = format!("a worker obeys epoch {epoch} after it has obeyed a newer one");
-                return self.rules.breaks(why);
+                let violation =
+                    format!("a worker obeys epoch {epoch} after it has obeyed a newer one");
+                return self.rules.record_violation(violation);
             }
-            let again: Vec<(u64, WorkerUpdate)> = agent
+            let unacknowledged: Vec<(u64, WorkerUpdate)> = agent
                 .outbox
                 .unacknowledged()
-                .map(|(number, news)| (number, news.clone()))
+                .map(|(number, update)| (number, update.clone()))
                 .collect();
             let acknowledged = agent.inbox.last();
-            for (number, news) in again {
-                let frame = Frame { number, acknowledged, body: Body::News(news) };
+            for (number, update) in unacknowledged {
+                let frame = Frame { number, acknowledged, body: Body::Update(update) };
                 self.send_frame(host, stream, frame);
             }
         }
         let new = frame.number == 0 || self.agent(host).inbox.accept(frame.number);
         if !new {
-            self.seen.count("order arrived twice");
+            self.counts.count("order arrived twice");
         }
         if new || twice {
-            self.obey(host, order);
+            self.handle_order(host, order);
         }
     }
 
-    fn obey(&mut self, host: Host, order: Order) {
+    fn handle_order(&mut self, host: Host, order: Order) {
         if let Order::Process { process, order } = &order
             && !self.agent(host).leaving
         {
             self.agent(host).handover.inventory.note_order(&run_id(), *process, order);
         }
         match order {
-            Order::Welcome { epoch } => self.welcomed(host, epoch),
-            Order::HeartbeatAck { sent_at } if self.agent(host).farewell == Some(sent_at) => {
-                self.left(host);
+            Order::Welcome { epoch } => self.on_welcome(host, epoch),
+            Order::HeartbeatAck { sent_at } if self.agent(host).leave_sent_at == Some(sent_at) => {
+                self.on_leave_acknowledged(host);
             }
             Order::HeartbeatAck { sent_at } => self.renew(host, sent_at),
             Order::Process { .. } | Order::Prepare { .. } if self.agent(host).leaving => {}
             Order::Prepare { target } => {
-                let after = self.some_ms(100, 2_500);
-                self.wake(host, after, Timer::Discovered { target });
+                let after = self.random_ms(100, 2_500);
+                self.set_timer(host, after, Timer::Discovered { target });
             }
             Order::Process { process, order: ProcessOrder::Start(start) } => {
                 self.start_suite(host, process, start);
@@ -226,8 +238,8 @@ impl World {
             }
             Order::Fact { session, fact } => self.learn_fact(host, session, &fact),
             Order::CleanUp { process } => {
-                let after = self.some_ms(50, 3_000);
-                self.wake(host, after, Timer::Cleaned { process });
+                let after = self.random_ms(50, 3_000);
+                self.set_timer(host, after, Timer::Cleaned { process });
             }
             Order::Forget => {
                 self.agent(host).handover.inventory.forget(&run_id());
@@ -241,64 +253,64 @@ impl World {
         let processes = std::mem::take(&mut self.agent(host).processes);
         for process in processes {
             // Usually this is fast, but a process that waits for its disk takes longer.
-            let most = if self.rng.chance(6) { 3_000 } else { 60 };
-            self.kill(host, process, ProcessEnd::Signal(9), most);
+            let max_ms = if self.rng.chance(6) { 3_000 } else { 60 };
+            self.kill(host, process, ProcessEnd::Signal(9), max_ms);
         }
     }
 
     // === what it says ===
 
-    pub(crate) fn say(&mut self, host: Host, news: WorkerUpdate) {
-        self.note_news(host, &news);
+    pub(crate) fn send_update(&mut self, host: Host, update: WorkerUpdate) {
+        self.update_inventory(host, &update);
         let agent = self.agent(host);
-        let number = match news {
+        let number = match update {
             WorkerUpdate::Heartbeat { .. } => 0,
-            _ => agent.outbox.push(news.clone()),
+            _ => agent.outbox.push(update.clone()),
         };
         let acknowledged = agent.inbox.last();
         if let Some(stream) = agent.stream.filter(|_| agent.welcomed) {
-            let frame = Frame { number, acknowledged, body: Body::News(news) };
+            let frame = Frame { number, acknowledged, body: Body::Update(update) };
             self.send_frame(host, stream, frame);
         }
     }
 
-    /// Sends news of a process. It stays in order, and waits for a report that is on its way to the ledger.
-    pub(crate) fn tell(&mut self, host: Host, process: ProcessId, news: ProcessEvent) {
-        if self.agent(host).leaving && matches!(news, ProcessEvent::Ended { .. }) {
+    /// Sends a process event. Events stay in order, and wait for a report that is in flight to the ledger.
+    pub(crate) fn send_event(&mut self, host: Host, process: ProcessId, event: ProcessEvent) {
+        if self.agent(host).leaving && matches!(event, ProcessEvent::Ended { .. }) {
             return;
         }
         if let Some(suite) = self.suite_mut(host, process).filter(|suite| suite.shipping.is_some())
         {
-            return suite.unheard.push(news);
+            return suite.held_events.push(event);
         }
-        self.say(host, WorkerUpdate::Process { process, news });
+        self.send_update(host, WorkerUpdate::Process { process, event });
     }
 
     pub(crate) fn discovered(&mut self, host: Host, target: TargetId) {
-        self.say(host, WorkerUpdate::Prepared { target });
+        self.send_update(host, WorkerUpdate::Prepared { target });
     }
 
     pub(crate) fn cleaned(&mut self, host: Host, process: ProcessId) {
-        self.say(host, WorkerUpdate::CleanedUp { process });
+        self.send_update(host, WorkerUpdate::CleanedUp { process });
     }
 
-    /// The worker's cluster begins or stops answering.
-    pub(crate) fn ready(&mut self, host: Host, ready: bool) {
+    /// Reports that the worker's cluster has started or stopped responding.
+    pub(crate) fn report_readiness(&mut self, host: Host, ready: bool) {
         if self.machines[host].up {
             self.agent(host).ready = ready;
-            self.say(host, WorkerUpdate::ClusterReady { ready });
+            self.send_update(host, WorkerUpdate::ClusterReady { ready });
         }
     }
 
     pub(crate) fn heartbeat(&mut self, host: Host) {
-        let now = self.local(host);
-        let every = self.setting.shape.limits.heartbeat;
-        self.wake(host, every, Timer::Heartbeat);
+        let now = self.local_time(host);
+        let interval = self.setting.shape.limits.heartbeat;
+        self.set_timer(host, interval, Timer::Heartbeat);
         self.check_connection(host);
         let agent = self.agent(host);
         match agent.stream {
-            Some(stream) if now.since(agent.sign) > scale::STREAM => {
-                self.seen.count("worker left a silent coordinator");
+            Some(stream) if now.since(agent.last_received) > scale::STREAM_TIMEOUT => {
+                self.counts.count("worker left a silent coordinator");
                 self.close_stream(host, stream, false);
                 self.worker_lost_stream(host, stream);
             }
@@ -306,11 +318,12 @@ impl World {
                 let early = self.fault == Some(Fault::LeavesTooEarly);
                 let agent = self.agent(host);
                 let leaves = agent.leaving && (agent.handover.alive.is_empty() || early);
-                agent.farewell = leaves.then_some(now);
-                self.say(host, WorkerUpdate::Heartbeat { sent_at: now, leaves });
-                if let Some((asleep, apart)) = self.worker(host).nap.take().filter(|_| !self.healed)
+                agent.leave_sent_at = leaves.then_some(now);
+                self.send_update(host, WorkerUpdate::Heartbeat { sent_at: now, leaves });
+                if let Some((suspended_for, isolated_for)) =
+                    self.worker(host).planned_suspension.take().filter(|_| !self.healed)
                 {
-                    self.nap(host, asleep, apart);
+                    self.suspend_worker(host, suspended_for, isolated_for);
                 }
             }
             None => self.connect(host),
@@ -320,17 +333,17 @@ impl World {
     // === the lease ===
 
     fn renew(&mut self, host: Host, sent_at: Moment) {
-        let now = self.local(host);
+        let now = self.local_time(host);
         let from = if self.fault == Some(Fault::LeaseFromReceipt) { now } else { sent_at };
         let agent = self.agent(host);
-        agent.heard = agent.heard.max(from);
+        agent.lease_start = agent.lease_start.max(from);
         self.set_guard(host);
     }
 
     /// Tells the guards when the lease ends.
     fn set_guard(&mut self, host: Host) {
-        let now = self.local(host);
-        let deadline = self.agent(host).heard + self.setting.shape.limits.lease;
+        let now = self.local_time(host);
+        let deadline = self.agent(host).lease_start + self.setting.shape.limits.lease;
         let machine = &self.machines[host];
         let (life, real) = (machine.life, machine.clock.real(deadline.since(now)));
         self.at(real, Event::Guard { host, life });
@@ -338,8 +351,8 @@ impl World {
 
     pub(crate) fn lease_is_over(&mut self, host: Host) -> bool {
         let lease = self.setting.shape.limits.lease;
-        let now = self.local(host);
-        now >= self.agent(host).heard + lease
+        let now = self.local_time(host);
+        now >= self.agent(host).lease_start + lease
     }
 
     /// The guards check the lease. A paused worker cannot prevent that.
@@ -349,7 +362,7 @@ impl World {
             return;
         }
         for process in self.suites_of(host) {
-            self.seen.count("killed at the end of the lease");
+            self.counts.count("killed at the end of the lease");
             self.kill(host, process, ProcessEnd::LeaseExpired, 60);
         }
     }
@@ -358,7 +371,7 @@ impl World {
         if let SessionFact::BeforeSuite { state, .. } = fact {
             let passed = !state.is_failure();
             self.agent(host).facts.entry(session).or_insert(passed);
-            self.go_on_after_fact(host, session);
+            self.advance_after_fact(host, session);
         }
     }
 }

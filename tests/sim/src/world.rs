@@ -10,11 +10,11 @@ use crate::aggregator::Aggregator;
 use crate::client::Call;
 use crate::clock::Clock;
 use crate::coordinator::Coordinator;
+use crate::event_counts::EventCounts;
 use crate::fault::Fault;
 use crate::message::{Frame, Packet};
-use crate::net::{FASTEST, Net};
+use crate::net::{MIN_LATENCY, Net};
 use crate::rules::Rules;
-use crate::seen::EventCounts;
 use crate::setting::Setting;
 use crate::stream::Stream;
 use crate::suite::Suite;
@@ -30,21 +30,21 @@ pub(crate) type Host = usize;
 pub(crate) enum Event {
     /// A message arrives.
     Arrival { from: Host, to: Host, packet: Packet },
-    /// A program that was paused reads what came meanwhile.
+    /// A service that was paused reads a frame that arrived meanwhile.
     Unread { to: Host, stream: u64, frame: Frame },
-    /// A timer of a program. It is ignored if the program was restarted.
+    /// A timer of a service. It is ignored if the service was restarted.
     Timer { host: Host, life: u32, timer: Timer },
     /// A suite process does its next step. This is ignored if its generation has changed.
     Suite { host: Host, process: ProcessId, generation: u64 },
     /// A worker's guards check whether the lease is over.
     Guard { host: Host, life: u32 },
-    /// The transfer of a state between two nodes continues.
+    /// The transfer of a snapshot between two nodes continues.
     Transfer(u64),
     /// Something goes wrong, or is repaired.
-    Trouble(FaultEvent),
+    Fault(FaultEvent),
 }
 
-/// The timers of programs.
+/// The timers of services.
 #[derive(Clone, Debug)]
 pub(crate) enum Timer {
     /// A node's election clock.
@@ -62,7 +62,7 @@ pub(crate) enum Timer {
     },
     /// A coordinator asks to become active, says that it is alive, or gives up silent workers.
     Claim,
-    Attend,
+    CoordinatorHeartbeat,
     LeaseCheck,
     /// The scheduler has a deadline.
     Scheduler {
@@ -83,17 +83,18 @@ pub(crate) enum Timer {
         process: ProcessId,
     },
     /// A worker gets something from one of its suite processes.
-    Heard {
+    FromProcess {
         process: ProcessId,
-        heard: crate::suite::ProcessMessage,
+        message: crate::suite::ProcessMessage,
     },
 }
 
-/// One machine and the program on it.
+/// One machine and the service on it.
 #[derive(Debug)]
 pub(crate) struct Machine {
     pub(crate) clock: Clock,
     pub(crate) up: bool,
+    /// Increases with each start and stop of the service, so that stale timers are ignored.
     pub(crate) life: u32,
     pub(crate) paused: bool,
     /// Whether the whole machine is suspended, so that messages to it are lost.
@@ -119,14 +120,14 @@ pub(crate) struct World {
     pub(crate) transfers: BTreeMap<u64, Transfer>,
     pub(crate) unready: Vec<bool>,
     pub(crate) rules: Rules,
-    pub(crate) seen: EventCounts,
+    pub(crate) counts: EventCounts,
     pub(crate) trace: Option<Vec<String>>,
     pub(crate) healed: bool,
     pub(crate) cancelled: bool,
     /// When the run was over and all faults were repaired, and how long the log was then.
     pub(crate) over_since: Option<(Moment, u64)>,
     /// The last number that was used for a stream, call, transfer, or worker.
-    pub(crate) numbers: u64,
+    pub(crate) last_id: u64,
     queue: BTreeMap<(Moment, u64), Event>,
     seq: u64,
 }
@@ -146,7 +147,7 @@ impl World {
     pub(crate) fn new(seed: u64, fault: Option<Fault>, traced: bool) -> Self {
         let mut rng = Rng::new(seed);
         let setting = Setting::random(&mut rng, seed);
-        let hosts = setting.nodes + setting.coordinators + setting.seats.len();
+        let hosts = setting.nodes + setting.coordinators + setting.worker_placements.len();
         let drift = setting.drift;
         let machines = (0..hosts).map(|_| Machine {
             clock: Clock::new(
@@ -177,47 +178,49 @@ impl World {
             streams: BTreeMap::new(),
             calls: BTreeMap::new(),
             transfers: BTreeMap::new(),
-            seen: EventCounts::default(),
+            counts: EventCounts::default(),
             trace: traced.then(Vec::new),
             healed: false,
             cancelled: false,
             over_since: None,
-            numbers: 0,
+            last_id: 0,
             queue: BTreeMap::new(),
             seq: 0,
             setting,
         };
-        world.found();
+        world.bootstrap();
         world
     }
 
     /// Sets everything up and starts it.
-    fn found(&mut self) {
-        self.found_nodes();
+    fn bootstrap(&mut self) {
+        self.bootstrap_nodes();
         for n in 0..self.setting.coordinators {
             self.coordinators.push(Coordinator::new(n));
             self.start_coordinator(n);
         }
-        for n in 0..self.setting.seats.len() {
-            self.workers.push(Worker::new(self.setting.seats[n]));
+        for n in 0..self.setting.worker_placements.len() {
+            self.workers.push(Worker::new(self.setting.worker_placements[n]));
             self.start_worker(n);
         }
-        self.plan_troubles();
+        self.plan_faults();
     }
 
     /// Runs until the run has ended, or a rule is broken.
     pub(crate) fn run(&mut self) {
-        let limit = Moment(0) + self.setting.heal + crate::scale::BOUND;
+        let limit = Moment(0) + self.setting.heal_after + crate::scale::RUN_TIMEOUT;
         while self.rules.broken.is_none() && !self.is_over() {
             let Some(((at, _), event)) = self.queue.pop_first() else {
-                self.rules.breaks("there are no more events, but the run has not ended".to_owned());
+                self.rules.record_violation(
+                    "there are no more events, but the run has not ended".to_owned(),
+                );
                 return;
             };
             self.now = at;
             if at > limit {
-                let why = self.describe();
-                self.rules.breaks(format!(
-                    "the run does not end although all faults were repaired: {why}"
+                let description = self.describe();
+                self.rules.record_violation(format!(
+                    "the run does not end although all faults were repaired: {description}"
                 ));
                 return;
             }
@@ -253,7 +256,7 @@ impl World {
                 Event::Arrival { .. } if self.machines[host].asleep => {}
                 // The operating system has already received it, even if the stream breaks now.
                 Event::Arrival { from, to, packet: Packet::Frame { stream, frame } } => {
-                    if self.stream_holds(from, to, stream) {
+                    if self.stream_delivers(from, to, stream) {
                         self.machines[host].deferred.push(Event::Unread { to, stream, frame });
                     }
                 }
@@ -265,10 +268,12 @@ impl World {
             Event::Arrival { from, to, packet } => self.arrive(from, to, packet),
             Event::Unread { to, stream, frame } => self.read_frame(to, stream, frame),
             Event::Timer { host, timer, .. } => self.timer(host, timer),
-            Event::Suite { host, process, generation } => self.suite(host, process, generation),
+            Event::Suite { host, process, generation } => {
+                self.step_suite(host, process, generation)
+            }
             Event::Guard { host, life } => self.guard(host, life),
-            Event::Transfer(id) => self.transfer(id),
-            Event::Trouble(trouble) => self.trouble(trouble),
+            Event::Transfer(id) => self.advance_transfer(id),
+            Event::Fault(fault) => self.inject(fault),
         }
     }
 
@@ -280,25 +285,25 @@ impl World {
     }
 
     /// The time on a machine's own clock.
-    pub(crate) fn local(&self, host: Host) -> Moment {
+    pub(crate) fn local_time(&self, host: Host) -> Moment {
         self.machines[host].clock.at(self.now)
     }
 
-    /// Sets a timer of the program on a machine, by that machine's clock.
-    pub(crate) fn wake(&mut self, host: Host, after: Duration, timer: Timer) {
+    /// Sets a timer of the service on a machine, by that machine's clock.
+    pub(crate) fn set_timer(&mut self, host: Host, after: Duration, timer: Timer) {
         let machine = &self.machines[host];
         let (life, real) = (machine.life, machine.clock.real(after));
         self.at(real, Event::Timer { host, life, timer });
     }
 
     /// A random number of milliseconds in this range.
-    pub(crate) fn some_ms(&mut self, low: u64, high: u64) -> Duration {
+    pub(crate) fn random_ms(&mut self, low: u64, high: u64) -> Duration {
         Duration::from_millis(self.rng.range(low, high))
     }
 
-    pub(crate) fn number(&mut self) -> u64 {
-        self.numbers += 1;
-        self.numbers
+    pub(crate) fn next_id(&mut self) -> u64 {
+        self.last_id += 1;
+        self.last_id
     }
 
     // === machines ===
@@ -332,7 +337,7 @@ impl World {
         machine.deferred.clear();
     }
 
-    /// Ends the program on a machine.
+    /// Stops the service on a machine.
     pub(crate) fn halt(&mut self, host: Host) {
         let machine = &mut self.machines[host];
         machine.up = false;
@@ -367,15 +372,15 @@ impl World {
     /// Sends a message, which may be lost, duplicated, or overtaken.
     pub(crate) fn send(&mut self, from: Host, to: Host, packet: Packet) {
         if !self.net.reaches(from, to) {
-            self.seen.count("message cut off");
+            self.counts.count("message cut off");
             return;
         }
         if self.rng.permille(self.net.loss) {
-            self.seen.count("message lost");
+            self.counts.count("message lost");
             return;
         }
-        if self.rng.permille(self.net.double) {
-            self.seen.count("message duplicated");
+        if self.rng.permille(self.net.duplication) {
+            self.counts.count("message duplicated");
             let delay = self.delay() * 4;
             self.at(delay, Event::Arrival { from, to, packet: packet.clone() });
         }
@@ -384,10 +389,14 @@ impl World {
     }
 
     pub(crate) fn delay(&mut self) -> Duration {
-        let most = self.net.slowest.max(FASTEST + 1);
+        let max_micros = self.net.max_latency.max(MIN_LATENCY + 1);
         // Most messages are fast, and some are slow.
-        let most = if self.rng.chance(80) { FASTEST + (most - FASTEST) / 8 } else { most };
-        Duration::from_micros(self.rng.range(FASTEST, most))
+        let max_micros = if self.rng.chance(80) {
+            MIN_LATENCY + (max_micros - MIN_LATENCY) / 8
+        } else {
+            max_micros
+        };
+        Duration::from_micros(self.rng.range(MIN_LATENCY, max_micros))
     }
 
     fn arrive(&mut self, from: Host, to: Host, packet: Packet) {
@@ -395,12 +404,16 @@ impl World {
             return;
         }
         match packet {
-            Packet::Raft(bytes) => self.raft_arrives(to, &bytes),
-            Packet::Ask { call, attempt, ask } => self.asked(to, from, call, attempt, &ask),
-            Packet::Answer { call, attempt, told } => self.answered(call, attempt, told),
+            Packet::Raft(bytes) => self.on_raft_message(to, &bytes),
+            Packet::Request { call, attempt, request } => {
+                self.on_ledger_request(to, from, call, attempt, &request)
+            }
+            Packet::Response { call, attempt, response } => {
+                self.on_ledger_response(call, attempt, response)
+            }
             Packet::Connect { stream, hello } => self.connected(to, stream, hello),
             Packet::Frame { stream, frame } => self.frame_arrives(to, stream, frame),
-            Packet::Close { stream, refused: true } => self.turned_away(to, stream),
+            Packet::Close { stream, refused: true } => self.on_worker_refused(to, stream),
             Packet::Close { stream, refused: false } => self.stream_ended(to, stream),
         }
     }
@@ -410,10 +423,10 @@ impl World {
         match timer {
             Timer::Tick => self.tick(host),
             Timer::Disk => self.disk_done(host),
-            Timer::Call { call, attempt } => self.call_late(call, attempt),
-            Timer::Retry { call } => self.ask_again(call),
+            Timer::Call { call, attempt } => self.on_call_timeout(call, attempt),
+            Timer::Retry { call } => self.send_call_attempt(call),
             Timer::Claim => self.claim(host - nodes, false),
-            Timer::Attend => self.attend(host - nodes),
+            Timer::CoordinatorHeartbeat => self.send_coordinator_heartbeat(host - nodes),
             Timer::LeaseCheck => self.lease_check(host - nodes),
             Timer::Scheduler { generation } => self.scheduler_wakes(host - nodes, generation),
             Timer::Connect => self.connect(host),
@@ -421,7 +434,9 @@ impl World {
             Timer::Broken { stream } => self.stream_ended(host, stream),
             Timer::Discovered { target } => self.discovered(host, target),
             Timer::Cleaned { process } => self.cleaned(host, process),
-            Timer::Heard { process, heard } => self.heard(host, process, heard),
+            Timer::FromProcess { process, message } => {
+                self.on_process_message(host, process, message)
+            }
         }
     }
 }

@@ -23,9 +23,10 @@ pub(super) enum CompactionPhase {
     Idle,
     /// The state is being encoded.
     Encoding {
-        /// Yields the encoded state. The thread starts when this is polled for the first time.
+        /// Yields the encoded snapshot and the CPU time used. The encoding thread starts when this future is first
+        /// polled.
         state: BoxFuture<'static, io::Result<(CompactedSnapshot, Duration)>>,
-        /// Payloads that have expired in the meantime, so their entries need not stay.
+        /// The log indexes of payloads that expired during encoding. The compaction need not keep those entries.
         expired: BTreeSet<u64>,
     },
     /// The state is being written.
@@ -35,7 +36,8 @@ pub(super) enum CompactionPhase {
 impl CompactionPhase {
     /// Encoding starts when [`Self::wait_until_encoded`] is first polled.
     pub(super) fn start(compaction: Compaction) -> Self {
-        let encoding = in_background("compaction", Priority::Tenth, || compaction.make());
+        let encoding =
+            in_background("compaction", Priority::Tenth, || compaction.encode_snapshot());
         Self::Encoding { state: encoding.boxed(), expired: BTreeSet::new() }
     }
 
@@ -43,7 +45,7 @@ impl CompactionPhase {
     pub(super) async fn wait_until_encoded(&mut self) -> Result<(), LedgerError> {
         let Self::Encoding { state, expired } = self else { return std::future::pending().await };
         let (mut snapshot, _) = state.await.map_err(LedgerError::Thread)?;
-        snapshot.forget(expired);
+        snapshot.drop_expired_payloads(expired);
         *self = Self::Writing(snapshot);
         Ok(())
     }
@@ -53,20 +55,22 @@ impl CompactionPhase {
         match self {
             Self::Idle => {}
             Self::Encoding { expired, .. } => expired.extend(payloads),
-            Self::Writing(snapshot) => snapshot.forget(&payloads.iter().copied().collect()),
+            Self::Writing(snapshot) => {
+                snapshot.drop_expired_payloads(&payloads.iter().copied().collect())
+            }
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use multibeam_ledger::node::disk::{Base, Start};
+    use multibeam_ledger::node::disk::{LogStart, SnapshotBase};
 
     use super::*;
 
     #[tokio::test]
     async fn payloads_that_expire_during_compaction_are_not_kept() {
-        let (base, start) = (Base::default(), Start { first: 9, before: 1 });
+        let (base, start) = (SnapshotBase::default(), LogStart { first: 9, before: 1 });
         let snapshot = CompactedSnapshot { base, state: Vec::new(), start, keep: vec![1, 2, 3, 4] };
         let state = async { Ok((snapshot, Duration::ZERO)) }.boxed();
         let mut compacting = CompactionPhase::Encoding { state, expired: BTreeSet::new() };

@@ -5,26 +5,26 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread;
 
-use multibeam_ledger::node::disk::{Base, NodeId};
+use multibeam_ledger::node::disk::{NodeId, SnapshotBase};
 use multibeam_ledger::node::members::Member;
-use multibeam_ledger::node::{Level, Node, NodeConfig, founding};
+use multibeam_ledger::node::{Node, NodeConfig, RaftLogLevel, initial_disk_contents};
 use tokio::runtime::Handle as Runtime;
 use tokio::sync::{Semaphore, mpsc, watch};
 
+use super::disk_space::DiskSpaceMonitor;
 use super::shared::LocalNode;
 use super::shared::LogReader;
 use super::shared::SharedLedgerState;
-use super::space::DiskSpaceMonitor;
-use super::watchdog::{self, STANDSTILL, WatchdogSchedule};
+use super::watchdog::{self, LEDGER_STALL_TIMEOUT, WatchdogSchedule};
 use super::{CompactionPhase, Limits, OwnerThread};
 use crate::error::LedgerError;
-use crate::handle::{ExitResult, Handle};
+use crate::handle::{ExitResult, LedgerHandle};
 use crate::peers::{PeerEvent, Peers};
 use crate::store::{Disk, Identity};
 
-/// How a member with a new directory enters its Raft group. Later starts continue from the directory.
+/// How a member with an empty data directory enters its Raft group. Ignored once the directory is initialized.
 #[derive(Clone, Debug)]
-pub enum Membership {
+pub enum BootstrapMode {
     /// One of the group's initial members. All of them get the same list.
     Founding(BTreeMap<NodeId, Member>),
     /// This member waits to be added to a group.
@@ -35,10 +35,10 @@ pub enum Membership {
 pub struct Setup<D> {
     /// This member's disk.
     pub disk: D,
-    /// The number of this member, and its group.
+    /// This member's node id and group name.
     pub identity: Identity,
     /// How this member enters the group if the disk is new.
-    pub membership: Membership,
+    pub membership: BootstrapMode,
     /// The transport to the other members, and its events; `None` without other members.
     pub peers: Option<(Peers, mpsc::Receiver<PeerEvent>)>,
     /// How the node is set up; [`Aggregator::config`] returns the settings for production.
@@ -54,34 +54,39 @@ pub struct Setup<D> {
 pub struct Aggregator;
 
 impl Aggregator {
-    /// Starts a group of one, as for a run on one machine. When this returns, its state has everything that
-    /// was ever acknowledged. The ledger stops when [`Handle::shutdown`] is called, or when the last handle
-    /// is dropped.
+    /// Starts a single-member Raft group, as used for a run on one machine. On return, the ledger has applied every
+    /// write that was ever acknowledged. The ledger stops when [`LedgerHandle::shutdown`] is called, or when the last
+    /// handle is dropped.
     ///
     /// # Errors
     /// If the disk cannot be read, or has a command of a format that this build does not know.
     ///
     /// # Panics
     /// Outside of a tokio runtime.
-    pub fn alone(disk: impl Disk) -> Result<Handle, LedgerError> {
+    #[doc(hidden)]
+    pub fn start_standalone(disk: impl Disk) -> Result<LedgerHandle, LedgerError> {
         // No operator frees space during a single-machine run, so fail with the disk's error instead of waiting.
-        Self::alone_with(disk, Limits { reserve: false, ..Limits::default() })
+        Self::start_standalone_with_limits(disk, Limits { reserve: false, ..Limits::default() })
     }
 
-    /// Like [`Aggregator::alone`], with other limits.
+    /// Like [`Aggregator::start_standalone`], with other limits.
     ///
     /// # Errors
-    /// See [`Aggregator::alone`].
-    pub fn alone_with(disk: impl Disk, limits: Limits) -> Result<Handle, LedgerError> {
+    /// See [`Aggregator::start_standalone`].
+    #[doc(hidden)]
+    pub fn start_standalone_with_limits(
+        disk: impl Disk,
+        limits: Limits,
+    ) -> Result<LedgerHandle, LedgerError> {
         let node = NodeId(1);
         let group = "alone".to_owned();
-        // The directory of a larger group cannot be used here.
+        // The fixed group name makes the identity check reject the data directory of a replicated group.
         let identity = Identity { node, group };
         let members = BTreeMap::from([(node, Member { address: String::new() })]);
         Self::start(Setup {
             disk,
             identity,
-            membership: Membership::Founding(members),
+            membership: BootstrapMode::Founding(members),
             peers: None,
             config: Self::config(node),
             limits,
@@ -92,17 +97,17 @@ impl Aggregator {
     /// The settings of a node for production.
     #[must_use]
     pub fn config(node: NodeId) -> NodeConfig {
-        // No two starts are at the same nanosecond of the wall clock.
+        // `boot` must differ on every start, which the wall clock in nanoseconds ensures.
         let boot = multibeam_rt::clock::wall_ns().unsigned_abs();
         NodeConfig { log: log_raft_line, ..NodeConfig::new(node, boot) }
     }
 
-    /// Starts a member. For a group of one, its state is complete when this returns; others catch
-    /// up with their group.
+    /// Starts a member. The sole member of a group has applied its whole log on return; a member of a larger group
+    /// catches up in the background.
     ///
     /// # Errors
     /// If the disk cannot be read, or belongs to another member.
-    pub fn start<D: Disk>(setup: Setup<D>) -> Result<Handle, LedgerError> {
+    pub fn start<D: Disk>(setup: Setup<D>) -> Result<LedgerHandle, LedgerError> {
         let Setup { mut disk, identity, membership, peers, config, limits, looks: schedule } =
             setup;
         let (peers, events) = match peers {
@@ -114,7 +119,7 @@ impl Aggregator {
         let opened = catch_unwind(open);
         let (node, reader) = opened.unwrap_or(Err(LedgerError::Stopped))?;
         let (queue, requests) = mpsc::channel(limits.queue);
-        let (applied_tx, applied) = watch::channel(node.ledger().applied());
+        let (applied_tx, applied) = watch::channel(node.ledger().applied_index());
         let (stopped_tx, stopped) = watch::channel(None);
         let budget = Arc::new(Semaphore::new(limits.queue_bytes as usize));
         let (progress, is_replica) = (disk.progress(), peers.is_some());
@@ -132,10 +137,10 @@ impl Aggregator {
             peer_addresses: Vec::new(),
             pending_callers: HashMap::new(),
             last_ticket: 0,
-            applied: applied_tx,
+            applied_index: applied_tx,
             compaction: CompactionPhase::default(),
             needs_housekeeping: true,
-            space: DiskSpaceMonitor::new(limits.reserve),
+            disk_space_monitor: DiskSpaceMonitor::new(limits.reserve),
             progress,
         };
         catch_unwind(AssertUnwindSafe(|| owner.initialize()))
@@ -151,11 +156,14 @@ impl Aggregator {
         if is_replica {
             spawn("ledger watchdog", move || {
                 if watchdog::wait_for_stall(&progress, &schedule) {
-                    report_exit(&stopped_tx, Err(LedgerError::Standstill { limit: STANDSTILL }));
+                    report_exit(
+                        &stopped_tx,
+                        Err(LedgerError::Standstill { limit: LEDGER_STALL_TIMEOUT }),
+                    );
                 }
             })?;
         }
-        Ok(Handle::new(queue, shared, applied, stopped))
+        Ok(LedgerHandle::new(queue, shared, applied, stopped))
     }
 }
 
@@ -164,7 +172,8 @@ fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<(), LedgerEr
     spawned.map(drop).map_err(LedgerError::Thread)
 }
 
-/// Reports how the ledger ended. The first report counts: a thread that was stuck may come back.
+/// Reports how the ledger ended. Only the first report is kept, because a thread that the watchdog reported as stuck
+/// may later exit and report again.
 fn report_exit(stopped: &watch::Sender<ExitResult>, result: Result<(), LedgerError>) {
     if let Err(error) = &result {
         tracing::error!(%error, cause = ?std::error::Error::source(error), "the ledger stopped");
@@ -182,7 +191,7 @@ fn report_exit(stopped: &watch::Sender<ExitResult>, result: Result<(), LedgerErr
 fn open<D: Disk>(
     disk: &mut D,
     identity: &Identity,
-    membership: Membership,
+    membership: BootstrapMode,
     config: NodeConfig,
 ) -> Result<(LocalNode, LogReader), LedgerError> {
     match disk.identity() {
@@ -194,17 +203,17 @@ fn open<D: Disk>(
             });
         }
         None => match membership {
-            Membership::Founding(members) => {
-                let founding = founding(&members);
+            BootstrapMode::Founding(members) => {
+                let founding = initial_disk_contents(&members);
                 disk.found(identity, &founding.base, &founding.state)?;
             }
-            Membership::Joining => disk.found(identity, &Base::default(), &[])?,
+            BootstrapMode::Joining => disk.found(identity, &SnapshotBase::default(), &[])?,
         },
     }
     let reader = LogReader::new(disk.reader());
     let node = Node::new(config, &disk.recovered()?, reader.clone())?;
-    // Entries whose payloads expired just before a crash may be back.
-    disk.retain(&node.ledger().payloads(..))?;
+    // A crash may have undone the deletion of expired payloads, so delete all that the ledger no longer refers to.
+    disk.retain(&node.ledger().payload_log_indexes(..))?;
     Ok((node, reader))
 }
 
@@ -218,11 +227,11 @@ impl<D: Disk> OwnerThread<D> {
     }
 }
 
-fn log_raft_line(level: Level, line: &std::fmt::Arguments<'_>) {
+fn log_raft_line(level: RaftLogLevel, line: &std::fmt::Arguments<'_>) {
     match level {
-        Level::Error => tracing::error!(target: "multibeam::raft", "{line}"),
-        Level::Warning => tracing::warn!(target: "multibeam::raft", "{line}"),
-        Level::Info => tracing::debug!(target: "multibeam::raft", "{line}"),
-        Level::Debug => tracing::trace!(target: "multibeam::raft", "{line}"),
+        RaftLogLevel::Error => tracing::error!(target: "multibeam::raft", "{line}"),
+        RaftLogLevel::Warning => tracing::warn!(target: "multibeam::raft", "{line}"),
+        RaftLogLevel::Info => tracing::debug!(target: "multibeam::raft", "{line}"),
+        RaftLogLevel::Debug => tracing::trace!(target: "multibeam::raft", "{line}"),
     }
 }

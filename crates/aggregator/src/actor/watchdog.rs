@@ -10,15 +10,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
-/// How long the owner thread may go without a loop iteration or a disk sync. It iterates at least twice a second even
-/// when idle, and only a snapshot of hundreds of megabytes takes many syncs.
-pub const STANDSTILL: Duration = Duration::from_secs(30);
+/// How long the owner thread may go without completing a loop iteration or a disk sync. A healthy thread iterates at
+/// least twice a second, even when idle. Syncs count too, because writing a huge snapshot can make one iteration very
+/// long.
+pub const LEDGER_STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How many checks without progress show that the ledger's thread is stuck. Checks are counted, not time: there are
-/// none while the process is stopped or the machine sleeps.
-const MAX_STALLED_CHECKS: u64 = STANDSTILL.as_secs() / CHECK_INTERVAL.as_secs();
+/// How many consecutive checks without progress mean that the owner thread is stuck. Counting checks instead of elapsed
+/// time avoids false alarms after the process or the machine was suspended.
+const MAX_STALLED_CHECKS: u64 = LEDGER_STALL_TIMEOUT.as_secs() / CHECK_INTERVAL.as_secs();
 
 /// When the watchdog checks.
 #[derive(Debug, Default)]
@@ -26,7 +27,7 @@ pub enum WatchdogSchedule {
     /// Every second.
     #[default]
     EverySecond,
-    /// On each message, for tests. The watchdog exits when the sender is dropped.
+    /// Whenever a message arrives on this channel, for tests. The watchdog exits when the sender is dropped.
     Told(Receiver<()>),
 }
 
@@ -78,11 +79,11 @@ mod tests {
 
     #[test]
     fn many_checks_without_progress_are_a_stall() {
-        let mut watch = StallDetector::default();
-        assert!((0..1000).all(|progress| !watch.check(progress)), "it moves");
-        assert!((0..MAX_STALLED_CHECKS - 1).all(|_| !watch.check(999)), "a slow turn");
-        assert!(!watch.check(1000), "it came back");
-        assert!((0..MAX_STALLED_CHECKS - 1).all(|_| !watch.check(1000)));
-        assert!(watch.check(1000));
+        let mut detector = StallDetector::default();
+        assert!((0..1000).all(|progress| !detector.check(progress)), "it moves");
+        assert!((0..MAX_STALLED_CHECKS - 1).all(|_| !detector.check(999)), "a slow turn");
+        assert!(!detector.check(1000), "it came back");
+        assert!((0..MAX_STALLED_CHECKS - 1).all(|_| !detector.check(1000)));
+        assert!(detector.check(1000));
     }
 }

@@ -12,12 +12,12 @@ use super::check::{self, Refusal, ensure_within_limit};
 use super::config::{
     ENTRY_OVERHEAD, MAX_ENTRY_BYTES, MAX_PART_BYTES, PeerConfig, STAGING_BATCH_BYTES,
 };
-use super::sum::Sum;
+use super::sum::RunningChecksum;
 pub use crate::compat::peers_assemble_names::*;
 
 /// Collects and validates the parts of one snapshot. It must not be used after an error.
 #[derive(Debug)]
-pub struct Assembler {
+pub struct SnapshotAssembler {
     from: NodeId,
     message: ReceivedMessage,
     state: Vec<u8>,
@@ -25,7 +25,7 @@ pub struct Assembler {
     state_sha256: Bytes,
     state_limit: u64,
     entries: EntryAssembler,
-    sum: Sum,
+    checksum: RunningChecksum,
     phase: Phase,
 }
 
@@ -61,10 +61,10 @@ enum Phase {
 /// Reassembles log entries, each of which may span several parts.
 #[derive(Debug)]
 struct EntryAssembler {
-    /// The next entry's index must be above this, and at most `last`.
+    /// The next entry's index must be above this, and at most `max_index`.
     previous_index: u64,
-    last: u64,
-    announced: u64,
+    max_index: u64,
+    announced_count: u64,
     count: u64,
     complete: Vec<LogEntry>,
     complete_bytes: usize,
@@ -72,21 +72,22 @@ struct EntryAssembler {
     partial: Option<(LogEntry, usize, BytesMut)>,
 }
 
-// === impl Assembler ===
+// === impl SnapshotAssembler ===
 
-impl Assembler {
-    /// Starts with the first part, which must be a header for this member.
+impl SnapshotAssembler {
+    /// Creates an assembler from the snapshot's first part.
     ///
     /// # Errors
-    /// If it is not a header, or this member does not accept it.
-    pub fn begin(config: &PeerConfig, first: wire::InstallRequest) -> Result<Self, Refusal> {
+    /// If the part is not a valid header addressed to this member, or announces a snapshot that is too large.
+    #[doc(hidden)]
+    pub fn from_header(config: &PeerConfig, first: wire::InstallRequest) -> Result<Self, Refusal> {
         let part = first.part.ok_or(Refusal::State { what: "an empty part" })?;
-        let mut sum = Sum::default();
+        let mut checksum = RunningChecksum::default();
         let Part::Header(header) = &part else {
             return Err(Refusal::State { what: "no header" });
         };
         let from = check::validate_addressing(config, &header.group, header.from, header.to)?;
-        if sum.add(&part)[..] != first.sum[..] {
+        if checksum.add(&part)[..] != first.sum[..] {
             return Err(Refusal::Damaged { what: "the header" });
         }
         let message = check::decode_raft_message(&header.message, from, config.node)?;
@@ -99,8 +100,8 @@ impl Assembler {
         }
         let entries = EntryAssembler {
             previous_index: 0,
-            last: message.snapshot_index(),
-            announced: header.entries,
+            max_index: message.snapshot_index(),
+            announced_count: header.entries,
             count: 0,
             complete: Vec::new(),
             complete_bytes: 0,
@@ -114,19 +115,21 @@ impl Assembler {
             state_sha256: header.state_sha256.clone(),
             state_limit: config.limits.state_bytes,
             entries,
-            sum,
+            checksum,
             phase: Phase::State,
         })
     }
 
     /// The sender.
     #[must_use]
-    pub fn from(&self) -> NodeId {
+    #[doc(hidden)]
+    pub fn sender(&self) -> NodeId {
         self.from
     }
 
     /// Records that this member already has the entries up to `index`, so the sender must not include them.
-    pub fn set_has(&mut self, index: u64) {
+    #[doc(hidden)]
+    pub fn skip_entries_up_to(&mut self, index: u64) {
         self.entries.previous_index = index;
     }
 
@@ -134,15 +137,16 @@ impl Assembler {
     ///
     /// # Errors
     /// If the part is out of order or corrupt.
-    pub fn take(&mut self, next: wire::InstallRequest) -> Result<Step, Refusal> {
+    #[doc(hidden)]
+    pub fn add_part(&mut self, next: wire::InstallRequest) -> Result<Step, Refusal> {
         let part = next.part.ok_or(Refusal::State { what: "an empty part" })?;
-        if self.sum.add(&part)[..] != next.sum[..] {
+        if self.checksum.add(&part)[..] != next.sum[..] {
             return Err(Refusal::Damaged { what: "a part of the state" });
         }
         match part {
             Part::State(bytes) => self.add_state_bytes(&bytes).map(|()| Step::More),
             Part::Entries(entries) => {
-                self.enter(Phase::Entries)?;
+                self.enter_phase(Phase::Entries)?;
                 self.entries.add_parts(entries)?;
                 Ok(match self.entries.complete_bytes {
                     bytes if bytes < STAGING_BATCH_BYTES => Step::More,
@@ -155,7 +159,7 @@ impl Assembler {
     }
 
     fn add_state_bytes(&mut self, bytes: &[u8]) -> Result<(), Refusal> {
-        self.enter(Phase::State)?;
+        self.enter_phase(Phase::State)?;
         ensure_within_limit("bytes of a part of a state", bytes.len(), MAX_PART_BYTES)?;
         let length = self.state.len() as u64 + bytes.len() as u64;
         if length > self.state_length.min(self.state_limit) {
@@ -165,7 +169,8 @@ impl Assembler {
         Ok(())
     }
 
-    fn enter(&mut self, phase: Phase) -> Result<(), Refusal> {
+    /// Moves on to `phase`. On leaving the `State` phase, verifies the state's length and SHA-256.
+    fn enter_phase(&mut self, phase: Phase) -> Result<(), Refusal> {
         if self.phase > phase {
             return Err(Refusal::State { what: "parts in the wrong order" });
         }
@@ -182,13 +187,13 @@ impl Assembler {
     }
 
     fn finish(&mut self, trailer: wire::InstallTrailer) -> Result<Step, Refusal> {
-        self.enter(Phase::Finished)?;
+        self.enter_phase(Phase::Finished)?;
         if self.entries.partial.is_some() || trailer.entries != self.entries.count {
             return Err(Refusal::State { what: "entries are missing at the end" });
         }
         let rest = self.entries.take_complete();
         let (message, state) = (self.message.clone(), std::mem::take(&mut self.state));
-        // Anything after this is refused.
+        // The snapshot is complete, so no more state bytes are expected.
         self.state_length = 0;
         Ok(Step::All(Box::new(AssembledSnapshot { rest, message, state })))
     }
@@ -207,6 +212,7 @@ impl EntryAssembler {
         entries.parts.into_iter().try_for_each(|part| self.add_part(part))
     }
 
+    /// Adds a piece of a log entry: either the continuation of the partial entry, or the start of a new entry.
     fn add_part(&mut self, part: wire::EntryPart) -> Result<(), Refusal> {
         let kind = match part.kind() {
             wire::EntryKind::Command => EntryKind::Command,
@@ -232,15 +238,15 @@ impl EntryAssembler {
                     Ok(())
                 }
                 _ => {
-                    self.add(LogEntry { data: data.freeze(), ..entry });
+                    self.push_complete(LogEntry { data: data.freeze(), ..entry });
                     Ok(())
                 }
             };
         }
-        if entry.index <= self.previous_index || entry.index > self.last {
+        if entry.index <= self.previous_index || entry.index > self.max_index {
             return Err(Refusal::State { what: "entries out of order" });
         }
-        if self.count == self.announced {
+        if self.count == self.announced_count {
             return Err(Refusal::State { what: "more entries than announced" });
         }
         (self.previous_index, self.count) = (entry.index, self.count + 1);
@@ -254,13 +260,13 @@ impl EntryAssembler {
                 Ok(())
             }
             _ => {
-                self.add(LogEntry { data: part.data, ..entry });
+                self.push_complete(LogEntry { data: part.data, ..entry });
                 Ok(())
             }
         }
     }
 
-    fn add(&mut self, entry: LogEntry) {
+    fn push_complete(&mut self, entry: LogEntry) {
         self.complete_bytes += entry.data.len() + ENTRY_OVERHEAD;
         self.complete.push(entry);
     }

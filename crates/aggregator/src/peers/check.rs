@@ -32,12 +32,12 @@ pub enum Refusal {
         /// The intended recipient.
         meant: NodeId,
     },
-    /// The sender's number is not that of another member.
+    /// The sender's node id is 0, or is this member's own id.
     #[error(
         "member {own} was contacted by a sender with the number {from} (hint: each member needs its own number)"
     )]
     Sender {
-        /// The sender's number.
+        /// The sender's node id.
         from: NodeId,
         /// This member.
         own: NodeId,
@@ -60,13 +60,13 @@ pub enum Refusal {
         /// The sender.
         from: NodeId,
     },
-    /// The first contact with a member could not be recorded.
+    /// The id of the sender's data directory could not be saved to disk on first contact.
     #[error("{0}")]
     Unwritten(String),
     /// The caller is not an aggregator.
     #[error("only aggregators may call this")]
     Role,
-    /// A message contradicts its envelope.
+    /// A message's sender or recipient differs from that of its envelope (the batch that carries it).
     #[error("a message from {from} to {to} in an envelope from {envelope_from} to {envelope_to}")]
     Addressed {
         /// The sender, according to the message.
@@ -78,10 +78,10 @@ pub enum Refusal {
         /// The recipient, according to the envelope.
         envelope_to: NodeId,
     },
-    /// The sender or its format changed within a stream.
+    /// The sender's identity or announced command format changed within one stream.
     #[error("a stream with several senders or formats")]
     Mixed,
-    /// A message of raft cannot be read.
+    /// A Raft message cannot be decoded.
     #[error(transparent)]
     Message(#[from] EnvelopeError),
     /// A snapshot message came in an ordinary envelope, or a snapshot's header has another kind of message.
@@ -97,7 +97,7 @@ pub enum Refusal {
         /// The limit.
         most: u64,
     },
-    /// A format that does not exist.
+    /// The sender announced an invalid command format version.
     #[error("the sender reads commands of format {found}, expected 1 to 255")]
     Format {
         /// The format.
@@ -141,7 +141,7 @@ impl From<Refusal> for Status {
         let mut status = Self::new(refusal.code(), refusal.to_string());
         if let Refusal::Directory { .. } = refusal {
             let flag = tonic::metadata::MetadataValue::from_static("1");
-            status.metadata_mut().insert(multibeam_proto::DISOWNED, flag);
+            status.metadata_mut().insert(multibeam_proto::DIRECTORY_MISMATCH_KEY, flag);
         }
         status
     }
@@ -171,7 +171,7 @@ pub(super) fn validate_addressing(
 /// Checks that the caller may act as member `from`. An aggregator certificate with a numeric name is valid only for the
 /// member with that id.
 pub(super) fn authorize_caller(peer: Option<&Peer>, from: NodeId) -> Result<(), Refusal> {
-    let peer = peer.filter(|peer| peer.may_be(Role::Aggregator)).ok_or(Refusal::Role)?;
+    let peer = peer.filter(|peer| peer.may_act_as(Role::Aggregator)).ok_or(Refusal::Role)?;
     let Peer::Certified(identity) = peer else { return Ok(()) };
     match identity.name.parse() {
         Ok(number) if number != from.0 => {
@@ -240,7 +240,7 @@ mod tests {
 
     #[test]
     fn a_group_mismatch_names_both_groups() {
-        let config = PeerConfig::new(NodeId(1), "east", "a", PeerIdentities::unwritten(1));
+        let config = PeerConfig::new(NodeId(1), "east", "a", PeerIdentities::in_memory(1));
         let refusal = validate_addressing(&config, "west", 2, 1).unwrap_err();
         assert_eq!(refusal.code(), Code::FailedPrecondition);
         let text = refusal.to_string();

@@ -17,9 +17,9 @@ pub struct PeerConfig {
     pub group: String,
     /// The address at which other members reach this one.
     pub address: String,
-    /// The newest format of commands that the member reads.
+    /// The newest command format that this member can decode.
     pub reads: u8,
-    /// The ids of the members' data directories, as far as they are known.
+    /// The known ids of the members' data directories. A changed id reveals that a member has lost its data.
     pub acquaintances: Arc<PeerIdentities>,
     /// Limits for waiting messages.
     pub limits: PeerLimits,
@@ -34,14 +34,16 @@ pub struct PeerLimits {
     pub messages: usize,
     /// The total size of the messages, in bytes.
     pub bytes: usize,
-    /// The maximum size of an incoming snapshot, without its payloads, which are never all in memory.
+    /// The maximum size of an incoming snapshot's state. Report payloads do not count, because they are streamed to
+    /// disk.
     pub state_bytes: u64,
 }
 
 /// Timeouts and retry delays.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct PeerTiming {
-    /// The delay between attempts to reach a member. It is short, because a group without a leader waits for it.
+    /// The delay between attempts to reach a member. The default is short, because a leader election may be waiting for
+    /// the connection.
     pub backoff: Backoff,
     /// The delay before a failed snapshot transfer is reported.
     pub state_backoff: Backoff,
@@ -51,7 +53,8 @@ pub struct PeerTiming {
     pub settled: Duration,
     /// A snapshot transfer fails if it makes no progress for this long.
     pub stalled: Duration,
-    /// How long waiting messages may still be sent to a removed member, or during shutdown.
+    /// How long to keep sending queued messages after their recipient was removed from the group, or after shutdown
+    /// began.
     pub farewell: Duration,
 }
 

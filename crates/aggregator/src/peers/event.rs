@@ -19,10 +19,11 @@ pub type Reply = oneshot::Sender<Result<(), Box<dyn Error + Send + Sync>>>;
 pub enum PeerEvent {
     /// A Raft message arrived; see [`multibeam_ledger::node::io::Input::Message`].
     Message(ReceivedMessage),
-    /// Messages to this member were lost; see [`multibeam_ledger::node::io::Input::Unreachable`]. Sent once for each
-    /// failed connection attempt, and once when its queue overflows.
+    /// Messages to the given peer were lost; see [`multibeam_ledger::node::io::Input::Unreachable`]. Sent once for each
+    /// failed connection attempt, and once when the peer's send queue overflows.
     Unreachable(NodeId),
-    /// Another member remembers a different data directory for this one. So this member has lost data, and must stop.
+    /// A peer has detected that the local data directory was replaced. The local member has therefore lost data, and
+    /// must stop.
     Disowned {
         /// The other member.
         by: NodeId,
@@ -34,16 +35,16 @@ pub enum PeerEvent {
         /// The newest format of commands that the member reads.
         format: u8,
     },
-    /// A snapshot transfer ended; see [`multibeam_ledger::node::io::Input::SnapshotSent`]. A failure is reported after
-    /// a delay, so that a member that cannot receive snapshots does not keep this one busy encoding new ones.
+    /// A snapshot transfer ended; see [`multibeam_ledger::node::io::Input::SnapshotSent`]. A failure is reported only
+    /// after a delay, because raft retries at once, and each retry encodes a new snapshot.
     SnapshotSent {
         /// The recipient.
         to: NodeId,
         /// Whether the member received the whole snapshot.
         ok: bool,
     },
-    /// A node that is not a member is reached at this address, and messages to it go there. The owner need
-    /// not do anything.
+    /// The transport has learned the address of a node that is not a member, and will send that node's messages there.
+    /// For information only.
     Learned {
         /// The node.
         node: NodeId,
@@ -69,7 +70,7 @@ pub enum PeerEvent {
         message: ReceivedMessage,
         /// The encoded ledger state.
         state: Vec<u8>,
-        /// Answered when the node has processed the snapshot, whether or not it accepted it.
+        /// Answered when the node has processed the snapshot, even if the snapshot was not accepted.
         reply: Reply,
     },
     /// The transfer failed, so the staged payloads can be dropped.

@@ -11,7 +11,7 @@ use super::config::MAX_RAFT_MESSAGE_BYTES;
 use super::event::PeerEvent;
 use super::queue::{PushOutcome, Queue};
 
-/// The messages that wait for a member, and the task that sends them.
+/// The queue of messages to one member, and the task that sends them.
 pub(super) struct Link {
     pub(super) address: String,
     pub(super) to: NodeId,

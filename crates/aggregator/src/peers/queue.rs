@@ -8,8 +8,8 @@ use tokio::sync::{Notify, watch};
 
 use super::config::{MAX_ENVELOPE_BYTES, MAX_ENVELOPE_MESSAGES, PeerLimits};
 
-/// A bounded queue that never blocks its writer: a message that does not fit is dropped. Raft resends missing messages,
-/// and fresh ones are more useful to a lagging member.
+/// A bounded queue that never blocks its writer: a message that does not fit is dropped. Dropping is safe, because Raft
+/// resends whatever a member is missing.
 #[derive(Debug)]
 pub(super) struct Queue {
     limits: PeerLimits,

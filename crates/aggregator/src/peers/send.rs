@@ -9,7 +9,7 @@ use multibeam_ledger::node::disk::NodeId;
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::raft_client::RaftClient;
 use multibeam_rt::backoff;
-use multibeam_text::with_causes;
+use multibeam_text::format_error_chain;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
@@ -59,16 +59,18 @@ impl PeerSender {
         }
     }
 
-    /// Completes once the queue has been closed for the grace period (`timing.farewell`). The last messages may matter:
-    /// they can transfer leadership, or announce a member's removal.
+    /// Waits until the queue is closed or shutdown begins, then waits for the grace period (`timing.farewell`). The
+    /// grace period lets the last messages go out, which may transfer leadership or announce a member's removal.
     async fn close_after_grace_period(&self) {
         tokio::select! {
             () = self.queue.closed() => {}
-            () = self.shared.spawner.drain().requested() => self.queue.close(),
+            () = self.shared.spawner.drain_signal().requested() => self.queue.close(),
         }
         tokio::time::sleep(self.shared.config.timing.farewell).await;
     }
 
+    /// Sends until the queue is closed, reconnecting with backoff. A connection that lasted for `timing.settled` resets
+    /// the backoff. Emits `Disowned` if the peer reports that this member's data directory was replaced.
     async fn keep_sending(&self) {
         let timing = self.shared.config.timing;
         let mut failures = 0;
@@ -85,7 +87,7 @@ impl PeerSender {
                     return;
                 }
             }
-            // Messages that waited for a connection are outdated once there is one again.
+            // Drop the queued messages: they would be outdated by the time of the next connection.
             self.queue.clear();
             if self.shared.events.send(PeerEvent::Unreachable(self.to)).await.is_err() {
                 return;
@@ -94,7 +96,7 @@ impl PeerSender {
                 failures = 0;
                 last_logged_error.clear();
             }
-            self.log(&*error, &mut last_logged_error);
+            self.log_failure(&*error, &mut last_logged_error);
             let delay = timing.backoff.delay(failures, backoff::random());
             failures = failures.saturating_add(1);
             tokio::select! {
@@ -104,9 +106,9 @@ impl PeerSender {
         }
     }
 
-    /// Logs the same failure only once as a warning, however often it occurs.
-    fn log(&self, error: &(dyn Error + Send + Sync), last_logged_error: &mut String) {
-        let text = with_causes(error);
+    /// Logs a new failure as a warning, and repeats of the same failure at debug level.
+    fn log_failure(&self, error: &(dyn Error + Send + Sync), last_logged_error: &mut String) {
+        let text = format_error_chain(error);
         let (peer, address) = (self.to, &self.address);
         if *last_logged_error == text {
             tracing::debug!(%peer, address, error = %text, "still cannot reach a member");
@@ -157,8 +159,8 @@ impl PeerSender {
             from_address: config.address.clone(),
             reads: config.reads.into(),
             messages,
-            directory: config.acquaintances.own(),
-            receiver_directory: config.acquaintances.of(self.to).unwrap_or_default(),
+            directory: config.acquaintances.own_directory_id(),
+            receiver_directory: config.acquaintances.directory_id_of(self.to).unwrap_or_default(),
         }
     }
 }
@@ -175,5 +177,7 @@ fn stream_failure(
 /// Whether the peer reports that this member's data directory was replaced.
 fn is_directory_mismatch(error: &(dyn Error + Send + Sync + 'static)) -> bool {
     let status = error.downcast_ref::<tonic::Status>();
-    status.is_some_and(|status| status.metadata().contains_key(multibeam_proto::DISOWNED))
+    status.is_some_and(|status| {
+        status.metadata().contains_key(multibeam_proto::DIRECTORY_MISMATCH_KEY)
+    })
 }

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use multibeam_ledger::node::disk::{NodeId, ReadLog};
-use multibeam_ledger::node::io::OutgoingState;
+use multibeam_ledger::node::io::OutgoingSnapshot;
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::install_response::Step;
 use multibeam_proto::aggregator::v1::raft_client::RaftClient;
 use multibeam_rt::background::{Priority, in_background};
 use multibeam_rt::backoff;
-use multibeam_text::with_causes;
+use multibeam_text::format_error_chain;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
@@ -27,10 +27,10 @@ use super::split::{SnapshotSplitter, SplitError};
 /// How many parts may wait to be sent. Each has at most 512 KiB.
 const MAX_BUFFERED_PARTS: usize = 2;
 
-/// The log of this member, for the thread that reads it.
+/// A thread-safe reader of this member's Raft log.
 type Log = Arc<dyn ReadLog + Send + Sync>;
 
-type EncodeSnapshot = Box<dyn FnOnce() -> OutgoingState + Send>;
+type EncodeSnapshot = Box<dyn FnOnce() -> OutgoingSnapshot + Send>;
 
 /// The inputs of a snapshot transfer.
 pub(super) struct SnapshotSource {
@@ -53,13 +53,13 @@ pub(super) async fn send_snapshot(
     };
     let ok = sent.is_ok();
     if let Err(error) = sent {
-        tracing::warn!(peer = %to, error = %with_causes(&*error), "sending a snapshot to a member failed");
+        tracing::warn!(peer = %to, error = %format_error_chain(&*error), "sending a snapshot to a member failed");
         let failures = record_failure(&shared, to);
         let timing = shared.config.timing;
         let delay = timing.state_backoff.delay(failures, backoff::random());
         tokio::select! {
             () = tokio::time::sleep(delay) => {}
-            () = shared.spawner.drain().requested() => return,
+            () = shared.spawner.drain_signal().requested() => return,
         }
     } else {
         shared.lock_peer_table().snapshot_failures.remove(&to);
@@ -68,7 +68,7 @@ pub(super) async fn send_snapshot(
     let _ = shared.events.send(PeerEvent::SnapshotSent { to, ok }).await;
 }
 
-/// Counts a failed transfer to a member. Returns the number of consecutive failures before it.
+/// Counts a failed transfer to a member. Returns how many consecutive transfers had failed before this one.
 fn record_failure(shared: &TransportState, to: NodeId) -> u32 {
     let mut table = shared.lock_peer_table();
     let failures = table.snapshot_failures.entry(to).or_default();
@@ -76,15 +76,17 @@ fn record_failure(shared: &TransportState, to: NodeId) -> u32 {
     *failures - 1
 }
 
+/// Encodes the snapshot and streams it to `address`. If the transfer failed because the local log could not be read,
+/// returns the read error instead of the gRPC error.
 async fn transfer(
     shared: &Arc<TransportState>,
     address: &str,
     SnapshotSource { encode, log }: SnapshotSource,
 ) -> Result<(), ConnectError> {
     let shutdown_error = || "this member is shutting down".into();
-    let state = tokio::select! {
+    let snapshot = tokio::select! {
         encoded = encode_in_background(shared, encode) => encoded?,
-        () = shared.spawner.drain().requested() => return Err(shutdown_error()),
+        () = shared.spawner.drain_signal().requested() => return Err(shutdown_error()),
     };
     // Use a separate connection, so that Raft messages do not queue behind the snapshot.
     let channel = shared.connect(address).await?;
@@ -94,7 +96,7 @@ async fn transfer(
     let parts_sent = Arc::new(AtomicU64::new(0));
     let producer = PartProducer {
         config: shared.config.clone(),
-        state,
+        snapshot,
         log,
         receiver_index,
         parts_sent: parts_sent.clone(),
@@ -105,7 +107,7 @@ async fn transfer(
     let call = InstallCall { shared, parts_sent: &parts_sent };
     let sent = tokio::select! {
         sent = call.run(client, outgoing, index_tx) => sent,
-        () = shared.spawner.drain().requested() => Err(shutdown_error()),
+        () = shared.spawner.drain_signal().requested() => Err(shutdown_error()),
     };
     drop(cancel_guard);
     match (sent, producing.await) {
@@ -121,7 +123,7 @@ async fn transfer(
 async fn encode_in_background(
     shared: &TransportState,
     encode: EncodeSnapshot,
-) -> Result<OutgoingState, ConnectError> {
+) -> Result<OutgoingSnapshot, ConnectError> {
     let permit = Arc::clone(&shared.snapshot_encode_slot).acquire_owned().await?;
     let encoding = in_background("state for a member", Priority::Tenth, move || {
         let _permit = permit;
@@ -133,7 +135,7 @@ async fn encode_in_background(
 /// Produces the snapshot's parts on a blocking thread.
 struct PartProducer {
     config: PeerConfig,
-    state: OutgoingState,
+    snapshot: OutgoingSnapshot,
     log: Log,
     /// Yields the last log index that the receiver already has.
     receiver_index: oneshot::Receiver<u64>,
@@ -162,10 +164,10 @@ impl PartProducer {
             self.parts_sent.fetch_add(1, Ordering::Relaxed);
             Ok(())
         });
-        splitter.emit_header(&self.config, &self.state)?;
+        splitter.emit_header(&self.config, &self.snapshot)?;
         let receiver_index =
             self.receiver_index.blocking_recv().map_err(|_| SplitError::Cancelled)?;
-        splitter.emit_body(&self.state, receiver_index, &*self.log)
+        splitter.emit_body(&self.snapshot, receiver_index, &*self.log)
     }
 }
 
@@ -177,6 +179,8 @@ struct InstallCall<'a> {
 // === impl InstallCall ===
 
 impl InstallCall<'_> {
+    /// Runs the `Install` call. The receiver answers twice: first with the last log index that it already has (`Has`),
+    /// which is forwarded to `index_tx`, and then with `Done`.
     async fn run(
         &self,
         mut client: RaftClient<Channel>,
@@ -186,19 +190,19 @@ impl InstallCall<'_> {
         let stall_timeout = self.shared.config.timing.stalled;
         let call = timeout(stall_timeout, client.install(ReceiverStream::new(outgoing)));
         let mut answers = call.await.map_err(|_| stall_error())??.into_inner();
-        match self.answer(&mut answers).await? {
+        match self.next_answer(&mut answers).await? {
             // This fails only if the producer has exited, which reports its own error.
             Step::Has(index) => drop(index_tx.send(index)),
             Step::Done(_) => return Err("the member answered before it was asked".into()),
         }
-        match self.answer(&mut answers).await? {
+        match self.next_answer(&mut answers).await? {
             Step::Done(_) => Ok(()),
             Step::Has(_) => Err("the member answered twice".into()),
         }
     }
 
-    /// Waits for the next answer, as long as there is progress.
-    async fn answer(
+    /// Waits for the receiver's next answer. Times out only if no part was sent during a whole timeout period.
+    async fn next_answer(
         &self,
         answers: &mut Streaming<wire::InstallResponse>,
     ) -> Result<Step, ConnectError> {

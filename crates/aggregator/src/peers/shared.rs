@@ -26,7 +26,8 @@ pub(super) struct TransportState {
     pub(super) spawner: Spawner,
     /// Held while a snapshot is being received, so that there is only one at a time.
     pub(super) snapshot_receive_slot: Arc<Semaphore>,
-    /// Held while a snapshot is being encoded, which continues even if its transfer is cancelled.
+    /// Held while a snapshot is being encoded, so that only one encoding runs at a time. Cancelling a transfer does not
+    /// stop its encoding.
     pub(super) snapshot_encode_slot: Arc<Semaphore>,
     connect: Arc<dyn Connect>,
     runtime: Handle,
@@ -49,14 +50,15 @@ pub(super) struct PeerTable {
 /// The nodes that send to this member.
 #[derive(Default)]
 struct IncomingStreams {
-    /// Each node's newest stream: its number, and a sender that ends the stream when dropped.
+    /// Each node's newest stream: the stream's serial number, and a oneshot channel whose drop ends the stream.
     streams: BTreeMap<NodeId, (u64, oneshot::Sender<()>)>,
     next_number: u64,
-    /// The refusals that were already logged as a warning.
+    /// The pairs of (node, gRPC status code) for which a refusal was already logged as a warning.
     refused: BTreeSet<(NodeId, i32)>,
 }
 
-/// The newest stream of a sender. It removes itself from the list when it is dropped.
+/// A guard for an entry in [`IncomingStreams`]. Dropping the guard removes the entry, unless a newer stream has
+/// replaced it.
 pub(super) struct StreamRegistration {
     shared: Arc<TransportState>,
     from: NodeId,
@@ -100,7 +102,7 @@ impl TransportState {
         name: String,
         future: impl Future<Output = ()> + Send + 'static,
     ) -> Task {
-        let _inside = self.runtime.enter();
+        let _runtime_guard = self.runtime.enter();
         self.spawner.spawn(name, future)
     }
 

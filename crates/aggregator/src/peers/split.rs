@@ -4,13 +4,13 @@ use std::error::Error;
 
 use bytes::Bytes;
 use multibeam_ledger::node::disk::{EntryKind, LogEntry, ReadLog};
-use multibeam_ledger::node::io::OutgoingState;
+use multibeam_ledger::node::io::OutgoingSnapshot;
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::install_request::Part;
 use sha2::{Digest, Sha256};
 
 use super::config::{ENTRY_OVERHEAD, MAX_PART_BYTES, PeerConfig};
-use super::sum::Sum;
+use super::sum::RunningChecksum;
 
 /// A snapshot could not be split.
 #[derive(Debug, thiserror::Error)]
@@ -22,7 +22,8 @@ pub(super) enum SplitError {
         #[source]
         source: Box<dyn Error + Send + Sync>,
     },
-    /// The entry's run has expired since the snapshot was taken. The next snapshot will not refer to it.
+    /// The entry was deleted because its run expired after the snapshot was taken. A retry with a new snapshot will not
+    /// need the entry.
     #[error("entry {index} is no longer there")]
     EntryExpired { index: u64 },
     /// The transfer was abandoned.
@@ -32,7 +33,7 @@ pub(super) enum SplitError {
 
 /// Splits one snapshot. Reads the disk, so use it where blocking is allowed.
 pub(super) struct SnapshotSplitter<F> {
-    sum: Sum,
+    checksum: RunningChecksum,
     emit: F,
 }
 
@@ -41,27 +42,27 @@ pub(super) struct SnapshotSplitter<F> {
 impl<F: FnMut(wire::InstallRequest) -> Result<(), SplitError>> SnapshotSplitter<F> {
     /// Passes the parts to `emit`, one by one.
     pub(super) fn new(emit: F) -> Self {
-        Self { sum: Sum::default(), emit }
+        Self { checksum: RunningChecksum::default(), emit }
     }
 
     fn emit_part(&mut self, part: Part) -> Result<(), SplitError> {
-        let sum = Bytes::copy_from_slice(&self.sum.add(&part));
+        let sum = Bytes::copy_from_slice(&self.checksum.add(&part));
         (self.emit)(wire::InstallRequest { part: Some(part), sum })
     }
 
     pub(super) fn emit_header(
         &mut self,
         config: &PeerConfig,
-        state: &OutgoingState,
+        snapshot: &OutgoingSnapshot,
     ) -> Result<(), SplitError> {
         self.emit_part(Part::Header(wire::InstallHeader {
             group: config.group.clone(),
             from: config.node.0,
-            to: state.to.0,
-            message: state.message.clone(),
-            state_length: state.state.len() as u64,
-            state_sha256: Bytes::copy_from_slice(&Sha256::digest(&state.state)),
-            entries: state.payloads.len() as u64,
+            to: snapshot.to.0,
+            message: snapshot.message.clone(),
+            state_length: snapshot.state.len() as u64,
+            state_sha256: Bytes::copy_from_slice(&Sha256::digest(&snapshot.state)),
+            entries: snapshot.payloads.len() as u64,
         }))
     }
 
@@ -69,16 +70,16 @@ impl<F: FnMut(wire::InstallRequest) -> Result<(), SplitError>> SnapshotSplitter<
     /// entry is read into memory at a time.
     pub(super) fn emit_body(
         &mut self,
-        state: &OutgoingState,
+        snapshot: &OutgoingSnapshot,
         receiver_index: u64,
         log: &dyn ReadLog,
     ) -> Result<(), SplitError> {
-        for piece in multibeam_proto::chunks(state.state.clone()) {
+        for piece in multibeam_proto::chunks(snapshot.state.clone()) {
             self.emit_part(Part::State(piece))?;
         }
         let mut parts = EntryBuffer::default();
         let mut entries = 0;
-        for &index in state.payloads.iter().filter(|index| **index > receiver_index) {
+        for &index in snapshot.payloads.iter().filter(|index| **index > receiver_index) {
             let entry = log.entry(index).map_err(|source| SplitError::Read { index, source })?;
             let entry = entry.ok_or(SplitError::EntryExpired { index })?;
             entries += 1;
@@ -114,7 +115,7 @@ impl EntryBuffer {
         let mut data = entry.data;
         loop {
             let free_bytes = MAX_PART_BYTES - self.bytes;
-            // A piece of a few bytes would be mostly overhead.
+            // The message is nearly full. Emit it instead of adding a piece that would be mostly overhead.
             if free_bytes <= 2 * ENTRY_OVERHEAD {
                 self.bytes = 0;
                 emit(wire::InstallEntries { parts: std::mem::take(&mut self.ready) })?;

@@ -12,12 +12,12 @@ use multibeam_model::{ClusterId, RunId, TargetId};
 
 use super::incidents::cluster_name;
 use super::{FileError, PayloadError, parse_run_spec, read_payload, read_stored_catalog};
-use crate::handle::Handle;
+use crate::handle::LedgerHandle;
 
 /// Tracks how much of a run's log a client has received.
 #[derive(Debug)]
-pub struct Follower {
-    ledger: Handle,
+pub struct LogFollower {
+    ledger: LedgerHandle,
     run: RunId,
     targets: Vec<TargetId>,
     spec_name_filter: Option<String>,
@@ -27,20 +27,20 @@ pub struct Follower {
     catalogs: BTreeMap<TargetId, Catalog>,
 }
 
-// === impl Follower ===
+// === impl LogFollower ===
 
-impl Follower {
+impl LogFollower {
     /// Follows one target, or all. If `spec` is set, only specs that match this name are shown.
     ///
     /// # Errors
     /// If there is no such run or target.
     pub fn new(
-        ledger: &Handle,
+        ledger: &LedgerHandle,
         run: &RunId,
         target: Option<TargetId>,
         spec: Option<String>,
     ) -> Result<Self, FileError> {
-        let record = ledger.record(run).ok_or_else(|| FileError::NoRun { run: run.clone() })?;
+        let record = ledger.run_record(run).ok_or_else(|| FileError::NoRun { run: run.clone() })?;
         let all_targets =
             (0..).zip(&parse_run_spec(&record)?.targets).map(|(n, _)| TargetId(n)).collect();
         let targets: Vec<TargetId> = match target {
@@ -68,15 +68,15 @@ impl Follower {
         mut emit: impl FnMut(Vec<String>) -> bool,
     ) -> Result<bool, FileError> {
         let ledger = self.ledger.clone();
-        let Some(record) = ledger.record(&self.run) else {
+        let Some(record) = ledger.run_record(&self.run) else {
             return Ok(true);
         };
-        let spec = parse_run_spec(&record)?;
-        for (reference, (target, failed_on)) in self.new_reports(&record, &spec) {
+        let run_spec = parse_run_spec(&record)?;
+        for (reference, (target, failed_on)) in self.new_reports(&record, &run_spec) {
             self.sent.insert(reference);
-            let mut lines = self.lines(&record, &spec, reference, target)?;
+            let mut lines = self.report_lines(&record, &run_spec, reference, target)?;
             if let Some(cluster) = failed_on.filter(|_| !lines.is_empty()) {
-                lines.insert(1, format!("  on cluster {}", cluster_name(&spec, cluster)));
+                lines.insert(1, format!("  on cluster {}", cluster_name(&run_spec, cluster)));
             }
             if !lines.is_empty() && !emit(lines) {
                 return Ok(true);
@@ -88,26 +88,31 @@ impl Follower {
         Ok(record.ended.is_some() || self.targets.iter().all(has_ended))
     }
 
-    /// The final reports that were not shown yet, in arrival order. If the target has several clusters, each failure
-    /// comes with its cluster.
+    /// The final reports that were not shown yet, in arrival order, each with its target. A failure also names its
+    /// cluster if the target has several clusters.
+    ///
+    /// For a group of specs without a completed (sealed) attempt, this includes the reports of the attempt that was
+    /// interrupted by a stop (provisional), or after which the group was given up.
     fn new_reports(
         &self,
         record: &RunRecord,
-        spec: &RunSpec,
+        run_spec: &RunSpec,
     ) -> BTreeMap<PayloadRef, (TargetId, Option<ClusterId>)> {
         let mut unsent = BTreeMap::new();
         for target in &self.targets {
             let Some(target_record) = record.targets.get(target) else { continue };
-            let is_multi_cluster =
-                spec.targets.get(target.0 as usize).is_some_and(|entry| entry.clusters.len() > 1);
+            let is_multi_cluster = run_spec
+                .targets
+                .get(target.0 as usize)
+                .is_some_and(|entry| entry.clusters.len() > 1);
             for group in target_record.groups.values() {
                 let mut reports = group.best_reports();
                 // Until the target ends, another cluster may still run a skipped spec.
                 reports.retain(|_, (_, entry)| {
                     !is_multi_cluster || target_record.end.is_some() || !entry.is_self_skip()
                 });
-                let given_up = || group.last_begun().filter(|_| group.given_up.is_some());
-                let unfinished = group.provisional().or_else(given_up);
+                let given_up = || group.last_started_attempt().filter(|_| group.given_up.is_some());
+                let unfinished = group.provisional_attempt().or_else(given_up);
                 for attempt in unfinished.into_iter().filter(|_| group.sealed().is_none()) {
                     for report in attempt.received.values() {
                         reports.entry(report.spec).or_insert((attempt, report));
@@ -124,7 +129,8 @@ impl Follower {
         unsent
     }
 
-    fn lines(
+    /// Loads a report and formats its log lines. Returns no lines if the spec does not match the name filter.
+    fn report_lines(
         &mut self,
         record: &RunRecord,
         spec: &RunSpec,
@@ -144,7 +150,7 @@ impl Follower {
         let bytes = read_payload(&self.ledger, reference)?;
         let report = SpecReport::parse(&bytes)
             .map_err(|source| PayloadError::Report { index: reference.index, source })?;
-        let version = self.catalogs.get(&target).map(|catalog| catalog.ginkgo.effective());
+        let version = self.catalogs.get(&target).map(|catalog| catalog.ginkgo.exact_or_oldest());
         let texts = report.container_hierarchy_texts.iter().map(String::as_str);
         let text = match version {
             Some(version) => multibeam_ginkgo::spec::full_text(
@@ -160,13 +166,13 @@ impl Follower {
             return Ok(Vec::new());
         }
         let name = spec.targets.get(target.0 as usize).map_or("", |target| target.name.as_str());
-        Ok(log_lines(name, &text, &report))
+        Ok(spec_log_lines(name, &text, &report))
     }
 }
 
 /// Formats the log lines of one spec.
 #[must_use]
-pub fn log_lines(target_name: &str, text: &str, report: &SpecReport) -> Vec<String> {
+pub fn spec_log_lines(target_name: &str, text: &str, report: &SpecReport) -> Vec<String> {
     let seconds = report.run_time as f64 / 1e9;
     let mut lines = vec![format!("[{target_name}] {} {text} [{seconds:.3} seconds]", report.state)];
     let mut indent = |text: &str| {

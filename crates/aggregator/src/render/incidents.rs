@@ -6,7 +6,7 @@ use multibeam_model::run::RunSpec;
 use multibeam_model::{AttemptId, ClusterId, SpecIndex, TargetId};
 use multibeam_results::run_json::{CutOutputJson, RefusedWorkerJson};
 
-/// The workers that may not serve a target.
+/// The workers that were excluded from a target. An incident without a reason withdraws an exclusion, and is left out.
 pub(super) fn refused_workers(
     incidents: &[Incident],
     spec: &RunSpec,

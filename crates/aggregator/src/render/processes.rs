@@ -9,12 +9,12 @@ use multibeam_results::run_json::FailedProcessJson;
 
 use super::incidents::cluster_name;
 use super::{PayloadError, read_payload};
-use crate::handle::Handle;
+use crate::handle::LedgerHandle;
 
 /// The failed processes of a target. The ledger stores each such failure as a suite node with the ordinal
 /// `SuiteNode::END`.
 pub(super) fn failed_processes(
-    ledger: &Handle,
+    ledger: &LedgerHandle,
     record: &RunRecord,
     spec: &RunSpec,
     target: TargetId,
@@ -22,7 +22,7 @@ pub(super) fn failed_processes(
     let sessions = record.sessions.iter().filter(|(_, session)| session.target == target);
     let nodes = sessions.flat_map(|(id, session)| {
         record
-            .counted_nodes(*id)
+            .counted_suite_nodes(*id)
             .map(move |(process, ordinal, node)| (session, process, ordinal, node))
     });
     nodes

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use multibeam_ginkgo::argv::flake_attempts;
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex as CatalogIndex};
-use multibeam_ledger::merge::{Item, Merge, merge_for_files};
+use multibeam_ledger::merge::{MergedEntry, MergedTargetReport, merge_for_result_files};
 use multibeam_model::incident::Incident;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::InitialForecast;
@@ -16,7 +16,7 @@ use multibeam_model::{
 };
 use multibeam_results::compat::UNCERTIFIED_REASON;
 use multibeam_results::run_json::{
-    CleanedJson, LostAttemptJson, PlannedJson, RunJson, SessionJson, SpecStateJson, SpecsJson,
+    CleanedJson, ForecastJson, LostAttemptJson, RunJson, SessionJson, SpecStateJson, SpecsJson,
     SuiteJson, TargetJson,
 };
 use multibeam_shards::Shard;
@@ -25,30 +25,30 @@ use super::incidents::{cluster_name, refused_workers, timeout_cause, truncated_o
 use super::processes::failed_processes;
 use super::suite::go_time;
 use super::{FileError, read_stored_catalog};
-use crate::handle::Handle;
+use crate::handle::LedgerHandle;
 
 /// Summarizes a run. From disk, it reads only the catalogs (lists of specs) and the reports of failed processes.
 ///
 /// # Errors
 /// If a catalog or report cannot be read.
 pub(super) fn summarize_run(
-    ledger: &Handle,
+    ledger: &LedgerHandle,
     record: &RunRecord,
-    spec: &RunSpec,
+    run_spec: &RunSpec,
 ) -> Result<RunJson, FileError> {
     let mut not_certifiable = Vec::new();
     let mut notes = Vec::new();
-    if let Some(warning) = spec.mode.as_ref().and_then(RunMode::warning) {
+    if let Some(warning) = run_spec.mode.as_ref().and_then(RunMode::warning) {
         not_certifiable.push(warning);
-    } else if !spec.certified {
+    } else if !run_spec.certified {
         not_certifiable.push(UNCERTIFIED_REASON.to_owned());
     }
-    if let Some(other) = &spec.rerun_of {
+    if let Some(other) = &run_spec.rerun_of {
         not_certifiable.push(format!("it repeats the failures of run {other}"));
     }
     let incidents = ledger.read(|ledger| ledger.incidents(&record.run).to_vec());
     let mut targets = Vec::new();
-    for (number, target) in (0..).zip(&spec.targets) {
+    for (number, target) in (0..).zip(&run_spec.targets) {
         let id = TargetId(number);
         let catalog = read_stored_catalog(ledger, record, id)?;
         if catalog.as_ref().is_some_and(|catalog| catalog.programmatic_focus) {
@@ -57,8 +57,10 @@ pub(super) fn summarize_run(
         if idle_waits::are_skipped(&target.suite) {
             not_certifiable.push(format!("{}: {}", target.name, idle_waits::NOT_CERTIFIABLE));
         }
-        let shard = Shard::of(&target.labels);
-        not_certifiable.extend(shard.map(|shard| format!("{}: {}", target.name, shard.warning())));
+        let shard = Shard::from_labels(&target.labels);
+        not_certifiable.extend(
+            shard.map(|shard| format!("{}: {}", target.name, shard.not_certifiable_reason())),
+        );
         let attempts = flake_attempts(&target.suite.args).max(target.suite.flake_attempts);
         if attempts > 1 {
             notes.push(format!(
@@ -68,13 +70,13 @@ pub(super) fn summarize_run(
         }
         let hardcoded = catalog.iter().flat_map(|catalog| &catalog.own_settings);
         notes.extend(hardcoded.map(|setting| format!("{}: its suite {setting}", target.name)));
-        let planned = ledger.read(|ledger| ledger.planned(&record.run, id).copied());
+        let forecast = ledger.read(|ledger| ledger.initial_forecast(&record.run, id).copied());
         targets.push(TargetJson {
-            planned: planned.map(|planned| planned_json(planned, record, id)),
-            cut_output: truncated_outputs(&incidents, record, spec, id),
-            refused_workers: refused_workers(&incidents, spec, id),
-            failed_processes: failed_processes(ledger, record, spec, id)?,
-            ..summarize_target(record, spec, id, target, catalog.as_ref(), &incidents)
+            planned: forecast.map(|forecast| forecast_json(forecast, record, id)),
+            cut_output: truncated_outputs(&incidents, record, run_spec, id),
+            refused_workers: refused_workers(&incidents, run_spec, id),
+            failed_processes: failed_processes(ledger, record, run_spec, id)?,
+            ..summarize_target(record, run_spec, id, target, catalog.as_ref(), &incidents)
         });
     }
     for target in targets.iter().filter(|target| target.verdict != Some(Verdict::Passed)) {
@@ -85,14 +87,14 @@ pub(super) fn summarize_run(
     }
     let verdicts: Option<Vec<Verdict>> = targets.iter().map(|target| target.verdict).collect();
     let cleaned = record.cleaned.iter().map(|cleaned| CleanedJson {
-        cluster: cluster_name(spec, cleaned.cluster),
+        cluster: cluster_name(run_spec, cleaned.cluster),
         removed: cleaned.removed.clone(),
     });
     Ok(RunJson {
         multibeam: env!("CARGO_PKG_VERSION").to_owned(),
-        name: spec.name.clone(),
-        rerun_of: spec.rerun_of.clone(),
-        mode: spec.mode.clone(),
+        name: run_spec.name.clone(),
+        rerun_of: run_spec.rerun_of.clone(),
+        mode: run_spec.mode.clone(),
         not_certifiable,
         notes,
         ended: record.ended.map(go_time),
@@ -100,15 +102,16 @@ pub(super) fn summarize_run(
         resumed: record.resumed.iter().copied().map(go_time).collect(),
         verdict: verdicts.and_then(|verdicts| verdicts.into_iter().max()),
         seed: record.seed,
-        matrix_junit: spec.matrix_junit,
+        matrix_junit: run_spec.matrix_junit,
         targets,
         cleaned: cleaned.collect(),
         ..RunJson::new(record.run.0.clone(), go_time(record.created))
     })
 }
 
-/// A target's forecast and actual duration. The actual one is omitted if the run was resumed in between.
-fn planned_json(planned: InitialForecast, record: &RunRecord, id: TargetId) -> PlannedJson {
+/// A target's forecast and actual duration. The actual duration is omitted if the run was resumed between the target's
+/// start and end.
+fn forecast_json(forecast: InitialForecast, record: &RunRecord, id: TargetId) -> ForecastJson {
     let target = record.targets.get(&id);
     let started = target.and_then(|target| target.catalog.as_ref()).map(|catalog| catalog.at);
     let ended = target.and_then(|target| target.end.as_ref()).map(|end| end.at);
@@ -118,17 +121,19 @@ fn planned_json(planned: InitialForecast, record: &RunRecord, id: TargetId) -> P
     let actual = started.zip(ended).filter(|times| !was_resumed(times));
     let actual = actual.map(|(from, to)| to.0.saturating_sub(from.0));
     let actual = actual.and_then(|nanos| u64::try_from(nanos).ok()).map(Duration::from_nanos);
-    PlannedJson {
-        expected_seconds: planned.expected.as_secs_f64(),
-        low_seconds: planned.low.as_secs_f64(),
-        high_seconds: planned.high.as_secs_f64(),
+    ForecastJson {
+        expected_seconds: forecast.expected.as_secs_f64(),
+        low_seconds: forecast.low.as_secs_f64(),
+        high_seconds: forecast.high.as_secs_f64(),
         actual_seconds: actual.map(|actual| actual.as_secs_f64()),
     }
 }
 
+/// Summarizes a target. The caller fills in the forecast, refused workers, truncated output, and failed processes. A
+/// session is one Ginkgo run on one cluster; once it ends, its `closed` field holds whether it was lost.
 fn summarize_target(
     record: &RunRecord,
-    spec: &RunSpec,
+    run_spec: &RunSpec,
     id: TargetId,
     target: &TargetSpec,
     catalog: Option<&Catalog>,
@@ -138,22 +143,25 @@ fn summarize_target(
     let end = target_record.and_then(|target| target.end.as_ref());
     let stored_catalog = target_record.and_then(|target| target.catalog.as_ref());
     let sessions = record.sessions.iter().filter(|(_, session)| session.target == id);
-    let merged = catalog.map(|catalog| merge_for_files(record, id, &catalog.planned()));
+    let merged =
+        catalog.map(|catalog| merge_for_result_files(record, id, &catalog.planned_groups()));
     let reports_from = |session: SessionId| {
         let items = merged.iter().flat_map(|merged| &merged.items);
         items
-            .filter(|item| reporter(item).is_some_and(|process| process.session == session))
+            .filter(|item| {
+                reporting_process(item).is_some_and(|process| process.session == session)
+            })
             .count()
     };
-    let counted = catalog.zip(merged.as_ref());
-    let (specs, failures) = counted
+    let catalog_and_report = catalog.zip(merged.as_ref());
+    let (specs, failures) = catalog_and_report
         .map(|(catalog, merged)| spec_counts_and_failures(merged, catalog, incidents))
         .unzip();
     TargetJson {
         name: target.name.clone(),
         dir: target.dir_name.clone(),
         labels: target.labels.clone(),
-        clusters: target.clusters.iter().map(|&id| cluster_name(spec, ClusterId(id))).collect(),
+        clusters: target.clusters.iter().map(|&id| cluster_name(run_spec, ClusterId(id))).collect(),
         verdict: end.map(|end| end.verdict),
         cause: end.and_then(|end| end.cause.as_ref()).map(ToString::to_string),
         started: stored_catalog.map(|catalog| go_time(catalog.at)),
@@ -173,48 +181,52 @@ fn summarize_target(
         sessions: sessions
             .map(|(id, session)| SessionJson {
                 session: id.0,
-                cluster: cluster_name(spec, session.cluster),
+                cluster: cluster_name(run_spec, session.cluster),
                 lost: session.closed,
                 reports: catalog.map(|_| reports_from(*id)),
             })
             .collect(),
-        lost_attempts: lost_attempts(record, spec, id, catalog),
+        lost_attempts: lost_attempts(record, run_spec, id, catalog),
         refused_workers: Vec::new(),
         cut_output: Vec::new(),
         failed_processes: Vec::new(),
     }
 }
 
-/// The process that has sent the report of an item, if it has one.
-fn reporter(item: &Item) -> Option<ProcessId> {
+/// The process that sent an entry's report; `None` for a spec without a report.
+fn reporting_process(item: &MergedEntry) -> Option<ProcessId> {
     match item {
-        Item::SuiteNode { process, .. }
-        | Item::FailedProcess { process, .. }
-        | Item::Spec { process, .. } => Some(*process),
-        Item::Interrupted { .. } | Item::Skipped { .. } | Item::NotRun { .. } => None,
+        MergedEntry::SuiteNode { process, .. }
+        | MergedEntry::FailedProcess { process, .. }
+        | MergedEntry::Spec { process, .. } => Some(*process),
+        MergedEntry::Interrupted { .. }
+        | MergedEntry::Skipped { .. }
+        | MergedEntry::NotRun { .. } => None,
     }
 }
 
 fn spec_counts_and_failures(
-    merged: &Merge,
+    merged: &MergedTargetReport,
     catalog: &Catalog,
     incidents: &[Incident],
 ) -> (SpecsJson, Vec<SpecStateJson>) {
     let specs = SpecsJson {
         total: u32::try_from(catalog.specs.len()).unwrap_or(u32::MAX),
-        selected: u32::try_from(catalog.selected_specs()).unwrap_or(u32::MAX),
+        selected: u32::try_from(catalog.selected_spec_count()).unwrap_or(u32::MAX),
         states: merged.states.clone(),
         lost: merged.interrupted,
         not_run: merged.not_run,
         failed_suite_nodes: merged.failed_nodes,
     };
-    let failed = |item: &Item| match item {
-        Item::Spec { spec, attempt, state, .. } if state.is_failure() => Some(SpecStateJson {
-            spec: spec_text(catalog, *spec),
-            state: *state,
-            cause: timeout_cause(incidents, *attempt, *spec),
-        }),
-        Item::Interrupted { spec, cause, .. } => Some(SpecStateJson {
+    let failed = |item: &MergedEntry| match item {
+        MergedEntry::Spec { spec, attempt, state, .. } if state.is_failure() => {
+            Some(SpecStateJson {
+                spec: spec_text(catalog, *spec),
+                state: *state,
+                cause: timeout_cause(incidents, *attempt, *spec),
+            })
+        }
+        MergedEntry::Interrupted { spec, cause, .. } => Some(SpecStateJson {
             spec: spec_text(catalog, *spec),
             state: SpecState::Interrupted,
             cause: Some(cause.summary()),
@@ -224,13 +236,15 @@ fn spec_counts_and_failures(
     (specs, merged.items.iter().filter_map(failed).collect())
 }
 
+/// Lists a target's lost attempts (executions of a spec group). `final_attempt` marks a loss that no later attempt made up for:
+/// either the group never completed (was never sealed), or the lost attempt was a retry of specs that remain skipped.
 fn lost_attempts(
     record: &RunRecord,
     spec: &RunSpec,
     id: TargetId,
     catalog: Option<&Catalog>,
 ) -> Vec<LostAttemptJson> {
-    let plan = catalog.map(Catalog::planned).unwrap_or_default();
+    let plan = catalog.map(Catalog::planned_groups).unwrap_or_default();
     let texts = |specs: &[SpecIndex]| match catalog {
         Some(catalog) => specs.iter().map(|spec| spec_text(catalog, *spec)).collect(),
         None => Vec::new(),
@@ -243,8 +257,8 @@ fn lost_attempts(
             let planned = plan.iter().find(|planned| planned.id == attempt.group);
             let session = record.sessions.get(&attempt_record.process.session);
             let has_skips_left = !group.unresolved_skips().is_empty();
-            let last = match group.sealed() {
-                None => group.last_begun(),
+            let final_attempt = match group.sealed() {
+                None => group.last_started_attempt(),
                 Some(_) => {
                     record.unresolved_loss(group).filter(|_| has_skips_left).map(|(lost, _)| lost)
                 }
@@ -264,7 +278,8 @@ fn lost_attempts(
                     ))
                     .map(|(report, spec)| SpecStateJson { spec, state: report.state, cause: None })
                     .collect(),
-                last: last.is_some_and(|last| last.number == attempt.number),
+                last: final_attempt
+                    .is_some_and(|final_attempt| final_attempt.number == attempt.number),
             })
         })
         .collect()

@@ -3,13 +3,15 @@
 
 pub(super) mod feed;
 
-use multibeam_ginkgo::admission::Admission;
+use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::catalog::SpecIndex as CatalogIndex;
 use multibeam_ginkgo::compat;
-use multibeam_ginkgo::render::{Dialect, ReportSource};
-use multibeam_ginkgo::report::{GoTime, SpecSummary, Substitute, SuiteHeader};
+use multibeam_ginkgo::render::{ReportDialect, ReportSource};
+use multibeam_ginkgo::report::{GoTime, SpecSummary, SuiteHeader, SyntheticOutcome};
 use multibeam_ginkgo::spec::SpecState;
-use multibeam_ledger::merge::{Item, Merge, merge_for_files, not_run_text};
+use multibeam_ledger::merge::{
+    MergedEntry, MergedTargetReport, merge_for_result_files, not_run_text,
+};
 use multibeam_model::record::{PayloadRef, RunRecord};
 use multibeam_model::run::RunSpec;
 use multibeam_model::{LossCause, TargetId};
@@ -18,38 +20,38 @@ use super::suite::go_time;
 use super::{
     FileError, PayloadError, ginkgo_report_dialect, read_discovery_result, read_payload, suite,
 };
-use crate::handle::Handle;
+use crate::handle::LedgerHandle;
 
 /// One target's merged report.
 #[derive(Debug)]
 pub struct TargetReport {
-    ledger: Handle,
+    ledger: LedgerHandle,
     /// The result of discovering the suite: its catalog (list of specs) and its dry run.
-    discovery: Admission,
+    discovery: DiscoveryRecord,
     suite: SuiteHeader,
-    entries: Vec<(SpecSummary, Origin)>,
+    entries: Vec<(SpecSummary, ReportOrigin)>,
 }
 
 /// Where a spec report comes from.
 #[derive(Clone, Debug)]
-enum Origin {
+enum ReportOrigin {
     /// A process sent the report.
     Received(PayloadRef),
     /// The spec was not selected; the dry run describes it.
     Unselected(CatalogIndex),
     /// The spec was selected, but left no report.
-    Synthesized(CatalogIndex, Substitute),
+    Synthesized(CatalogIndex, SyntheticOutcome),
 }
 
 // === impl TargetReport ===
 
 impl TargetReport {
-    /// Merges what the ledger has about a target. Reads every report once, for its header.
+    /// Merges the ledger's reports of a target. Reads every report once, for its summary.
     ///
     /// # Errors
     /// If the target has no catalog, or something stored cannot be read.
     pub fn open(
-        ledger: &Handle,
+        ledger: &LedgerHandle,
         record: &RunRecord,
         spec: &RunSpec,
         target: TargetId,
@@ -57,18 +59,18 @@ impl TargetReport {
         if spec.targets.get(target.0 as usize).is_none() {
             return Err(FileError::NoTarget { run: record.run.clone(), target });
         }
-        let admission = read_discovery_result(ledger, record, target)?
+        let discovery = read_discovery_result(ledger, record, target)?
             .ok_or(FileError::NotDiscovered { target })?;
-        let merged = merge_for_files(record, target, &admission.catalog.planned());
+        let merged = merge_for_result_files(record, target, &discovery.catalog.planned_groups());
         let ended = record.targets.get(&target).and_then(|t| t.end.as_ref()).map(|end| end.at);
         let mut report = Self {
             ledger: ledger.clone(),
             suite: SuiteHeader::default(),
             entries: Vec::new(),
-            discovery: admission,
+            discovery,
         };
         report.add_received(&merged)?;
-        let end = ended.map_or_else(|| report.last_end(), go_time);
+        let end = ended.map_or_else(|| report.last_end_time(), go_time);
         report.add_missing(&merged, end)?;
         report.add_unselected()?;
         report.suite =
@@ -78,37 +80,40 @@ impl TargetReport {
 
     /// How the suite's Ginkgo version writes reports.
     #[must_use]
-    pub fn dialect(&self) -> Dialect {
+    pub fn dialect(&self) -> ReportDialect {
         ginkgo_report_dialect(&self.discovery.catalog)
     }
 
-    fn add_received(&mut self, merged: &Merge) -> Result<(), FileError> {
+    fn add_received(&mut self, merged: &MergedTargetReport) -> Result<(), FileError> {
         for item in &merged.items {
-            let (Item::SuiteNode { payload, .. }
-            | Item::FailedProcess { payload, .. }
-            | Item::Spec { payload, .. }) = item
+            let (MergedEntry::SuiteNode { payload, .. }
+            | MergedEntry::FailedProcess { payload, .. }
+            | MergedEntry::Spec { payload, .. }) = item
             else {
                 continue;
             };
-            self.push(Origin::Received(*payload))?;
+            self.push(ReportOrigin::Received(*payload))?;
         }
         Ok(())
     }
 
-    fn add_missing(&mut self, merged: &Merge, end: GoTime) -> Result<(), FileError> {
+    /// Adds a synthesized report for each selected spec that has no real report.
+    fn add_missing(&mut self, merged: &MergedTargetReport, end: GoTime) -> Result<(), FileError> {
         for item in &merged.items {
             let (spec, substitute) = match item {
-                Item::Interrupted { spec, process, cause, .. } => {
+                MergedEntry::Interrupted { spec, process, cause, .. } => {
                     (*spec, interrupted_substitute(cause, process.number.0, end))
                 }
-                Item::NotRun { spec, cause } => (
+                MergedEntry::NotRun { spec, cause } => (
                     *spec,
                     not_run_substitute(compat::not_run_message(&not_run_text(cause.as_ref()))),
                 ),
-                Item::Skipped { spec } => (*spec, not_run_substitute(String::new())),
-                Item::SuiteNode { .. } | Item::FailedProcess { .. } | Item::Spec { .. } => continue,
+                MergedEntry::Skipped { spec } => (*spec, not_run_substitute(String::new())),
+                MergedEntry::SuiteNode { .. }
+                | MergedEntry::FailedProcess { .. }
+                | MergedEntry::Spec { .. } => continue,
             };
-            self.push(Origin::Synthesized(CatalogIndex(spec.0), substitute))?;
+            self.push(ReportOrigin::Synthesized(CatalogIndex(spec.0), substitute))?;
         }
         Ok(())
     }
@@ -116,16 +121,16 @@ impl TargetReport {
     fn add_unselected(&mut self) -> Result<(), FileError> {
         for (number, index) in (0..).zip(0..self.discovery.catalog.specs.len()) {
             if !self.discovery.catalog.specs[index].is_selected() {
-                self.push(Origin::Unselected(CatalogIndex(number)))?;
+                self.push(ReportOrigin::Unselected(CatalogIndex(number)))?;
             }
         }
         Ok(())
     }
 
-    fn push(&mut self, origin: Origin) -> Result<(), FileError> {
+    fn push(&mut self, origin: ReportOrigin) -> Result<(), FileError> {
         let index = match &origin {
-            Origin::Received(reference) => reference.index,
-            Origin::Unselected(_) | Origin::Synthesized(..) => 0,
+            ReportOrigin::Received(reference) => reference.index,
+            ReportOrigin::Unselected(_) | ReportOrigin::Synthesized(..) => 0,
         };
         let bytes = self.load_report_json(&origin)?;
         let summary =
@@ -134,11 +139,11 @@ impl TargetReport {
         Ok(())
     }
 
-    fn load_report_json(&self, origin: &Origin) -> Result<Vec<u8>, PayloadError> {
+    fn load_report_json(&self, origin: &ReportOrigin) -> Result<Vec<u8>, PayloadError> {
         match origin {
-            Origin::Received(reference) => read_payload(&self.ledger, *reference),
-            Origin::Unselected(spec) => Ok(self.dry_run_report(*spec).to_vec()),
-            Origin::Synthesized(spec, substitute) => substitute
+            ReportOrigin::Received(reference) => read_payload(&self.ledger, *reference),
+            ReportOrigin::Unselected(spec) => Ok(self.dry_run_report(*spec).to_vec()),
+            ReportOrigin::Synthesized(spec, substitute) => substitute
                 .report(self.dry_run_report(*spec))
                 .map_err(|source| PayloadError::Report { index: 0, source }),
         }
@@ -149,7 +154,7 @@ impl TargetReport {
     }
 
     /// When the last report ended; the zero time when there is none.
-    fn last_end(&self) -> GoTime {
+    fn last_end_time(&self) -> GoTime {
         let ends = self.entries.iter().map(|(summary, _)| summary.end_time);
         ends.max_by(GoTime::cmp_instant).unwrap_or_else(GoTime::zero)
     }
@@ -175,12 +180,12 @@ impl ReportSource for TargetReport {
     }
 }
 
-fn interrupted_substitute(cause: &LossCause, process: u32, end: GoTime) -> Substitute {
+fn interrupted_substitute(cause: &LossCause, process: u32, end: GoTime) -> SyntheticOutcome {
     let output = match cause {
         LossCause::ProcessDied { last_output, .. } => last_output.clone(),
         _ => String::new(),
     };
-    Substitute {
+    SyntheticOutcome {
         state: SpecState::Interrupted,
         message: format!("interrupted: {cause}"),
         // The start time is unknown. A zero time would put the spec at the top of the log.
@@ -191,8 +196,8 @@ fn interrupted_substitute(cause: &LossCause, process: u32, end: GoTime) -> Subst
     }
 }
 
-fn not_run_substitute(message: String) -> Substitute {
-    Substitute {
+fn not_run_substitute(message: String) -> SyntheticOutcome {
+    SyntheticOutcome {
         state: SpecState::Skipped,
         message,
         start_time: GoTime::zero(),

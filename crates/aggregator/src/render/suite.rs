@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_ginkgo::admission::Admission;
+use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::report::{GoTime, SuiteConfig, SuiteHeader, parse_reports};
-use multibeam_ledger::merge::Merge;
+use multibeam_ledger::merge::MergedTargetReport;
 use multibeam_model::Timestamp;
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
@@ -18,11 +18,11 @@ pub(super) fn build_suite_header(
     record: &RunRecord,
     spec: &RunSpec,
     target: TargetId,
-    admission: &Admission,
-    merged: &Merge,
+    discovery: &DiscoveryRecord,
+    merged: &MergedTargetReport,
     end: GoTime,
 ) -> Result<SuiteHeader, FileError> {
-    let dry_run = parse_reports(&admission.report).map_err(FileError::DryRun)?;
+    let dry_run = parse_reports(&discovery.report).map_err(FileError::DryRun)?;
     let mut dry_run = dry_run.into_iter().next().map(|report| report.suite).unwrap_or_default();
     if spec
         .targets
@@ -40,12 +40,12 @@ pub(super) fn build_suite_header(
         start_time: start,
         end_time: end,
         run_time: if has_times { end.since(&start).max(0) } else { 0 },
-        suite_config: config(record, spec, target, dry_run.suite_config),
+        suite_config: real_run_config(record, spec, target, dry_run.suite_config),
         ..dry_run
     })
 }
 
-fn config(
+fn real_run_config(
     record: &RunRecord,
     spec: &RunSpec,
     target: TargetId,

@@ -20,7 +20,7 @@ pub(super) fn unchecked_skips(record: &RunRecord, spec: &RunSpec) -> Vec<Uncheck
             .get(&id)
             .into_iter()
             .flat_map(|target_record| target_record.groups.values());
-        // The skips of a group that hung or died on another cluster do not count.
+        // Leave out groups whose retry on another cluster was lost, for example because it hung or crashed.
         for group in groups.filter(|candidate| record.unresolved_loss(candidate).is_none()) {
             let skips = group.unresolved_skips().len();
             let tried = record.clusters_with_result(group);

@@ -9,9 +9,9 @@ use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
 use multibeam_model::{ClusterId, RunId};
 
-/// The cluster that a worker's change is about; `None` for attempts and sessions that the ledger does not
-/// know, and for changes that belong to no cluster.
-pub(super) fn cluster_of(record: &RunRecord, change: &Change) -> Option<ClusterId> {
+/// The cluster that a change belongs to, found through the change's session (one Ginkgo run on one cluster). `None` if
+/// the ledger does not know the attempt or session, or if the change belongs to no cluster.
+pub(super) fn cluster_of_change(record: &RunRecord, change: &Change) -> Option<ClusterId> {
     let session = match change {
         Change::Report(report) => record.attempt(report.attempt)?.process.session,
         Change::SuiteNode(node) => node.process.session,
@@ -25,7 +25,7 @@ pub(super) fn cluster_of(record: &RunRecord, change: &Change) -> Option<ClusterI
     record.sessions.get(&session).map(|session| session.cluster)
 }
 
-/// Caches the cluster names of each run, because every report needs one.
+/// Caches each run's cluster names, so that authorizing a report need not parse the run's configuration.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClusterNameCache {
     by_run: Arc<Mutex<BTreeMap<RunId, Vec<String>>>>,
@@ -40,8 +40,8 @@ impl ClusterNameCache {
         self.lock().contains_key(run)
     }
 
-    /// The name of a run's cluster. `spec` is the run's configuration, which is needed if the run is not cached. If it
-    /// cannot be parsed, there are no names.
+    /// The name of a run's cluster. If the run is not cached yet, `spec` must hold the run's JSON configuration.
+    /// Returns `None` if that configuration cannot be parsed.
     pub(super) fn name(
         &self,
         run: &RunId,

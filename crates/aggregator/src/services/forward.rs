@@ -18,30 +18,30 @@ use tonic::{Request, Response, Status};
 
 use super::ledger_error_to_status;
 use crate::error::{Leader, LedgerError};
-use crate::handle::Handle;
+use crate::handle::LedgerHandle;
 
 /// The metadata key that marks a forwarded call, so that it is not forwarded again.
-const FORWARDED: &str = "multibeam-forwarded";
+const FORWARDED_METADATA_KEY: &str = "multibeam-forwarded";
 
 /// The response metadata key for the leader's address.
-pub const LEADER: &str = "multibeam-leader";
+pub const LEADER_METADATA_KEY: &str = "multibeam-leader";
 
 /// Opens a channel to a member by its address. It need not be connected yet.
 pub type Connect = Arc<dyn Fn(&str) -> Result<Channel, Status> + Send + Sync>;
 
-/// How often to check whether the member that has to answer a call is still the leader.
+/// While a forwarded call is pending, how often to check that its recipient is still the leader.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Forwards calls to the leader, with one cached channel per address.
 #[derive(Clone)]
-pub struct Forward {
+pub struct LeaderForwarder {
     connect: Connect,
     channels: Arc<Mutex<BTreeMap<String, Channel>>>,
 }
 
-// === impl Forward ===
+// === impl LeaderForwarder ===
 
-impl Forward {
+impl LeaderForwarder {
     /// Creates a forwarder that opens channels with `connect`.
     #[must_use]
     pub fn new(connect: Connect) -> Self {
@@ -69,20 +69,22 @@ impl Forward {
     }
 }
 
-impl fmt::Debug for Forward {
+impl fmt::Debug for LeaderForwarder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Forward").finish_non_exhaustive()
     }
 }
 
-/// Handles a call locally if this member is the leader, and otherwise forwards it. A forwarded call is not forwarded
-/// again, or two members that consider each other the leader would loop. If the leader is replaced meanwhile, the call
-/// fails at once, because a partitioned leader never answers and its connection breaks only later. Retrying is safe.
+/// Handles a call locally if this member is the leader, and otherwise forwards it. A call is forwarded only once, so
+/// that it cannot loop between two members that consider each other the leader.
+///
+/// If the leader changes while a forwarded call is pending, the call fails with a retryable error. Waiting would be
+/// slow: a partitioned leader never answers, and its connection takes long to time out.
 pub(super) async fn handle_or_forward<T: Clone, R>(
-    (ledger, forward): (&Handle, Option<&Forward>),
+    (ledger, forward): (&LedgerHandle, Option<&LeaderForwarder>),
     request: Request<T>,
     handle_locally: impl AsyncFnOnce(T) -> Result<R, LedgerError>,
-    call_leader: impl AsyncFnOnce(&Forward, &Leader, Request<T>) -> Result<Response<R>, Status>,
+    call_leader: impl AsyncFnOnce(&LeaderForwarder, &Leader, Request<T>) -> Result<Response<R>, Status>,
 ) -> Result<Response<R>, Status> {
     let (metadata, _, message) = request.into_parts();
     let error = match handle_locally(message.clone()).await {
@@ -91,7 +93,7 @@ pub(super) async fn handle_or_forward<T: Clone, R>(
     };
     match (&error, forward) {
         (LedgerError::NotLeader { leader: Some(leader) }, Some(forward))
-            if !metadata.contains_key(FORWARDED) =>
+            if !metadata.contains_key(FORWARDED_METADATA_KEY) =>
         {
             let answer = call_leader(forward, leader, forwarded_request(&metadata, message));
             let mut answer = tokio::select! {
@@ -107,8 +109,8 @@ pub(super) async fn handle_or_forward<T: Clone, R>(
     }
 }
 
-/// Maps retryable transport errors to `Unavailable`. Otherwise the client could not tell that they are retryable,
-/// because their source error is not sent over gRPC.
+/// Maps retryable transport errors to `Unavailable`. Such an error is recognizable only by its source, which gRPC does
+/// not pass on to the client.
 fn forwarding_error(status: Status) -> Status {
     match (status.source(), status.recovery()) {
         (Some(_), Recovery::Retry) => Status::unavailable(format!(
@@ -126,7 +128,7 @@ async fn leadership_lost(is_leader: impl Fn() -> bool) {
     }
 }
 
-/// Builds the request to forward, with the original trace context and the [`FORWARDED`] marker.
+/// Builds the request to forward, with the original trace context and the [`FORWARDED_METADATA_KEY`] marker.
 fn forwarded_request<T>(metadata: &MetadataMap, message: T) -> Request<T> {
     let mut request = Request::new(message);
     for key in ["traceparent", "tracestate"] {
@@ -134,13 +136,13 @@ fn forwarded_request<T>(metadata: &MetadataMap, message: T) -> Request<T> {
             request.metadata_mut().insert(key, value.clone());
         }
     }
-    request.metadata_mut().insert(FORWARDED, MetadataValue::from_static("1"));
+    request.metadata_mut().insert(FORWARDED_METADATA_KEY, MetadataValue::from_static("1"));
     request
 }
 
 pub(super) fn add_leader_address(metadata: &mut MetadataMap, leader: &Leader) {
     if let Ok(address) = leader.address.parse::<MetadataValue<Ascii>>() {
-        metadata.insert(LEADER, address);
+        metadata.insert(LEADER_METADATA_KEY, address);
     }
 }
 
@@ -157,24 +159,27 @@ mod tests {
 
     #[tokio::test]
     async fn a_replaced_leader_is_not_waited_for() {
-        let ledger = Aggregator::alone(MemoryDisk::default()).unwrap();
-        let forward = Forward::new(Arc::new(|_: &str| Err(Status::internal("nobody is there"))));
-        let before = Leader { id: NodeId(7), address: "https://seven".to_owned() };
-        let here = async move |()| Err::<(), _>(LedgerError::NotLeader { leader: Some(before) });
-        let silent = async |_: &Forward, _: &Leader, _| pending().await;
-        let asked = handle_or_forward((&ledger, Some(&forward)), Request::new(()), here, silent);
-        assert_eq!(asked.await.unwrap_err().code(), Code::Unavailable);
+        let ledger = Aggregator::start_standalone(MemoryDisk::default()).unwrap();
+        let forward =
+            LeaderForwarder::new(Arc::new(|_: &str| Err(Status::internal("nobody is there"))));
+        let old_leader = Leader { id: NodeId(7), address: "https://seven".to_owned() };
+        let handle_locally =
+            async move |()| Err::<(), _>(LedgerError::NotLeader { leader: Some(old_leader) });
+        let silent = async |_: &LeaderForwarder, _: &Leader, _| pending().await;
+        let call =
+            handle_or_forward((&ledger, Some(&forward)), Request::new(()), handle_locally, silent);
+        assert_eq!(call.await.unwrap_err().code(), Code::Unavailable);
     }
 
     #[test]
     fn if_the_leader_dies_meanwhile_a_retry_may_help() {
         let broken = Status::from_error(Box::new(std::io::Error::other("reset by peer")));
         assert_eq!(broken.code(), Code::Unknown);
-        let told = forwarding_error(broken);
-        assert_eq!((told.code(), told.recovery()), (Code::Unavailable, Recovery::Retry));
+        let mapped = forwarding_error(broken);
+        assert_eq!((mapped.code(), mapped.recovery()), (Code::Unavailable, Recovery::Retry));
         // The leader's own errors are not changed.
-        for said in [Status::unknown("a bug"), Status::invalid_argument("no")] {
-            assert_eq!(forwarding_error(said.clone()).code(), said.code());
+        for leader_error in [Status::unknown("a bug"), Status::invalid_argument("no")] {
+            assert_eq!(forwarding_error(leader_error.clone()).code(), leader_error.code());
         }
     }
 }

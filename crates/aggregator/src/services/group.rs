@@ -9,16 +9,16 @@ use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::group_server::Group;
 use tonic::{Request, Response, Status};
 
-use super::forward::{Forward, handle_or_forward};
+use super::forward::{LeaderForwarder, handle_or_forward};
 use crate::error::LedgerError;
-use crate::handle::Handle;
+use crate::handle::LedgerHandle;
 use crate::store::PeerIdentities;
 
 /// The gRPC service for group membership.
 #[derive(Clone, Debug)]
 pub struct GroupService {
-    ledger: Handle,
-    forward: Option<Forward>,
+    ledger: LedgerHandle,
+    forward: Option<LeaderForwarder>,
     identities: Arc<PeerIdentities>,
 }
 
@@ -27,19 +27,24 @@ pub struct GroupService {
 impl GroupService {
     /// Creates the service. `identities` is used to recognize the ids of removed members.
     #[must_use]
-    pub fn new(ledger: Handle, forward: Option<Forward>, identities: Arc<PeerIdentities>) -> Self {
+    pub fn new(
+        ledger: LedgerHandle,
+        forward: Option<LeaderForwarder>,
+        identities: Arc<PeerIdentities>,
+    ) -> Self {
         Self { ledger, forward, identities }
     }
 
-    /// Whether this leader knows `id` as the id of a removed member.
+    /// Whether `id` belonged to a removed member: this node has met a peer with that id, but the id is not in the
+    /// group. Always false on a follower.
     fn is_retired_id(&self, id: NodeId) -> bool {
         let status = self.ledger.status();
         status.leader == Some(status.id)
             && !status.members.iter().any(|member| member.id == id)
-            && self.identities.of(id).is_some()
+            && self.identities.directory_id_of(id).is_some()
     }
 
-    fn routing(&self) -> (&Handle, Option<&Forward>) {
+    fn ledger_and_forwarder(&self) -> (&LedgerHandle, Option<&LeaderForwarder>) {
         (&self.ledger, self.forward.as_ref())
     }
 }
@@ -51,7 +56,8 @@ impl Group for GroupService {
         request: Request<wire::ListMembersRequest>,
     ) -> Result<Response<wire::ListMembersResponse>, Status> {
         let handle_locally = async |_| {
-            // Only the leader knows the state of the others, and only if it is still the leader.
+            // Only the leader knows the other members' state. Catch up first, in case this node has been replaced as
+            // the leader.
             self.ledger.wait_until_current().await?;
             let status = self.ledger.status();
             if status.leader == Some(status.id) {
@@ -64,7 +70,7 @@ impl Group for GroupService {
             return Ok(Response::new(members_response(self.ledger.status(), true)));
         }
         handle_or_forward(
-            self.routing(),
+            self.ledger_and_forwarder(),
             request,
             handle_locally,
             async |forward, leader, request| {
@@ -92,7 +98,7 @@ impl Group for GroupService {
             return Err(Status::invalid_argument("members are numbered from 1"));
         }
         handle_or_forward(
-            self.routing(),
+            self.ledger_and_forwarder(),
             request,
             handle_locally,
             async |forward, leader, request| {
@@ -112,7 +118,7 @@ impl Group for GroupService {
             Ok(wire::RemoveMemberResponse {})
         };
         handle_or_forward(
-            self.routing(),
+            self.ledger_and_forwarder(),
             request,
             handle_locally,
             async |forward, leader, request| {

@@ -17,20 +17,21 @@ use multibeam_rt::identity::{Identity, Role};
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Request, Response, Status};
 
-use super::clusters::{ClusterNameCache, cluster_of};
-use super::forward::{Forward, handle_or_forward};
+use super::clusters::{ClusterNameCache, cluster_of_change};
+use super::forward::{LeaderForwarder, handle_or_forward};
 use super::{chunk, ledger_error_to_status};
 use crate::error::LedgerError;
-use crate::handle::Handle;
+use crate::handle::LedgerHandle;
 
 /// Serves the ledger.
 #[derive(Clone, Debug)]
 pub struct LedgerService {
-    ledger: Handle,
-    forward: Option<Forward>,
-    clusters: ClusterNameCache,
-    /// Whether the ledger stores the data that `SynchronizedBeforeSuite` returns, which often has credentials. Only a
-    /// takeover reads it from the ledger: a resume starts new sessions.
+    ledger: LedgerHandle,
+    forward: Option<LeaderForwarder>,
+    cluster_names: ClusterNameCache,
+    /// Whether the ledger stores the data that `SynchronizedBeforeSuite` returns, which often contains credentials. The
+    /// data is needed only when a coordinator takes over running suites. A resumed run executes
+    /// `SynchronizedBeforeSuite` again.
     keeps_suite_data: bool,
 }
 
@@ -39,16 +40,17 @@ pub struct LedgerService {
 impl LedgerService {
     /// Serves this ledger. `forward` passes calls to the leader, if the group has other members.
     #[must_use]
-    pub fn new(ledger: Handle, forward: Option<Forward>) -> Self {
-        Self { ledger, forward, clusters: ClusterNameCache::default(), keeps_suite_data: true }
+    pub fn new(ledger: LedgerHandle, forward: Option<LeaderForwarder>) -> Self {
+        Self { ledger, forward, cluster_names: ClusterNameCache::default(), keeps_suite_data: true }
     }
 
     /// Serves a ledger that exits together with its coordinator, so that no takeover is possible.
-    pub(super) fn embedded(ledger: Handle) -> Self {
+    pub(super) fn embedded(ledger: LedgerHandle) -> Self {
         Self { keeps_suite_data: false, ..Self::new(ledger, None) }
     }
 
-    /// Returns a command and its encoding for the log, without suite data unless that is kept.
+    /// Returns a command and its encoding for the log. Strips `SynchronizedBeforeSuite` data unless `keeps_suite_data`
+    /// is set.
     fn storable_entry(&self, mut command: Command, bytes: Bytes) -> (Command, Bytes) {
         if !self.keeps_suite_data
             && let Command::Run { change: Change::Fact { fact, .. }, .. } = &mut command
@@ -61,7 +63,7 @@ impl LedgerService {
         (command, bytes)
     }
 
-    fn routing(&self) -> (&Handle, Option<&Forward>) {
+    fn ledger_and_forwarder(&self) -> (&LedgerHandle, Option<&LeaderForwarder>) {
         (&self.ledger, self.forward.as_ref())
     }
 
@@ -75,7 +77,7 @@ impl LedgerService {
             Err(error) => Err(LedgerError::Command(error)),
         };
         let entries = commands.into_iter().map(decode).collect::<Result<_, _>>()?;
-        self.ledger.submit(entries).await.map(encode_replies)
+        self.ledger.propose_with_encodings(entries).await.map(encode_replies)
     }
 
     /// Makes sure that the next read is up to date, unless the caller accepts `stale` data.
@@ -103,14 +105,14 @@ impl LedgerService {
         };
         let (cluster, spec) = self.ledger.read(|ledger| {
             let record = ledger.run(run);
-            let cluster = record.and_then(|record| cluster_of(record, change));
-            // The names are in the run's spec, which never changes.
-            let spec = record.filter(|_| !self.clusters.contains(run));
+            let cluster = record.and_then(|record| cluster_of_change(record, change));
+            // Cluster names come from the run's configuration, which never changes, so copy it only on a cache miss.
+            let spec = record.filter(|_| !self.cluster_names.contains(run));
             (cluster, spec.map(|record| record.spec.clone()))
         });
         let Some(cluster) = cluster else { return Ok(()) };
-        let name = self.clusters.name(run, cluster, spec.as_deref());
-        match name.filter(|name| peer.is_some_and(|peer| peer.may_serve(name))) {
+        let name = self.cluster_names.name(run, cluster, spec.as_deref());
+        match name.filter(|name| peer.is_some_and(|peer| peer.may_serve_cluster(name))) {
             Some(_) => Ok(()),
             None => Err(LedgerError::Forbidden {
                 reason: format!(
@@ -122,7 +124,9 @@ impl LedgerService {
 
     fn find_run(&self, run: String) -> Result<Arc<RunRecord>, Status> {
         let run = RunId(run);
-        self.ledger.record(&run).ok_or_else(|| Status::not_found(format!("there is no run {run}")))
+        self.ledger
+            .run_record(&run)
+            .ok_or_else(|| Status::not_found(format!("there is no run {run}")))
     }
 }
 
@@ -135,17 +139,17 @@ impl Ledger for LedgerService {
         let handle_locally = async |message: wire::ProposeRequest| {
             let replies = match &message.commands[..] {
                 [only] if Attachment::is_attachment(only) => {
-                    encode_replies(self.ledger.attach(only.clone()).await?)
+                    encode_replies(self.ledger.propose_attachment(only.clone()).await?)
                 }
                 all @ [first, ..] if ReopenEntry::is_reopen_entry(first) => {
-                    encode_replies(self.ledger.reopen(all).await?)
+                    encode_replies(self.ledger.propose_reopen_entries(all).await?)
                 }
                 _ => self.commit(message.commands, authorize_proposal).await?,
             };
             Ok(wire::ProposeResponse { replies })
         };
         handle_or_forward(
-            self.routing(),
+            self.ledger_and_forwarder(),
             request,
             handle_locally,
             async |forward, leader, request| forward.ledger_client(leader)?.propose(request).await,
@@ -165,7 +169,7 @@ impl Ledger for LedgerService {
             Ok(wire::ReportResponse { replies })
         };
         handle_or_forward(
-            self.routing(),
+            self.ledger_and_forwarder(),
             request,
             handle_locally,
             async |forward, leader, mut request| {
@@ -179,6 +183,7 @@ impl Ledger for LedgerService {
         .await
     }
 
+    /// Handles the active coordinator's heartbeat, or its resignation if `leaves` is set.
     async fn attend(
         &self,
         request: Request<wire::AttendRequest>,
@@ -186,14 +191,14 @@ impl Ledger for LedgerService {
         let handle_locally = async |message: wire::AttendRequest| {
             let epoch = Epoch(message.epoch);
             let newest = if message.leaves {
-                self.ledger.leave(epoch).await?
+                self.ledger.resign_coordinator(epoch).await?
             } else {
                 self.ledger.heartbeat(epoch).await?
             };
             Ok(wire::AttendResponse { newest: newest.0 })
         };
         handle_or_forward(
-            self.routing(),
+            self.ledger_and_forwarder(),
             request,
             handle_locally,
             async |forward, leader, request| forward.ledger_client(leader)?.attend(request).await,
@@ -205,10 +210,10 @@ impl Ledger for LedgerService {
         &self,
         request: Request<wire::ReadRunRequest>,
     ) -> Result<Response<wire::ReadRunResponse>, Status> {
-        let wire::ReadRunRequest { run, stale, reads } = request.into_inner();
+        let wire::ReadRunRequest { run, stale, reads: client_format } = request.into_inner();
         self.ensure_current(stale).await?;
         let record = self.find_run(run)?;
-        let answer = wire::ReadRunResponse { record: record.encode_for(reads).into() };
+        let answer = wire::ReadRunResponse { record: record.encode_for(client_format).into() };
         Ok(with_stale_flag(answer, stale))
     }
 
@@ -277,7 +282,7 @@ fn with_stale_flag<T>(answer: T, stale: bool) -> Response<T> {
     response
 }
 
-/// The metadata key of a forwarded report, for the cluster name in the worker's certificate.
+/// The metadata key under which a forwarding member passes on the cluster name from the worker's certificate.
 const CLUSTER_KEY: &str = "multibeam-cluster-bin";
 
 /// The original sender of a report: the caller, or the worker on whose behalf another member forwards it.
@@ -300,7 +305,8 @@ fn cluster_name(peer: &Peer) -> Option<String> {
     }
 }
 
-/// Checks that a coordinator may propose a command. Some are reserved for the leader.
+/// Rejects the commands that only the Raft leader may propose: state hash checks (`Witness`), format upgrades
+/// (`Raise`), and the deletion of old runs (`Expire`). Coordinators may propose all others.
 fn authorize_proposal(command: &Command) -> Result<(), LedgerError> {
     match command {
         Command::Witness { .. } | Command::Raise { .. } | Command::Expire { .. } => {
@@ -317,7 +323,7 @@ fn authorize_proposal(command: &Command) -> Result<(), LedgerError> {
 }
 
 fn run_row(record: &RunRecord) -> wire::RunRow {
-    let summary = record.line();
+    let summary = record.list_entry();
     let spec = serde_json::from_slice::<RunSpec>(&record.spec);
     let state = match (summary.ended, summary.cancelled) {
         (Some(_), _) => wire::RunState::Ended,

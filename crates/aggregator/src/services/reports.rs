@@ -1,12 +1,12 @@
 //! Serves a whole target's spec reports to the `ReportAfterSuite` nodes of one session (one Ginkgo run on one cluster).
 //!
-//! A session may wait here for the others to finish, but it holds its cluster meanwhile. So it waits only for sessions
-//! that cannot be waiting for it.
+//! The requesting session may wait for the target's other sessions to finish their specs. A waiting session still
+//! occupies its cluster, so to avoid deadlock, it never waits for work that may need that cluster.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_ginkgo::report::cut::Cutter;
+use multibeam_ginkgo::report::cut::ReportTruncator;
 use multibeam_model::plan::PlannedGroup;
 use multibeam_model::record::{AttemptRecord, PayloadRef, RunRecord, SessionRecord};
 use multibeam_model::{GroupId, ProcessId, RunId, SessionId};
@@ -21,7 +21,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use super::{MAX_BUFFERED_CHUNKS, file_error_to_status, ledger_error_to_status};
-use crate::handle::Handle;
+use crate::handle::LedgerHandle;
 use crate::render::{parse_run_spec, read_payload, read_stored_catalog};
 
 /// How often a waiting session checks the other sessions.
@@ -36,13 +36,13 @@ type Sender = mpsc::Sender<Result<ReadResponse, Status>>;
 /// Serves reports to workers.
 #[derive(Debug)]
 pub struct ReportsService {
-    ledger: Handle,
+    ledger: LedgerHandle,
     readers: TaskGroup,
 }
 
 /// The service, ready to be added to a server.
 #[must_use]
-pub fn reports_server(ledger: Handle) -> ReportsServer<ReportsService> {
+pub fn reports_server(ledger: LedgerHandle) -> ReportsServer<ReportsService> {
     ReportsServer::new(ReportsService { ledger, readers: TaskGroup::new() })
 }
 
@@ -60,7 +60,7 @@ impl Reports for ReportsService {
         let spec =
             parse_run_spec(&requester.record).map_err(|error| file_error_to_status(&error))?;
         let cluster = spec.clusters.get(requester.session().cluster.0 as usize);
-        if !peer.zip(cluster).is_some_and(|(peer, cluster)| peer.may_serve(&cluster.name)) {
+        if !peer.zip(cluster).is_some_and(|(peer, cluster)| peer.may_serve_cluster(&cluster.name)) {
             return Err(Status::permission_denied("this session is one of another cluster"));
         }
         let (sender, stream) = mpsc::channel(MAX_BUFFERED_CHUNKS);
@@ -77,15 +77,17 @@ impl Reports for ReportsService {
     }
 }
 
+/// Waits for the target's other sessions if the request asks for that, then streams the reports that the requester
+/// lacks. Oversized reports are truncated.
 async fn wait_and_send_reports(
-    ledger: Handle,
+    ledger: LedgerHandle,
     mut requester: RequestingSession,
     request: ReadRequest,
     fails_fast: bool,
     sender: Sender,
 ) -> Result<(), Status> {
     if request.waits && requester.other_open_sessions().next().is_some() {
-        let plan = requester.plan(ledger.clone()).await?;
+        let plan = requester.planned_groups(ledger.clone()).await?;
         let mut idle_polls = 0;
         while idle_polls < MAX_IDLE_POLLS && !sender.is_closed() && requester.may_wait(&plan) {
             if requester.others_are_busy() {
@@ -103,7 +105,7 @@ async fn wait_and_send_reports(
         for reference in requester.reports(&request.known) {
             let mut report = read_payload(&ledger, reference)
                 .map_err(|error| file_error_to_status(&error.into()))?;
-            let mut truncator = Cutter::of_spec(MAX_MESSAGE_BYTES / 2);
+            let mut truncator = ReportTruncator::of_spec(MAX_MESSAGE_BYTES / 2);
             if report.len() > MAX_MESSAGE_BYTES / 2 && truncator.push(&report).is_ok() {
                 report = truncator.finish();
             }
@@ -123,10 +125,10 @@ struct RequestingSession {
 }
 
 impl RequestingSession {
-    async fn read(ledger: &Handle, request: &ReadRequest) -> Result<Self, Status> {
+    async fn read(ledger: &LedgerHandle, request: &ReadRequest) -> Result<Self, Status> {
         ledger.wait_until_current().await.map_err(|error| ledger_error_to_status(&error))?;
         let id = SessionId(request.session);
-        let record = ledger.record(&RunId(request.run.clone()));
+        let record = ledger.run_record(&RunId(request.run.clone()));
         let record = record.filter(|record| record.sessions.contains_key(&id));
         Ok(Self {
             record: record.ok_or_else(|| Status::not_found("there is no such session"))?,
@@ -138,14 +140,14 @@ impl RequestingSession {
         &self.record.sessions[&self.id]
     }
 
-    async fn plan(&self, ledger: Handle) -> Result<Vec<PlannedGroup>, Status> {
+    async fn planned_groups(&self, ledger: LedgerHandle) -> Result<Vec<PlannedGroup>, Status> {
         let record = Arc::clone(&self.record);
         let target = self.session().target;
         let read = spawn_blocking(move || read_stored_catalog(&ledger, &record, target)).await;
         let read = read.map_err(|error| Status::internal(error.to_string()))?;
         Ok(read
             .map_err(|error| file_error_to_status(&error))?
-            .map(|target_catalog| target_catalog.planned())
+            .map(|target_catalog| target_catalog.planned_groups())
             .unwrap_or_default())
     }
 
@@ -162,10 +164,15 @@ impl RequestingSession {
     fn is_done(&self, group: GroupId) -> bool {
         self.record.group(self.session().target, group).is_some_and(|group| match group.live() {
             Some(live) => live.process.session == self.id,
-            None => group.attempts.iter().any(AttemptRecord::is_result) || group.given_up.is_some(),
+            None => {
+                group.attempts.iter().any(AttemptRecord::counts_as_result)
+                    || group.given_up.is_some()
+            }
         })
     }
 
+    /// Whether a session's live processes have unfinished serial groups. A process's `share` lists the serial groups
+    /// assigned to it.
     fn has_serial_groups_left(&self, session: &SessionRecord) -> bool {
         let has_result_here = |group| {
             let group = self.record.group(session.target, group);
@@ -178,17 +185,21 @@ impl RequestingSession {
         serial_groups.any(|group| !self.is_done(*group) && !has_result_here(*group))
     }
 
+    /// Whether waiting can help: another session is open, some spec group is unfinished, and this session has no serial
+    /// groups left to run.
     fn may_wait(&self, plan: &[PlannedGroup]) -> bool {
         self.other_open_sessions().next().is_some()
             && !self.has_serial_groups_left(self.session())
             && plan.iter().any(|group| !self.is_done(group.id))
     }
 
+    /// Whether another open session is running specs, has serial groups left, or, unlike this session, has yet to start
+    /// its first spec.
     fn others_are_busy(&self) -> bool {
         let has_started =
             |id| self.record.attempts().any(|(_, attempt)| attempt.process.session == id);
         self.other_open_sessions().any(|(id, other)| {
-            self.record.live().any(|(_, attempt)| attempt.process.session == *id)
+            self.record.live_attempts().any(|(_, attempt)| attempt.process.session == *id)
                 || self.has_serial_groups_left(other)
                 || has_started(self.id) && !has_started(*id)
         })
@@ -205,7 +216,7 @@ impl RequestingSession {
         let target = self.record.targets.get(&self.session().target);
         let is_known = |process: ProcessId| known_processes.contains(&process.to_string());
         let specs = target.iter().flat_map(|target| target.groups.values()).flat_map(|group| {
-            // If the caller already has a report of a spec, another one is added only if it takes precedence.
+            // If the caller already has a report for a spec, send the best report only if it outranks the caller's.
             let existing = group.attempts.iter().filter(|attempt| is_known(attempt.process));
             let existing = Vec::from_iter(existing.flat_map(|attempt| attempt.received.values()));
             let best = group.best_reports().into_values();
@@ -216,8 +227,10 @@ impl RequestingSession {
             })
             .map(|(attempt, report)| (attempt.process, report.payload))
         });
-        let nodes =
-            self.session().counting_nodes().map(|(process, _, node)| (process, node.payload));
+        let nodes = self
+            .session()
+            .suite_nodes_for_verdict()
+            .map(|(process, _, node)| (process, node.payload));
         let unknown = specs.chain(nodes).filter(|(process, _)| !is_known(*process));
         let mut reports: Vec<PayloadRef> = unknown.map(|(_, reference)| reference).collect();
         reports.sort_unstable();

@@ -13,8 +13,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use super::{MAX_BUFFERED_CHUNKS, chunk, file_error_to_status, ledger_error_to_status};
-use crate::handle::Handle;
-use crate::render::{Follower, render};
+use crate::handle::LedgerHandle;
+use crate::render::{LogFollower, render};
 
 /// The approximate size limit of one message of a followed log.
 const MAX_LOG_MESSAGE_BYTES: usize = 256 << 10;
@@ -22,7 +22,7 @@ const MAX_LOG_MESSAGE_BYTES: usize = 256 << 10;
 /// The gRPC service for result files and live logs.
 #[derive(Clone, Debug)]
 pub struct ResultsService {
-    ledger: Handle,
+    ledger: LedgerHandle,
     /// Tasks that feed followers of a log; they end with the service.
     followers: Arc<TaskGroup>,
 }
@@ -32,7 +32,7 @@ pub struct ResultsService {
 impl ResultsService {
     /// Serves the files of this ledger.
     #[must_use]
-    pub fn new(ledger: Handle) -> Self {
+    pub fn new(ledger: LedgerHandle) -> Self {
         Self { ledger, followers: Arc::new(TaskGroup::new()) }
     }
 }
@@ -49,7 +49,7 @@ impl Results for ResultsService {
         self.ledger.wait_until_current().await.map_err(|error| ledger_error_to_status(&error))?;
         let (chunks, stream) = mpsc::channel(MAX_BUFFERED_CHUNKS);
         let ledger = self.ledger.clone();
-        // Not joined: the task ends with the file, or when the client disconnects.
+        // Not joined: the task ends once the file is sent or the client disconnects.
         tokio::task::spawn_blocking(move || {
             let out = ChunkWriter { chunks: chunks.clone() };
             let mut out = BufWriter::with_capacity(multibeam_proto::CHUNK_BYTES, out);
@@ -57,7 +57,8 @@ impl Results for ResultsService {
             let result = match rendered {
                 Ok(()) => out.flush().map_err(|_| Status::cancelled("nobody reads")),
                 Err(error) => {
-                    // Discard the buffer, which is useless without the rest.
+                    // Discard the buffered output, so that dropping the writer does not send more of an incomplete
+                    // file.
                     drop(out.into_parts());
                     Err(file_error_to_status(&error))
                 }
@@ -77,10 +78,10 @@ impl Results for ResultsService {
     ) -> Result<Response<Self::FollowStream>, Status> {
         let wire::FollowRequest { run, target, spec, until_now } = request.into_inner();
         self.ledger.wait_until_current().await.map_err(|error| ledger_error_to_status(&error))?;
-        let follower = Follower::new(&self.ledger, &RunId(run), target.map(TargetId), spec);
+        let follower = LogFollower::new(&self.ledger, &RunId(run), target.map(TargetId), spec);
         let follower = follower.map_err(|error| file_error_to_status(&error))?;
         let (lines, stream) = mpsc::channel(MAX_BUFFERED_CHUNKS);
-        // The task ends with the log, with the ledger, or when the client disconnects.
+        // The task ends when the log is complete, the ledger stops, or the client disconnects.
         self.followers
             .spawner()
             .spawn("follower", follow(self.ledger.clone(), follower, until_now, lines));
@@ -90,10 +91,11 @@ impl Results for ResultsService {
 
 type LineSender = mpsc::Sender<Result<wire::FollowResponse, Status>>;
 
-async fn follow(ledger: Handle, mut follower: Follower, until_now: bool, out: LineSender) {
-    let mut applied = ledger.applied();
+/// Streams a run's log as the ledger changes. With `until_now`, sends only the lines that exist so far.
+async fn follow(ledger: LedgerHandle, mut follower: LogFollower, until_now: bool, out: LineSender) {
+    let mut applied = ledger.watch_applied_index();
     loop {
-        // Marked before the step, so that anything that comes during the step leads to another one.
+        // Clear the change flag before reading, so that a change during the read triggers another iteration.
         applied.mark_unchanged();
         let send = out.clone();
         let step = tokio::task::spawn_blocking(move || {

@@ -10,12 +10,12 @@ use multibeam_ledger::node::disk::{LogEntry, NodeId};
 use super::StoreError;
 use super::backup_format::{self, Frame, Header, Trailer, bad_backup};
 use super::check::{Report, Summary};
-use super::content::StoreMetadata;
 use super::disk::{Disk, Identity};
 use super::durable::Store;
 use super::engine::{self, Batch};
 use super::entry_set::EntrySet;
 use super::layout::FIRST_GENERATION;
+use super::metadata::StoreMetadata;
 
 /// The snapshot is written in chunks of this size.
 const STATE_CHUNK_BYTES: usize = 1 << 20;
@@ -28,7 +28,7 @@ const STATE_CHUNK_BYTES: usize = 1 << 20;
 pub fn backup(dir: &Path, out: impl Write) -> Result<Summary, StoreError> {
     let store = Store::open_existing(dir)?;
     let never_used_error = || StoreError::Fresh { dir: dir.to_owned() };
-    let record = &store.metadata.record;
+    let record = &store.metadata.root_record;
     let header = Header {
         identity: record.identity.clone().ok_or_else(never_used_error)?,
         base: record.base.clone(),
@@ -45,7 +45,7 @@ pub fn backup(dir: &Path, out: impl Write) -> Result<Summary, StoreError> {
     }
     summary.state_bytes = state.len() as u64;
     drop(state);
-    for (generation, index) in store.metadata.kept.iter() {
+    for (generation, index) in store.metadata.kept_entries.iter() {
         let entry = store.kept_entry(generation, index)?;
         summary.bytes += entry.data.len() as u64;
         out.write_kept_entry(&entry)?;
@@ -57,19 +57,19 @@ pub fn backup(dir: &Path, out: impl Write) -> Result<Summary, StoreError> {
         out.write_log_entry(&entry)?;
     }
     out.write_trailer(&Trailer {
-        state: summary.state_bytes,
-        kept: summary.kept,
-        entries: summary.entries,
+        state_bytes: summary.state_bytes,
+        kept_entries: summary.kept,
+        log_entries: summary.entries,
     })?;
     Ok(summary)
 }
 
-/// Restores a backup into `dir`, for the backed-up node or another node of its group. `dir` must be empty or not exist.
-/// It cannot be opened until all restored data is durable and verified.
+/// Restores a backup into `dir`, which must be empty or not exist. `as_node` overrides the backed-up node id. The
+/// directory cannot be opened until all restored data is durable and verified.
 ///
-/// A backup lacks the votes and acknowledgements that its node has given since. Unless the whole group restarts from
-/// one backup, a restored node must not rejoin under its old id: remove the member and add a new one, or see
-/// [`super::restore_alone`].
+/// A restored node has forgotten any Raft votes and acknowledgements that it gave after the backup. So unless the whole
+/// group restarts from one backup, the node must not rejoin under its old id. Remove that member and add a new one, or
+/// use [`super::recover_as_single_member`].
 ///
 /// # Errors
 /// If the directory is not empty, the backup is damaged or incomplete, or the storage fails.
@@ -90,7 +90,7 @@ pub fn restore(
     let mut store = Store::begin_restore(dir)?;
     let metadata = store.import_backup(&mut input, &header, &identity)?;
     input.finish()?;
-    if let Some(problem) = metadata.record.inconsistency() {
+    if let Some(problem) = metadata.root_record.inconsistency() {
         return Err(bad_backup(problem));
     }
     store.commit_restored(metadata)?;
@@ -109,12 +109,15 @@ pub fn restore(
 #[derive(Default)]
 struct RestoreProgress {
     state: Vec<u8>,
+    /// The indexes of the entries from before the log's start that are kept for their payloads.
     kept: Vec<u64>,
-    unflushed: usize,
+    unflushed_bytes: usize,
     totals: Trailer,
 }
 
 impl Store {
+    /// Copies a backup's entries and snapshot into the store, and checks the totals in its trailer. Returns the
+    /// metadata, which the caller must commit.
     fn import_backup(
         &mut self,
         input: &mut backup_format::Reader<impl Read>,
@@ -123,9 +126,9 @@ impl Store {
     ) -> Result<StoreMetadata, StoreError> {
         let mut metadata = StoreMetadata::default();
         metadata.initialize(identity, &header.base, FIRST_GENERATION);
-        metadata.record.hard = header.hard;
-        metadata.record.start = header.start;
-        metadata.record.last = header.start.first.saturating_sub(1);
+        metadata.root_record.hard = header.hard;
+        metadata.root_record.start = header.start;
+        metadata.root_record.last = header.start.first.saturating_sub(1);
         let mut progress = RestoreProgress::default();
         loop {
             match input.read_frame()? {
@@ -139,33 +142,33 @@ impl Store {
                     progress.kept.push(entry.index);
                 }
                 Frame::Entry(entry) => {
-                    if !metadata.record.append(entry.index, entry.term) {
+                    if !metadata.root_record.append(entry.index, entry.term) {
                         return Err(bad_backup("an entry is not where it belongs"));
                     }
                     self.import_entry(&entry, &mut progress)?;
-                    progress.totals.entries += 1;
+                    progress.totals.log_entries += 1;
                 }
                 Frame::End(expected) => {
                     let actual = Trailer {
-                        state: progress.state.len() as u64,
-                        kept: progress.kept.len() as u64,
-                        entries: progress.totals.entries,
+                        state_bytes: progress.state.len() as u64,
+                        kept_entries: progress.kept.len() as u64,
+                        log_entries: progress.totals.log_entries,
                     };
                     if expected != actual
-                        || metadata.record.last.max(header.base.index) != header.last
+                        || metadata.root_record.last.max(header.base.index) != header.last
                     {
                         return Err(bad_backup("parts of it are missing"));
                     }
-                    metadata.record.last = header.last;
+                    metadata.root_record.last = header.last;
                     break;
                 }
             }
         }
         let mut kept = EntrySet::default();
         kept.add(FIRST_GENERATION, progress.kept);
-        metadata.kept = Arc::new(kept);
+        metadata.kept_entries = Arc::new(kept);
         if header.base.index > 0 {
-            metadata.record.state = Some(self.write_part(&progress.state)?);
+            metadata.root_record.snapshot_part = Some(self.write_part(&progress.state)?);
         }
         Ok(metadata)
     }
@@ -175,10 +178,10 @@ impl Store {
         entry: &LogEntry,
         progress: &mut RestoreProgress,
     ) -> Result<(), StoreError> {
-        progress.unflushed += self.writer.put_unreferenced(FIRST_GENERATION, entry)?;
-        if progress.unflushed >= engine::FLUSH_BYTES {
+        progress.unflushed_bytes += self.writer.put_unreferenced_entry(FIRST_GENERATION, entry)?;
+        if progress.unflushed_bytes >= engine::FLUSH_BYTES {
             self.writer.sync()?;
-            progress.unflushed = 0;
+            progress.unflushed_bytes = 0;
         }
         Ok(())
     }

@@ -1,4 +1,5 @@
-//! The format of a backup: frames, each with a checksum of everything up to and including itself.
+//! The file format of an aggregator's backup (its Raft snapshot and log). The file is a sequence of frames, each ending
+//! with a checksum of all bytes so far.
 //!
 //! ```text
 //! "multibeam-backup 1\n"  header  state...  kept entry...  entry of the log...  end
@@ -9,7 +10,7 @@
 
 use std::io::{self, Read, Write};
 
-use multibeam_ledger::node::disk::{Base, HardState, LogEntry, Start};
+use multibeam_ledger::node::disk::{HardState, LogEntry, LogStart, SnapshotBase};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -22,32 +23,38 @@ const MAGIC: &str = "multibeam-backup";
 const FORMAT: u32 = 1;
 const CHECKSUM_BYTES: usize = 8;
 
-/// The size limit of a frame. Larger frames are damaged: entries are far smaller, and states come in pieces.
+/// A frame length above this limit indicates corruption: log entries are far smaller, and the snapshot is split into
+/// chunks.
 const MAX_FRAME_BYTES: u32 = 256 << 20;
 
 /// The first frame of a backup.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Header {
     pub(super) identity: Identity,
-    pub(super) base: Base,
+    pub(super) base: SnapshotBase,
     pub(super) hard: HardState,
-    pub(super) start: Start,
+    pub(super) start: LogStart,
     pub(super) last: u64,
 }
 
-/// The last frame of a backup: the state's size in bytes, and the numbers of kept and log entries.
+/// The last frame of a backup, with totals for verification.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Trailer {
-    pub(super) state: u64,
-    pub(super) kept: u64,
-    pub(super) entries: u64,
+    #[serde(rename = "state")]
+    pub(super) state_bytes: u64,
+    #[serde(rename = "kept")]
+    pub(super) kept_entries: u64,
+    #[serde(rename = "entries")]
+    pub(super) log_entries: u64,
 }
 
 /// One part of a backup.
 #[derive(Debug)]
 pub(super) enum Frame {
     Header(Header),
+    /// A chunk of the encoded snapshot.
     State(Vec<u8>),
+    /// An entry from before the log's start that is kept for its payload.
     Kept(LogEntry),
     Entry(LogEntry),
     End(Trailer),
@@ -120,7 +127,7 @@ impl<R: Read> Reader<R> {
     pub(super) fn new(input: R) -> Result<Self, StoreError> {
         let mut reader = Self { input, digest: Sha256::new() };
         let mut line = Vec::new();
-        // No valid first line is longer.
+        // Bound the search for the newline: a valid first line holds only `MAGIC` and a format number.
         while line.last() != Some(&b'\n') && line.len() < MAGIC.len() + 12 {
             let mut byte = [0];
             reader.read_exact(&mut byte)?;
@@ -142,7 +149,7 @@ impl<R: Read> Reader<R> {
         if length > MAX_FRAME_BYTES {
             return Err(bad_backup("a part of it is damaged"));
         }
-        // This grows with the data that is there, so that a damaged length allocates nothing.
+        // The buffer grows only as data is read, so a corrupt length cannot cause a huge allocation.
         let body =
             multibeam_files::read_head(&mut self.input, length.into()).map_err(read_error)?;
         if body.len() < length as usize {

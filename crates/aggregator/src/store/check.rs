@@ -44,11 +44,11 @@ pub struct Summary {
 /// The result of [`check`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Report {
-    /// The content of the directory, without what could not be read.
+    /// A summary of the directory's readable contents.
     pub summary: Summary,
     /// One line for each problem. Empty if the directory is intact.
     pub findings: Vec<String>,
-    /// How many more findings there are.
+    /// How many findings were left out because the list was full.
     pub more: u64,
 }
 
@@ -76,7 +76,8 @@ pub fn check(dir: &Path) -> Result<Report, StoreError> {
 impl Report {
     /// Whether no damage was found.
     #[must_use]
-    pub fn is_sound(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_intact(&self) -> bool {
         self.findings.is_empty()
     }
 
@@ -95,10 +96,10 @@ impl Report {
         });
     }
 
-    /// Reads a whole open store, with one entry in memory at a time.
+    /// Verifies the snapshot and all entries of an open store, holding one entry in memory at a time.
     pub(super) fn verify_store(&mut self, store: &Store) {
         self.summary = store.summary();
-        let record = &store.metadata.record;
+        let record = &store.metadata.root_record;
         let mut ledger = None;
         match store.recovered() {
             Ok(recovered) if recovered.base.index > 0 => {
@@ -111,7 +112,7 @@ impl Report {
             Ok(_) => {}
             Err(error) => self.add_error(error),
         }
-        for (generation, index) in store.metadata.kept.iter() {
+        for (generation, index) in store.metadata.kept_entries.iter() {
             match store.kept_entry(generation, index) {
                 Ok(entry) => self.summary.bytes += entry.data.len() as u64,
                 Err(error) => self.add_error(error),
@@ -124,10 +125,11 @@ impl Report {
                 Err(error) => self.add_error(error),
             }
         }
-        // The payloads in the log itself were checked above.
-        let payloads = ledger.map(|ledger| ledger.payloads(..record.start.first));
+        // Check that every payload from before the log's start is still stored. Payloads within the log were checked
+        // above.
+        let payloads = ledger.map(|ledger| ledger.payload_log_indexes(..record.start.first));
         for index in payloads.into_iter().flatten() {
-            if store.metadata.kept.newest_generation_of(index).is_none() {
+            if store.metadata.kept_entries.newest_generation_of(index).is_none() {
                 self.add_finding(format!(
                     "entry {index} is missing, but the state refers to its payload"
                 ));
@@ -137,9 +139,9 @@ impl Report {
 }
 
 impl Store {
-    /// Summarizes the store from its root record alone, so the sizes are 0.
+    /// Summarizes the store from its metadata alone. The byte counts are left at 0.
     pub(super) fn summary(&self) -> Summary {
-        let record = &self.metadata.record;
+        let record = &self.metadata.root_record;
         Summary {
             node: record.identity.as_ref().map(|identity| identity.node),
             group: record.identity.as_ref().map(|identity| identity.group.clone()),
@@ -148,7 +150,7 @@ impl Store {
             last: record.last,
             committed: record.hard.commit.max(record.base.index),
             entries: (record.last + 1).saturating_sub(record.start.first.max(1)),
-            kept: self.metadata.kept.len() as u64,
+            kept: self.metadata.kept_entries.len() as u64,
             bytes: 0,
             state_bytes: 0,
         }
@@ -175,7 +177,7 @@ struct TempCopy(PathBuf);
 impl TempCopy {
     fn new(dir: &Path) -> Result<Self, StoreError> {
         let path = dir.join("CHECK");
-        // Left over from a check that was killed.
+        // Remove any copy left by an earlier check that was killed.
         remove(&path)?;
         multibeam_files::create_private_dir(&path).map_err(|e| io_error("create", &path, e))?;
         let copy = Self(path);
@@ -188,7 +190,7 @@ impl TempCopy {
 
 impl Drop for TempCopy {
     fn drop(&mut self) {
-        // The next check removes it if this one cannot.
+        // If removal fails, the next check removes the copy.
         let _ = remove(&self.0);
     }
 }

@@ -28,15 +28,15 @@ pub(super) const FORMAT: u32 = 4;
 const RESTORING: &str = "RESTORING";
 const FORMAT_MAGIC: &str = "multibeam-ledger";
 
-/// How long to wait for the lock. A child process holds a copy of it between `fork` and `exec`, even if the store has
-/// been closed in the meantime.
+/// How long to wait for the lock. The lock can briefly outlive a closed store, because a child process inherits the
+/// lock's file descriptor between `fork` and `exec`.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An open store directory. It stays locked until this value and all handles from `share_lock` are dropped.
 #[derive(Debug)]
 pub(super) struct DataDirectory {
     path: PathBuf,
-    mark: File,
+    marker_file: File,
     lock: Arc<File>,
 }
 
@@ -104,7 +104,7 @@ impl DataDirectory {
         }
         check_format(path, format)?;
         let mark = open_file(&path.join("MARK"))?;
-        Ok(Self { path: path.to_owned(), mark, lock: Arc::new(lock) })
+        Ok(Self { path: path.to_owned(), marker_file: mark, lock: Arc::new(lock) })
     }
 
     /// Returns a handle that keeps the directory locked until the handle is dropped.
@@ -132,35 +132,38 @@ impl DataDirectory {
         self.path.join("log")
     }
 
-    /// Makes the log directory private. Its parent may be readable by others, as a mounted volume is.
+    /// Makes the log directory accessible only to its owner. The data directory itself may be world-readable, for
+    /// example if it is a mounted volume.
     pub(super) fn make_log_private(&self) -> Result<(), StoreError> {
         let log = self.log_path();
         create_private_dir(&log).map_err(|e| io_error("create", &log, e))?;
-        // Earlier releases created it readable by others. This fails if it belongs to another user.
+        // Earlier releases created the log directory world-readable. Errors are ignored, because the directory may
+        // belong to another user.
         let _ = fs::set_permissions(&log, fs::Permissions::from_mode(0o700));
         Ok(())
     }
 
-    /// Records the last acknowledged write in the `MARK` file, without a flush. After a power failure the mark may be
-    /// behind the log, which is harmless, but it is never ahead.
+    /// Writes the number of the last acknowledged write to the `MARK` file, followed by its bitwise complement to
+    /// detect torn writes. The file is not synced: after a power failure it may lag behind the log, which is harmless,
+    /// but it is never ahead.
     pub(super) fn record_acknowledged_write(&self, write_number: u64) -> Result<(), StoreError> {
         let mut bytes = [0; 16];
         bytes[..8].copy_from_slice(&write_number.to_le_bytes());
         bytes[8..].copy_from_slice(&(!write_number).to_le_bytes());
-        let written = self.mark.write_all_at(&bytes, 0);
+        let written = self.marker_file.write_all_at(&bytes, 0);
         written.map_err(|e| io_error("write", &self.path.join("MARK"), e))
     }
 
-    /// Makes the mark and its name durable.
+    /// Syncs the `MARK` file and its directory entry.
     pub(super) fn sync_acknowledgement_marker(&self) -> Result<(), StoreError> {
-        let synced = self.mark.sync_all().and_then(|()| File::open(&self.path)?.sync_all());
+        let synced = self.marker_file.sync_all().and_then(|()| File::open(&self.path)?.sync_all());
         synced.map_err(|e| io_error("sync", &self.path.join("MARK"), e))
     }
 
-    /// The last recorded number; 0 if there is none, or if a power failure has torn it.
+    /// The write number in the `MARK` file; 0 if the file is empty or torn.
     pub(super) fn last_acknowledged_write(&self) -> u64 {
         let mut bytes = [0; 16];
-        if self.mark.read_exact_at(&mut bytes, 0).is_err() {
+        if self.marker_file.read_exact_at(&mut bytes, 0).is_err() {
             return 0;
         }
         let value = u128::from_le_bytes(bytes);
@@ -171,7 +174,7 @@ impl DataDirectory {
 
 fn is_empty(path: &Path) -> Result<bool, StoreError> {
     let entries = fs::read_dir(path).map_err(|e| io_error("read", path, e))?;
-    // A start that was killed before it could write FORMAT leaves these.
+    // Ignore the files left by a process that was killed before it finished writing `FORMAT`.
     let is_leftover = |name: &str| matches!(name, "LOCK" | "FORMAT.new");
     Ok(entries.flatten().all(|entry| entry.file_name().to_str().is_some_and(is_leftover)))
 }

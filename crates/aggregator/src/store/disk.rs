@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use multibeam_ledger::node::disk::{
-    Base, CompactedSnapshot, DiskContents, Install, LogEntry, NodeId, ReadLog, Write,
+    CompactedSnapshot, DiskContents, LogEntry, LogWrite, NodeId, ReadLog, SnapshotBase,
+    SnapshotInstall,
 };
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +20,7 @@ use super::{DiskSpace, StoreError};
 pub struct Identity {
     /// The member the directory belongs to.
     pub node: NodeId,
-    /// The member's group. Two groups never have the same name, not even one after another.
+    /// The name of the member's Raft group. Group names must never be reused.
     pub group: String,
 }
 
@@ -40,13 +41,18 @@ pub trait Disk: Send + 'static {
     /// The owner of this directory; `None` if it is new.
     fn identity(&self) -> Option<Identity>;
 
-    /// Initializes a new disk with its owner and first snapshot. A member of a new group starts at the founding base.
-    /// One that will join a group starts at index 0 without a snapshot. The hard state gets the base's term and index,
-    /// and no vote. Durable when this returns.
+    /// Initializes ("founds") a new disk with its owner and first snapshot. A member of a new group passes the group's
+    /// initial snapshot. A member that will join an existing group passes base index 0 and an empty `state`. The hard
+    /// state gets the base's term and index, and no vote. Durable when this returns.
     ///
     /// # Errors
-    /// [`StoreError::Founded`] if it is not the first start; otherwise if the storage fails.
-    fn found(&mut self, identity: &Identity, base: &Base, state: &[u8]) -> Result<(), StoreError>;
+    /// [`StoreError::Founded`] if the disk is already initialized; other errors if the storage fails.
+    fn found(
+        &mut self,
+        identity: &Identity,
+        base: &SnapshotBase,
+        state: &[u8],
+    ) -> Result<(), StoreError>;
 
     /// Appends entries, replacing existing ones from the first new index on, and updates the hard state. If
     /// `write.sync` is set, the change is durable on return. Otherwise it becomes durable with the next sync.
@@ -54,11 +60,11 @@ pub trait Disk: Send + 'static {
     /// # Errors
     /// [`StoreError::Unfit`] if the entries leave a gap or overlap with the base; otherwise if the storage
     /// fails.
-    fn write(&mut self, write: &Write) -> Result<(), StoreError>;
+    fn write(&mut self, write: &LogWrite) -> Result<(), StoreError>;
 
     /// Writes one slice of an upcoming compaction's snapshot, so that [`Disk::compact`] has little left to do. Returns
-    /// true while there is more. The data is neither live nor synced yet. After a restart, an install, or a compaction
-    /// with another base, [`Disk::tidy`] removes it.
+    /// true while slices remain. The slices are not yet visible or synced. If a restart, an install, or a different
+    /// compaction makes them obsolete, [`Disk::tidy`] removes them.
     ///
     /// # Errors
     /// If the storage fails.
@@ -85,15 +91,15 @@ pub trait Disk: Send + 'static {
     /// If the storage fails.
     fn forget(&mut self, payloads: &[u64]) -> Result<(), StoreError>;
 
-    /// Removes all entries before the log except `payloads`, which is sorted. Call this after an install and at
-    /// start-up: only the state knows whether a run has expired in between. This is not synced.
+    /// Removes all entries before the log's start, except those in the sorted list `payloads`. Call this at start-up
+    /// and after an install, when the disk may still hold payloads of expired runs. The removal is not synced.
     ///
     /// # Errors
     /// If the storage fails.
     fn retain(&mut self, payloads: &[u64]) -> Result<(), StoreError>;
 
-    /// Stores payload entries of a snapshot that is being received. They are invisible until [`Disk::install`], and are
-    /// discarded by a restart before it. Call this once for each batch.
+    /// Stores one batch of payload entries for a snapshot that is being received. Staged entries are invisible until
+    /// [`Disk::install`], and are discarded if the node restarts first.
     ///
     /// # Errors
     /// If the storage fails.
@@ -105,19 +111,21 @@ pub trait Disk: Send + 'static {
     /// If the storage fails.
     fn unstage(&mut self) -> Result<(), StoreError>;
 
-    /// Replaces everything with a snapshot from another node. Staged entries up to its base become readable. This
-    /// node's own entries up to that base stay too, until [`Disk::retain`] removes them, so the other node need not
-    /// send committed ones. A staged entry takes precedence over an existing one. Durable when this returns.
+    /// Replaces the snapshot and log with a snapshot from another node. Staged entries up to the new base become
+    /// readable, and replace local entries with the same index. The other local entries up to that base stay until
+    /// [`Disk::retain`] removes them, so the sender can omit payloads that this node has already committed. Durable
+    /// when this returns.
     ///
     /// # Errors
     /// [`StoreError::Unfit`] if the new base is before the old one; otherwise if the storage fails.
-    fn install(&mut self, install: &Install) -> Result<(), StoreError>;
+    fn install(&mut self, install: &SnapshotInstall) -> Result<(), StoreError>;
 
-    /// Damage that a read through [`Disk::reader`] has found, if any. The owner checks this, and stops.
+    /// Any corruption that a [`Disk::reader`] has encountered. The writing thread polls this method, and stops on
+    /// corruption.
     fn damage(&self) -> Option<StoreError>;
 
-    /// A number that grows while a call makes progress: a very large write takes long, but does not hang. A
-    /// disk whose calls are all short need not report anything.
+    /// A counter that grows during long calls, so that a watchdog can tell a large write from a hung disk. An
+    /// implementation whose calls are all short can keep the default.
     fn progress(&self) -> Arc<AtomicU64> {
         Arc::default()
     }
@@ -127,7 +135,7 @@ pub trait Disk: Send + 'static {
         None
     }
 
-    /// Reads entries from other threads. It sees what was written as soon as the call that wrote it has
-    /// returned. The directory is in use until all readers are dropped as well.
+    /// Returns a reader for use on other threads. The reader sees each write as soon as the writing call has returned.
+    /// The directory stays locked until the disk and all its readers are dropped.
     fn reader(&self) -> SharedReader;
 }

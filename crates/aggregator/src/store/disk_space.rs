@@ -4,7 +4,8 @@ use std::path::Path;
 
 use nix::sys::statvfs::statvfs;
 
-/// The largest reserve. It covers uncommitted entries and the storage engine's garbage collection.
+/// The upper limit of the reserve: the space kept free for uncommitted entries and the storage engine's garbage
+/// collection.
 const MAX_RESERVE_BYTES: u64 = 64 << 20;
 
 /// On a small disk, the reserve is its size divided by this.
@@ -32,14 +33,16 @@ impl DiskSpace {
 
     /// Whether free space is below the reserve, so that nothing large should be written.
     #[must_use]
-    pub fn is_short(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_below_reserve(&self) -> bool {
         self.free < self.reserve()
     }
 
-    /// Whether there is clearly enough space again: more than just the reserve, so that a disk at the limit
-    /// does not change its state with each write.
+    /// Whether free space exceeds the reserve by at least 25%. The margin keeps a disk near the limit from flapping
+    /// between nearly full and normal.
     #[must_use]
-    pub fn is_ample(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_well_above_reserve(&self) -> bool {
         self.free >= self.reserve() + self.reserve() / 4
     }
 
@@ -72,8 +75,12 @@ mod tests {
             (64 * mib, 500 * gib, false, false),
             (80 * mib, 500 * gib, false, true),
         ] {
-            let room = DiskSpace { free, total };
-            assert_eq!((room.is_short(), room.is_ample()), (short, ample), "{room:?}");
+            let space = DiskSpace { free, total };
+            assert_eq!(
+                (space.is_below_reserve(), space.is_well_above_reserve()),
+                (short, ample),
+                "{space:?}"
+            );
         }
     }
 }

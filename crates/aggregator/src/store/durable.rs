@@ -10,28 +10,28 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use multibeam_ledger::node::disk::{
-    Base, CompactedSnapshot, DiskContents, Install, LogEntry, Write,
+    CompactedSnapshot, DiskContents, LogEntry, LogWrite, SnapshotBase, SnapshotInstall,
 };
 
-use super::content::{InvalidChange, Record, StagedEntries, StoreMetadata};
 use super::dir::{DataDirectory, FORMAT};
 use super::disk::{Disk, Identity, SharedReader};
 use super::engine::{Batch, FLUSH_BYTES, ObjectLookup, Writer};
 use super::entry_set::EntrySet;
 use super::layout::{self, FIRST_GENERATION, PARTS_GENERATION};
+use super::metadata::{InvalidChange, RootRecord, StagedEntries, StoreMetadata};
 use super::reader::Reader;
 use super::{DiskSpace, StoreError};
 
-/// Staged entries are flushed after this many bytes, as large objects are.
+/// While a snapshot is received from another node, its staged entries are flushed after this many bytes.
 const STAGE_FLUSH_BYTES: usize = FLUSH_BYTES;
 
 /// A snapshot that is being written ahead of its compaction. Nothing refers to it yet.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PreparedSnapshot {
     /// The snapshot's log index, which identifies it.
-    pub(super) base: u64,
+    pub(super) log_index: u64,
     /// The number of the part (large object) that holds it.
-    pub(super) number: u64,
+    pub(super) part_number: u64,
     /// The next chunk to write.
     pub(super) next_chunk: u32,
 }
@@ -39,7 +39,7 @@ pub(super) struct PreparedSnapshot {
 /// A node's disk, in a directory of its own.
 #[derive(Debug)]
 pub struct Store {
-    // Before `dir`, so that sled's files are closed before the directory's lock is released.
+    // Declared before `dir` for the drop order: sled's files must be closed before the directory's lock is released.
     pub(super) reader: Arc<Reader>,
     pub(super) writer: Writer,
     pub(super) metadata: StoreMetadata,
@@ -47,7 +47,7 @@ pub struct Store {
     pub(super) next_generation: u32,
     next_part: u64,
     staging: Option<StagingArea>,
-    pub(super) prepared: Option<PreparedSnapshot>,
+    pub(super) prepared_snapshot: Option<PreparedSnapshot>,
     /// Whether there may be generations and parts that the record does not mention.
     pub(super) may_have_orphans: bool,
     /// Whether a call has failed, leaving the disk in an unknown state.
@@ -58,7 +58,7 @@ pub struct Store {
 #[derive(Debug)]
 struct StagingArea {
     staged: StagedEntries,
-    unflushed: usize,
+    unflushed_bytes: usize,
 }
 
 impl Store {
@@ -80,38 +80,46 @@ impl Store {
         Self::open_in(DataDirectory::open_restored(dir)?)
     }
 
+    /// Opens the engine, and loads and validates the root record. A record older than the last acknowledged write means
+    /// that data was lost.
     fn open_in(dir: DataDirectory) -> Result<Self, StoreError> {
         let writer = Writer::open(&dir)?;
         let engine = &writer.engine;
-        let record = match engine.get(layout::record_key())? {
+        let record = match engine.get(layout::root_record_key())? {
             Some(bytes) => layout::decode_record(&bytes)
                 .ok_or_else(|| engine.corruption_error("its record does not match its checksum"))?,
-            None if engine.is_empty()? => Record::default(),
+            None if engine.is_empty()? => RootRecord::default(),
             None => return Err(engine.corruption_error("its record is missing")),
         };
-        let mark = dir.last_acknowledged_write();
-        if record.seq < mark {
+        let last_acknowledged = dir.last_acknowledged_write();
+        if record.write_number < last_acknowledged {
             let message = format!(
-                "it ends at entry {} and write {}, but write {mark} was acknowledged",
-                record.last, record.seq
+                "it ends at entry {} and write {}, but write {last_acknowledged} was acknowledged",
+                record.last, record.write_number
             );
             return Err(engine.corruption_error(message));
         }
         if let Some(problem) = record.inconsistency() {
             return Err(engine.corruption_error(problem));
         }
-        let kept = read_entry_list(&writer, record.kept)?;
-        let garbage = read_entry_list(&writer, record.doomed)?;
-        let newest = engine
-            .last_before(layout::key(PARTS_GENERATION, 0, 0))?
+        let kept = read_entry_list(&writer, record.kept_list_part)?;
+        let garbage = read_entry_list(&writer, record.garbage_list_part)?;
+        let newest_generation = engine
+            .last_position_before(layout::key(PARTS_GENERATION, 0, 0))?
             .map_or(0, |position| position.0);
-        let next_generation = newest.max(record.generation).max(FIRST_GENERATION) + 1;
-        let last = engine.last_before(layout::key(PARTS_GENERATION, u64::MAX, u32::MAX))?;
+        let next_generation = newest_generation.max(record.generation).max(FIRST_GENERATION) + 1;
+        let last =
+            engine.last_position_before(layout::key(PARTS_GENERATION, u64::MAX, u32::MAX))?;
         let next_part =
             last.filter(|position| position.0 == PARTS_GENERATION).map_or(0, |position| position.1)
                 + 1;
-        let metadata = StoreMetadata { record, kept: Arc::new(kept), garbage: Arc::new(garbage) };
-        let reader = Arc::new(Reader::new(engine.clone(), metadata.view(0), dir.share_lock()));
+        let metadata = StoreMetadata {
+            root_record: record,
+            kept_entries: Arc::new(kept),
+            garbage: Arc::new(garbage),
+        };
+        let reader =
+            Arc::new(Reader::new(engine.clone(), metadata.reader_view(0), dir.share_lock()));
         Ok(Self {
             reader,
             writer,
@@ -119,7 +127,7 @@ impl Store {
             next_generation,
             next_part,
             staging: None,
-            prepared: None,
+            prepared_snapshot: None,
             may_have_orphans: true,
             failed: false,
             dir,
@@ -152,24 +160,25 @@ impl Store {
         mut batch: Batch,
         sync: bool,
     ) -> Result<(), StoreError> {
-        batch.insert(layout::record_key(), layout::encode_record(&metadata.record));
+        batch.insert(layout::root_record_key(), layout::encode_record(&metadata.root_record));
         self.writer.apply(batch)?;
         if sync {
             self.writer.sync()?;
-            self.dir.record_acknowledged_write(metadata.record.seq)?;
+            self.dir.record_acknowledged_write(metadata.root_record.write_number)?;
         }
         self.metadata = metadata;
         Ok(())
     }
 
-    /// Publishes the current metadata to readers. Entries that this hides may be deleted afterwards.
+    /// Publishes the current metadata to readers. Set `hides_entries` if entries have become invisible, so that readers
+    /// do not mistake their later deletion for corruption.
     fn publish_view(&mut self, hides_entries: bool) {
         let epoch = self.reader.view().epoch + u64::from(hides_entries);
-        self.reader.set_view(self.metadata.view(epoch));
+        self.reader.set_view(self.metadata.reader_view(epoch));
     }
 
-    /// Removes entries of the log that are replaced by others. Earlier entries in the same frame as the first
-    /// of them stay.
+    /// Adds the removal of the `replaced` entries to `batch`. If the first replaced entry shares a frame with earlier
+    /// entries, the frame is rewritten with only the earlier entries.
     fn truncate_log(
         &self,
         batch: &mut Batch,
@@ -177,7 +186,7 @@ impl Store {
         replaced: RangeInclusive<u64>,
     ) -> Result<(), StoreError> {
         let (first, last) = (*replaced.start(), *replaced.end());
-        self.writer.engine.remove(batch, layout::key_range(generation, first, last))?;
+        self.writer.engine.remove_range(batch, layout::key_range(generation, first, last))?;
         let frame = match self.writer.engine.read_frame(generation, first)? {
             ObjectLookup::Intact(frame) => frame,
             ObjectLookup::Missing => return Ok(()),
@@ -199,7 +208,7 @@ impl Store {
     /// Writes a large object as a new part, and returns its number.
     pub(super) fn write_part(&mut self, bytes: &[u8]) -> Result<u64, StoreError> {
         let number = self.allocate_part();
-        self.writer.put_large(PARTS_GENERATION, number, bytes)?;
+        self.writer.put_large_object(PARTS_GENERATION, number, bytes)?;
         Ok(number)
     }
 
@@ -215,14 +224,14 @@ impl Store {
         let mut write_list = |entries: &EntrySet| {
             if entries.is_empty() { Ok(None) } else { self.write_part(&entries.encode()).map(Some) }
         };
-        metadata.record.kept = write_list(&metadata.kept)?;
-        metadata.record.doomed = write_list(&metadata.garbage)?;
+        metadata.root_record.kept_list_part = write_list(&metadata.kept_entries)?;
+        metadata.root_record.garbage_list_part = write_list(&metadata.garbage)?;
         Ok(())
     }
 
-    fn retain_kept(&mut self, keep: impl Fn(u64) -> bool) -> Result<(), StoreError> {
+    fn retain_kept_entries(&mut self, keep: impl Fn(u64) -> bool) -> Result<(), StoreError> {
         let mut metadata = self.metadata.clone();
-        if !metadata.retain_kept(keep) {
+        if !metadata.retain_kept_entries(keep) {
             return Ok(());
         }
         self.write_entry_lists(&mut metadata)?;
@@ -245,11 +254,11 @@ impl Store {
         self.staging.take().unwrap_or_else(|| {
             let staged =
                 StagedEntries { generation: self.allocate_generation(), indexes: Vec::new() };
-            StagingArea { staged, unflushed: 0 }
+            StagingArea { staged, unflushed_bytes: 0 }
         })
     }
 
-    /// The first generation that is being staged or is free.
+    /// The generation that is being staged, if any; otherwise the next unused generation.
     pub(super) fn first_uncommitted_generation(&self) -> u32 {
         self.staging.as_ref().map_or(self.next_generation, |staging| staging.staged.generation)
     }
@@ -257,7 +266,7 @@ impl Store {
 
 impl Disk for Store {
     fn recovered(&self) -> Result<DiskContents, StoreError> {
-        let state = match self.metadata.record.state {
+        let state = match self.metadata.root_record.snapshot_part {
             Some(number) => read_part(&self.writer, number, "the state")?,
             None => Vec::new(),
         };
@@ -265,10 +274,16 @@ impl Disk for Store {
     }
 
     fn identity(&self) -> Option<Identity> {
-        self.metadata.record.identity.clone()
+        self.metadata.root_record.identity.clone()
     }
 
-    fn found(&mut self, identity: &Identity, base: &Base, state: &[u8]) -> Result<(), StoreError> {
+    /// Initializes a new store with its owner and first snapshot.
+    fn found(
+        &mut self,
+        identity: &Identity,
+        base: &SnapshotBase,
+        state: &[u8],
+    ) -> Result<(), StoreError> {
         if let Some(identity) = self.identity() {
             return Err(StoreError::Founded { dir: self.dir.path().to_owned(), identity });
         }
@@ -276,21 +291,22 @@ impl Disk for Store {
             let mut metadata = store.metadata.clone();
             metadata.initialize(identity, base, FIRST_GENERATION);
             if base.index > 0 {
-                metadata.record.state = Some(store.write_part(state)?);
+                metadata.root_record.snapshot_part = Some(store.write_part(state)?);
             }
             store.commit(metadata, Batch::root_record_padding(), true)?;
-            // From now on, an empty log means lost data. The durable marker makes that detectable.
+            // Sync the marker of the last acknowledged write, so that a store that loses all its data cannot pass for a
+            // new store.
             store.dir.sync_acknowledgement_marker()?;
             store.publish_view(false);
             Ok(())
         })
     }
 
-    fn write(&mut self, write: &Write) -> Result<(), StoreError> {
+    fn write(&mut self, write: &LogWrite) -> Result<(), StoreError> {
         self.try_write(|store| {
             let mut metadata = store.metadata.clone();
             let replaced = metadata.write(write).map_err(|error| store.invalid_request(error))?;
-            let generation = metadata.record.generation;
+            let generation = metadata.root_record.generation;
             let mut batch = Batch::default();
             if let Some((first, last)) = replaced {
                 let mut view = store.reader.view();
@@ -305,15 +321,15 @@ impl Disk for Store {
         })
     }
 
-    fn prepare(&mut self, compact: &CompactedSnapshot) -> Result<bool, StoreError> {
-        self.try_write(|store| store.write_snapshot_slice(compact))
+    fn prepare(&mut self, snapshot: &CompactedSnapshot) -> Result<bool, StoreError> {
+        self.try_write(|store| store.write_snapshot_slice(snapshot))
     }
 
-    fn compact(&mut self, compact: &CompactedSnapshot) -> Result<(), StoreError> {
+    fn compact(&mut self, snapshot: &CompactedSnapshot) -> Result<(), StoreError> {
         self.try_write(|store| {
             let mut metadata = store.metadata.clone();
-            metadata.compact(compact).map_err(|error| store.invalid_request(error))?;
-            metadata.record.state = Some(store.finish_prepared_snapshot(compact)?);
+            metadata.compact(snapshot).map_err(|error| store.invalid_request(error))?;
+            metadata.root_record.snapshot_part = Some(store.finish_prepared_snapshot(snapshot)?);
             store.write_entry_lists(&mut metadata)?;
             store.commit(metadata, Batch::default(), true)?;
             store.may_have_orphans = true;
@@ -326,27 +342,30 @@ impl Disk for Store {
         self.try_write(Self::collect_garbage_slice)
     }
 
+    /// Deletes the entries that were kept for these expired payloads.
     fn forget(&mut self, payloads: &[u64]) -> Result<(), StoreError> {
         let payloads: BTreeSet<u64> = payloads.iter().copied().collect();
-        self.try_write(|store| store.retain_kept(|index| !payloads.contains(&index)))
+        self.try_write(|store| store.retain_kept_entries(|index| !payloads.contains(&index)))
     }
 
     fn retain(&mut self, payloads: &[u64]) -> Result<(), StoreError> {
         let payloads: BTreeSet<u64> = payloads.iter().copied().collect();
-        self.try_write(|store| store.retain_kept(|index| payloads.contains(&index)))
+        self.try_write(|store| store.retain_kept_entries(|index| payloads.contains(&index)))
     }
 
     fn stage(&mut self, entries: &[LogEntry]) -> Result<(), StoreError> {
         self.try_write(|store| {
             let mut staging = store.take_staging_area();
             let generation = staging.staged.generation;
-            // One by one: staged entries may overlap with earlier ones, and frames must not.
+            // Give each entry its own frame: an entry may be staged twice, and frames must not cover overlapping index
+            // ranges.
             for entry in entries {
-                staging.unflushed += store.writer.put_unreferenced(generation, entry)?;
+                staging.unflushed_bytes +=
+                    store.writer.put_unreferenced_entry(generation, entry)?;
                 staging.staged.indexes.push(entry.index);
-                if staging.unflushed >= STAGE_FLUSH_BYTES {
+                if staging.unflushed_bytes >= STAGE_FLUSH_BYTES {
                     store.writer.sync()?;
-                    staging.unflushed = 0;
+                    staging.unflushed_bytes = 0;
                 }
             }
             store.staging = Some(staging);
@@ -359,14 +378,14 @@ impl Disk for Store {
         Ok(())
     }
 
-    fn install(&mut self, install: &Install) -> Result<(), StoreError> {
+    fn install(&mut self, install: &SnapshotInstall) -> Result<(), StoreError> {
         self.try_write(|store| {
             store.abandon_prepared_snapshot();
             let staged = store.take_staging_area().staged;
             let mut metadata = store.metadata.clone();
             metadata.install(install, staged).map_err(|error| store.invalid_request(error))?;
-            store.next_generation = store.next_generation.max(metadata.record.generation + 1);
-            metadata.record.state = Some(store.write_part(&install.state)?);
+            store.next_generation = store.next_generation.max(metadata.root_record.generation + 1);
+            metadata.root_record.snapshot_part = Some(store.write_part(&install.state)?);
             store.write_entry_lists(&mut metadata)?;
             store.commit(metadata, Batch::default(), true)?;
             store.may_have_orphans = true;
@@ -383,6 +402,7 @@ impl Disk for Store {
         Arc::clone(&self.writer.progress)
     }
 
+    /// Measures the free disk space.
     fn room(&self) -> Option<DiskSpace> {
         DiskSpace::measure(self.dir.path())
     }

@@ -1,6 +1,6 @@
 //! The storage engine abstraction, and checksummed objects of any size on top of it.
 //!
-//! An engine is an ordered map of small values, [`KeyValues`]. The store builds everything else on top, so another
+//! An engine is an ordered map of small values, [`KeyValueStore`]. The store builds everything else on top, so another
 //! engine only needs one more file next to `engine/sled.rs`. Objects are addressed by a generation (a key prefix) and
 //! an index; see [`layout`]. A frame is an object that holds several log entries.
 
@@ -23,8 +23,8 @@ use super::dir::{DataDirectory, io_error, is_disk_full_error};
 use super::frame::{Frame, pack_into_frames};
 use super::layout::{self, CHUNK_BYTES, HEADER_BYTES, Key};
 
-/// An ordered map of small values in files of its own. Any thread may call it.
-pub(super) trait KeyValues: Debug + Send + Sync {
+/// A persistent, thread-safe, ordered map of small values.
+pub(super) trait KeyValueStore: Debug + Send + Sync {
     /// Appends the value at `key` to `into`; false if there is none.
     fn read(&self, key: &Key, into: &mut Vec<u8>) -> Result<bool, EngineError>;
 
@@ -69,7 +69,7 @@ pub(super) struct Batch {
 pub(super) struct Engine {
     /// The store's directory, for messages.
     dir: PathBuf,
-    map: Arc<dyn KeyValues>,
+    map: Arc<dyn KeyValueStore>,
 }
 
 /// The write side of the engine, used only by the thread that owns the ledger.
@@ -95,7 +95,8 @@ impl EngineError {
 // === impl Batch ===
 
 impl Batch {
-    /// A batch that writes the empty padding values around the root record.
+    /// A batch that writes empty values at the keys around the store's root record (its metadata). The padding keeps
+    /// log entries out of the record's page, which is rewritten often.
     pub(super) fn root_record_padding() -> Self {
         Self { changes: layout::padding_keys().map(|key| (key, Some(Vec::new()))).collect() }
     }
@@ -145,29 +146,29 @@ impl Writer {
         entries: impl IntoIterator<Item = &'a LogEntry>,
     ) {
         for frame in pack_into_frames(entries) {
-            for (key, value) in layout::chunks(generation, frame.first, &frame.object) {
+            for (key, value) in layout::chunks(generation, frame.first_index, &frame.object) {
                 batch.insert(key, value);
             }
         }
     }
 
     /// Writes an entry in a frame of its own, before anything refers to it. Returns its size.
-    pub(super) fn put_unreferenced(
+    pub(super) fn put_unreferenced_entry(
         &self,
         generation: u32,
         entry: &LogEntry,
     ) -> Result<usize, StoreError> {
         let mut bytes = 0;
         for frame in pack_into_frames([entry]) {
-            self.put_large(generation, frame.first, &frame.object)?;
+            self.put_large_object(generation, frame.first_index, &frame.object)?;
             bytes += frame.object.len();
         }
         Ok(bytes)
     }
 
-    /// Writes a large object in pieces, so that it is never in memory twice. This is not atomic: the object is only
-    /// known to be complete once a later record refers to it.
-    pub(super) fn put_large(
+    /// Writes a large object in chunks, to avoid a second copy in memory. The write is not atomic, so the object counts
+    /// only once the store's root record refers to it.
+    pub(super) fn put_large_object(
         &self,
         generation: u32,
         index: u64,
@@ -180,8 +181,8 @@ impl Writer {
                 batch.insert(key, value);
             }
             self.apply(batch)?;
-            // Between two syncs, sled may reuse space whose content it has moved, although the disk's cache
-            // was not flushed. Therefore each batch is small, and is synced.
+            // Sled may move data and reuse its old space before the moved copy is durable. Syncing after each small
+            // batch limits that risk.
             if chunks.peek().is_some() {
                 self.sync()?;
             }
@@ -210,7 +211,7 @@ impl Engine {
         let Some((length, sum, body)) = layout::decode_header(&first) else {
             return Ok(ObjectLookup::Corrupt("is incomplete"));
         };
-        // A damaged length must not become an allocation.
+        // Cap the capacity, so that a corrupt length cannot cause a huge allocation.
         let mut object = Vec::with_capacity(length.min(FLUSH_BYTES));
         object.extend_from_slice(body);
         for chunk in 1.. {
@@ -237,7 +238,8 @@ impl Engine {
         index: u64,
     ) -> Result<ObjectLookup<Frame>, StoreError> {
         let end = layout::key(generation, index, u32::MAX);
-        let Some((_, first)) = self.last_before(end)?.filter(|position| position.0 == generation)
+        let Some((_, first)) =
+            self.last_position_before(end)?.filter(|position| position.0 == generation)
         else {
             return Ok(ObjectLookup::Missing);
         };
@@ -262,18 +264,18 @@ impl Engine {
         self.store_result(self.map.read(&key, into))
     }
 
-    /// Whether the tree holds nothing at all.
+    /// Whether the engine holds no keys.
     pub(super) fn is_empty(&self) -> Result<bool, StoreError> {
-        Ok(self.first_from(Key::default())?.is_none())
+        Ok(self.first_position_from(Key::default())?.is_none())
     }
 
-    /// The last generation and index in the tree before `key`.
-    pub(super) fn last_before(&self, key: Key) -> Result<Option<(u32, u64)>, StoreError> {
+    /// The generation and index of the last key before `key`.
+    pub(super) fn last_position_before(&self, key: Key) -> Result<Option<(u32, u64)>, StoreError> {
         Ok(self.store_result(self.map.last_before(&key))?.map(layout::decode_key))
     }
 
     /// The first generation and index at or after `key`.
-    pub(super) fn first_from(&self, key: Key) -> Result<Option<(u32, u64)>, StoreError> {
+    pub(super) fn first_position_from(&self, key: Key) -> Result<Option<(u32, u64)>, StoreError> {
         Ok(self.keys(key..=[u8::MAX; 16], 1)?.first().copied().map(layout::decode_key))
     }
 
@@ -287,7 +289,7 @@ impl Engine {
     }
 
     /// Adds the removal of a whole range to a batch.
-    pub(super) fn remove(
+    pub(super) fn remove_range(
         &self,
         batch: &mut Batch,
         range: RangeInclusive<Key>,

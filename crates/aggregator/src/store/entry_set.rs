@@ -1,4 +1,5 @@
-//! A compact set of stored log entries, used for those kept for their payloads and those awaiting deletion.
+//! A compact set of Raft log positions. The store uses it to track which compacted entries must be kept, and which
+//! await deletion.
 
 use std::collections::BTreeMap;
 
@@ -151,34 +152,30 @@ mod tests {
 
     #[test]
     fn encoding_round_trips() {
-        let mut places = EntrySet::default();
-        places.add(1, [3, 4, 5, 900, u64::MAX]);
-        places.add(7, [1000, 1, 300_000, 1]);
-        assert_eq!(EntrySet::decode(&places.encode()).unwrap(), places);
+        let mut set = EntrySet::default();
+        set.add(1, [3, 4, 5, 900, u64::MAX]);
+        set.add(7, [1000, 1, 300_000, 1]);
+        assert_eq!(EntrySet::decode(&set.encode()).unwrap(), set);
         assert_eq!(EntrySet::decode(&[]).unwrap(), EntrySet::default());
-        assert_eq!(places.iter().last(), Some((7, 300_000)));
-        for end in 1..places.encode().len() {
-            let cut = EntrySet::decode(&places.encode()[..end]);
-            assert_ne!(cut, Some(places.clone()), "{end}");
+        assert_eq!(set.iter().last(), Some((7, 300_000)));
+        for end in 1..set.encode().len() {
+            let truncated = EntrySet::decode(&set.encode()[..end]);
+            assert_ne!(truncated, Some(set.clone()), "{end}");
         }
     }
 
     #[test]
     fn the_newest_generation_is_found() {
-        let mut places = EntrySet::default();
-        places.add(1, [3, 4]);
-        places.add(2, [4]);
+        let mut set = EntrySet::default();
+        set.add(1, [3, 4]);
+        set.add(2, [4]);
         assert_eq!(
-            (
-                places.newest_generation_of(4),
-                places.newest_generation_of(3),
-                places.newest_generation_of(5)
-            ),
+            (set.newest_generation_of(4), set.newest_generation_of(3), set.newest_generation_of(5)),
             (Some(2), Some(1), None)
         );
-        let gone = places.split_off_rejected(|generation, index| (generation, index) != (2, 4));
-        assert_eq!(gone.iter().collect::<Vec<_>>(), [(2, 4)]);
-        assert_eq!(places.newest_generation_of(4), Some(1));
-        assert!(!places.has_generation(2));
+        let removed = set.split_off_rejected(|generation, index| (generation, index) != (2, 4));
+        assert_eq!(removed.iter().collect::<Vec<_>>(), [(2, 4)]);
+        assert_eq!(set.newest_generation_of(4), Some(1));
+        assert!(!set.has_generation(2));
     }
 }

@@ -1,9 +1,9 @@
 //! Packs log entries into frames, so that small entries share one stored value.
 //!
-//! sled splits a leaf at some sixteen values, whatever their size, and copies the leaf's values each time. So
-//! the fewer values there are for the same bytes, the less a commit costs. A frame contains as many entries
-//! of one call as fit into a value. A large entry has a frame to itself, which takes several values. A frame
-//! is stored at the index of its first entry, and its content is:
+//! sled, the storage engine, splits a leaf page at about 16 values regardless of their size, and each split copies the
+//! values. Fewer, larger values therefore make commits cheaper. A frame holds as many entries of one write as fit into
+//! a value. A large entry gets its own frame, which spans several values. A frame is keyed by the index of its first
+//! entry, and contains:
 //!
 //! ```text
 //! for each entry:  index - first: u32   length: u32   the entry, length bytes
@@ -25,7 +25,7 @@ pub(super) struct Frame(Vec<LogEntry>);
 #[derive(Debug)]
 pub(super) struct EncodedFrame {
     /// The index of the frame's first entry.
-    pub(super) first: u64,
+    pub(super) first_index: u64,
     pub(super) object: Vec<u8>,
 }
 
@@ -38,12 +38,12 @@ pub(super) fn pack_into_frames<'a>(
         let bytes = entry.encode();
         let offset = |frame: &EncodedFrame| {
             let fits = CHUNK_BYTES - HEADER_BYTES >= frame.object.len() + OVERHEAD + bytes.len();
-            fits.then(|| entry.index.checked_sub(frame.first)?.try_into().ok()).flatten()
+            fits.then(|| entry.index.checked_sub(frame.first_index)?.try_into().ok()).flatten()
         };
         let (offset, frame) = match frames.last().and_then(offset) {
             Some(offset) => (offset, frames.last_mut()),
             None => {
-                frames.push(EncodedFrame { first: entry.index, object: Vec::new() });
+                frames.push(EncodedFrame { first_index: entry.index, object: Vec::new() });
                 (0_u32, frames.last_mut())
             }
         };
@@ -119,20 +119,21 @@ mod tests {
             entry(far + 23, 1),
         ];
         let frames = pack_into_frames(&entries);
-        let places: Vec<u64> = frames.iter().map(|frame| frame.first).collect();
-        assert_eq!(places, [7, 21, 22, 23, far + 23]);
+        let first_indexes: Vec<u64> = frames.iter().map(|frame| frame.first_index).collect();
+        assert_eq!(first_indexes, [7, 21, 22, 23, far + 23]);
         for frame in &frames {
-            assert!(frame.first == 22 || frame.object.len() <= CHUNK_BYTES - HEADER_BYTES);
+            assert!(frame.first_index == 22 || frame.object.len() <= CHUNK_BYTES - HEADER_BYTES);
         }
-        let back: Vec<Frame> = frames
+        let decoded: Vec<Frame> = frames
             .iter()
-            .map(|frame| Frame::decode(frame.first, frame.object.clone().into()).unwrap())
+            .map(|frame| Frame::decode(frame.first_index, frame.object.clone().into()).unwrap())
             .collect();
-        let all: Vec<LogEntry> = back.iter().flat_map(|frame| frame.entries().to_vec()).collect();
+        let all: Vec<LogEntry> =
+            decoded.iter().flat_map(|frame| frame.entries().to_vec()).collect();
         assert_eq!(all, entries);
-        assert_eq!((back[0].first_index(), back[0].last_index()), (7, 20));
-        assert_eq!(back[0].entry(8), Some(&entries[1]));
-        assert_eq!(back[0].entry(9), None);
+        assert_eq!((decoded[0].first_index(), decoded[0].last_index()), (7, 20));
+        assert_eq!(decoded[0].entry(8), Some(&entries[1]));
+        assert_eq!(decoded[0].entry(9), None);
     }
 
     #[test]

@@ -12,16 +12,17 @@
 
 use std::ops::RangeInclusive;
 
-use super::content::Record;
+use super::metadata::RootRecord;
 use sha2::{Digest, Sha256};
 
-/// Bytes of one stored value. A leaf of sled's tree has at most 17 values before it is split, and a leaf of
-/// more than 128 KiB would go to a separate file that sled never syncs.
+/// The maximum size of one stored value. It keeps a leaf of sled's tree, which holds up to 17 values, below 128 KiB.
+/// sled would put a larger leaf into a separate file that it never syncs.
 pub(super) const CHUNK_BYTES: usize = 6 << 10;
 
-/// The position of the root record. sled rewrites a leaf after ten changes, so the record is padded with empty values:
-/// otherwise commits would keep rewriting adjacent log entries.
-const RECORD: (u32, u64) = (0, SLOTS / 2);
+/// The generation and slot of the root record. Every commit changes the record, and sled rewrites a whole leaf after
+/// ten changes. The surrounding slots hold empty values, so that no log entries share the record's leaf and get
+/// rewritten with it.
+const ROOT_RECORD_POSITION: (u32, u64) = (0, SLOTS / 2);
 const SLOTS: u64 = 48;
 
 /// The pseudo-generation under which large parts are stored.
@@ -29,8 +30,8 @@ pub(super) const PARTS_GENERATION: u32 = u32::MAX;
 
 pub(super) const FIRST_GENERATION: u32 = 1;
 
-/// Every object starts with its length and a truncated SHA-256 of its position and content. sled has its own checksums,
-/// but treats a mismatched page as never written, and silently shows an older tree.
+/// Every object (a frame or a part) starts with its length and a truncated SHA-256 of its position and content. sled's
+/// own checksums are not enough: sled treats a corrupt page as never written, and silently returns older data.
 const LENGTH_BYTES: usize = size_of::<u32>();
 const CHECKSUM_BYTES: usize = 8;
 pub(super) const HEADER_BYTES: usize = LENGTH_BYTES + CHECKSUM_BYTES;
@@ -56,32 +57,33 @@ pub(super) fn key_range(generation: u32, first: u64, last: u64) -> RangeInclusiv
     key(generation, first, 0)..=key(generation, last, u32::MAX)
 }
 
-pub(super) fn record_key() -> Key {
-    key(RECORD.0, RECORD.1, 0)
+pub(super) fn root_record_key() -> Key {
+    key(ROOT_RECORD_POSITION.0, ROOT_RECORD_POSITION.1, 0)
 }
 
-/// The keys of the empty values around the record.
+/// The keys of the empty values that keep log entries out of the root record's often rewritten leaf.
 pub(super) fn padding_keys() -> impl Iterator<Item = Key> {
-    (0..SLOTS).filter(|&slot| slot != RECORD.1).map(|slot| key(RECORD.0, slot, 0))
+    (0..SLOTS)
+        .filter(|&slot| slot != ROOT_RECORD_POSITION.1)
+        .map(|slot| key(ROOT_RECORD_POSITION.0, slot, 0))
 }
 
-pub(super) fn encode_record(record: &Record) -> Vec<u8> {
+pub(super) fn encode_record(record: &RootRecord) -> Vec<u8> {
     let body = postcard::to_extend(record, vec![0; CHECKSUM_BYTES]);
     let mut bytes = body.expect("writing to memory cannot fail and every type has a known shape");
-    let sum = checksum(RECORD.0, RECORD.1, &bytes[CHECKSUM_BYTES..]);
+    let sum = checksum(ROOT_RECORD_POSITION.0, ROOT_RECORD_POSITION.1, &bytes[CHECKSUM_BYTES..]);
     bytes[..CHECKSUM_BYTES].copy_from_slice(&sum);
     bytes
 }
 
 /// Reads what [`encode_record`] wrote; `None` if these bytes are something else.
-pub(super) fn decode_record(bytes: &[u8]) -> Option<Record> {
+pub(super) fn decode_record(bytes: &[u8]) -> Option<RootRecord> {
     let (sum, body) = bytes.split_first_chunk::<CHECKSUM_BYTES>()?;
-    let is_intact = checksum(RECORD.0, RECORD.1, body) == *sum;
+    let is_intact = checksum(ROOT_RECORD_POSITION.0, ROOT_RECORD_POSITION.1, body) == *sum;
     is_intact.then(|| postcard::from_bytes(body).ok()).flatten()
 }
 
-/// An object's values, in the order of their chunks. Sequential keys keep the tree's leaves in
-/// log order.
+/// Splits an object into chunks, as key-value pairs in key order.
 pub(super) fn chunks<'a>(
     generation: u32,
     index: u64,
@@ -90,7 +92,7 @@ pub(super) fn chunks<'a>(
     (0..).map_while(move |number| chunk(generation, index, object, number))
 }
 
-/// One of an object's values; `None` after the last one.
+/// The key and value of an object's chunk `number`; `None` past the last chunk. Chunk 0 starts with the header.
 pub(super) fn chunk(
     generation: u32,
     index: u64,

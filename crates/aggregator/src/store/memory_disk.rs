@@ -1,4 +1,4 @@
-//! A disk in memory, for tests of everything above the storage.
+//! An in-memory implementation of a Raft node's [`Disk`], for testing the layers above storage.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use multibeam_ledger::node::disk::{
-    Base, CompactedSnapshot, DiskContents, Install, LogEntry, ReadLog, Write,
+    CompactedSnapshot, DiskContents, LogEntry, LogWrite, ReadLog, SnapshotBase, SnapshotInstall,
 };
 
 use super::StoreError;
-use super::content::{InvalidChange, StagedEntries, StoreMetadata};
 use super::disk::{Disk, Identity, SharedReader};
 use super::layout::FIRST_GENERATION;
+use super::metadata::{InvalidChange, StagedEntries, StoreMetadata};
 
 /// A node's disk in memory. Clones share the content, so a test can "restart" with what is left.
 #[derive(Clone, Debug, Default)]
@@ -36,7 +36,7 @@ pub struct Writes {
 #[derive(Debug, Default)]
 struct MemoryDiskState {
     current: DiskImage,
-    /// The contents that survive a crash; only set by [`MemoryDisk::forgetful`].
+    /// The contents that survive a crash; only set by [`MemoryDisk::losing_unsynced_writes`].
     durable: Option<DiskImage>,
     /// Changes since the last sync.
     unsynced: Vec<Change>,
@@ -50,27 +50,29 @@ struct DiskImage {
     state: Vec<u8>,
     entries: BTreeMap<(u32, u64), LogEntry>,
     staged: Option<StagedEntries>,
-    /// The last generation that was used.
+    /// The newest generation: the key prefix that separates log entries from before and after a snapshot install.
     generation: u32,
 }
 
+/// A recorded call of a [`Disk`] method, which can be replayed on the durable image.
 #[derive(Clone, Debug)]
 enum Change {
-    Initialize(Identity, Base, Vec<u8>),
-    Write(Write),
+    Initialize(Identity, SnapshotBase, Vec<u8>),
+    Write(LogWrite),
     Compact(CompactedSnapshot),
     Forget(Vec<u64>),
     Retain(Vec<u64>),
     Stage(Vec<LogEntry>),
     Unstage,
-    Install(Install),
+    Install(SnapshotInstall),
     Tidy,
 }
 
 impl MemoryDisk {
     /// A disk that loses unsynced writes in a [`MemoryDisk::crash`]. It stores everything twice.
     #[must_use]
-    pub fn forgetful() -> Self {
+    #[doc(hidden)]
+    pub fn losing_unsynced_writes() -> Self {
         let shared =
             MemoryDiskState { durable: Some(DiskImage::default()), ..MemoryDiskState::default() };
         Self(Arc::new(Mutex::new(shared)))
@@ -84,7 +86,8 @@ impl MemoryDisk {
         shared.failing = false;
     }
 
-    /// Simulates a power failure. A [`MemoryDisk::forgetful`] disk also loses its unsynced writes.
+    /// Simulates a power failure. Unsynced writes are lost if the disk was created with
+    /// [`MemoryDisk::losing_unsynced_writes`].
     pub fn crash(&self) {
         let shared = &mut *self.lock();
         if let Some(durable) = &mut shared.durable {
@@ -117,6 +120,8 @@ impl MemoryDisk {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Applies a change and, with `sync`, makes all changes so far durable. Returns whether obsolete entries await
+    /// deletion.
     fn apply_change(&self, change: Change, sync: bool) -> Result<bool, StoreError> {
         let shared = &mut *self.lock();
         if shared.failing {
@@ -143,7 +148,7 @@ impl DiskImage {
         };
         match change {
             Change::Initialize(identity, base, state) => {
-                if let Some(identity) = self.metadata.record.identity.clone() {
+                if let Some(identity) = self.metadata.root_record.identity.clone() {
                     return Err(StoreError::Founded { dir: placeholder_path(), identity });
                 }
                 self.metadata.initialize(identity, base, FIRST_GENERATION);
@@ -152,7 +157,7 @@ impl DiskImage {
             }
             Change::Write(write) => {
                 let replaced = self.metadata.write(write).map_err(invalid)?;
-                let generation = self.metadata.record.generation;
+                let generation = self.metadata.root_record.generation;
                 for index in replaced.into_iter().flat_map(|(first, last)| first..=last) {
                     self.entries.remove(&(generation, index));
                 }
@@ -165,10 +170,10 @@ impl DiskImage {
                 self.state.clone_from(&compact.state);
             }
             Change::Forget(payloads) => {
-                self.metadata.retain_kept(|index| !payloads.contains(&index));
+                self.metadata.retain_kept_entries(|index| !payloads.contains(&index));
             }
             Change::Retain(payloads) => {
-                self.metadata.retain_kept(|index| payloads.contains(&index));
+                self.metadata.retain_kept_entries(|index| payloads.contains(&index));
             }
             Change::Stage(entries) => {
                 let mut staged = self.take_staged();
@@ -182,7 +187,7 @@ impl DiskImage {
             Change::Install(install) => {
                 let staged = self.take_staged();
                 self.metadata.install(install, staged).map_err(invalid)?;
-                self.generation = self.metadata.record.generation;
+                self.generation = self.metadata.root_record.generation;
                 self.state.clone_from(&install.state);
             }
             Change::Tidy => {
@@ -225,17 +230,23 @@ impl Disk for MemoryDisk {
     }
 
     fn identity(&self) -> Option<Identity> {
-        self.lock().current.metadata.record.identity.clone()
+        self.lock().current.metadata.root_record.identity.clone()
     }
 
-    fn found(&mut self, identity: &Identity, base: &Base, state: &[u8]) -> Result<(), StoreError> {
-        // As on a real disk, there is no state before index 1.
+    /// Initializes a new disk with its owner and first snapshot.
+    fn found(
+        &mut self,
+        identity: &Identity,
+        base: &SnapshotBase,
+        state: &[u8],
+    ) -> Result<(), StoreError> {
+        // As in the real store, base index 0 means that there is no snapshot.
         let state = if base.index > 0 { state.to_vec() } else { Vec::new() };
         self.apply_change(Change::Initialize(identity.clone(), base.clone(), state), true)
             .map(|_| ())
     }
 
-    fn write(&mut self, write: &Write) -> Result<(), StoreError> {
+    fn write(&mut self, write: &LogWrite) -> Result<(), StoreError> {
         self.apply_change(Change::Write(write.clone()), write.sync)?;
         let writes = &mut self.lock().writes;
         writes.writes += 1;
@@ -270,7 +281,7 @@ impl Disk for MemoryDisk {
         self.apply_change(Change::Unstage, false).map(|_| ())
     }
 
-    fn install(&mut self, install: &Install) -> Result<(), StoreError> {
+    fn install(&mut self, install: &SnapshotInstall) -> Result<(), StoreError> {
         self.apply_change(Change::Install(install.clone()), true)?;
         self.lock().writes.installs += 1;
         Ok(())
@@ -284,7 +295,7 @@ impl Disk for MemoryDisk {
 impl ReadLog for MemoryDisk {
     fn entry(&self, index: u64) -> Result<Option<LogEntry>, Box<dyn Error + Send + Sync>> {
         let shared = self.lock();
-        let Some((generation, _)) = shared.current.metadata.view(0).locate(index) else {
+        let Some((generation, _)) = shared.current.metadata.reader_view(0).locate(index) else {
             return Ok(None);
         };
         let message = || format!("entry {index} is missing");

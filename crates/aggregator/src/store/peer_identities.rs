@@ -2,12 +2,12 @@
 //!
 //! A member that restarts with an empty directory has forgotten its votes and the entries that it acknowledged. Under
 //! its old node id, it could form a majority with a lagging member, and that majority would lose committed entries. So
-//! every directory gets a random id when it is first used, which is sent with all messages. The others record it before
-//! they accept anything else from the member, and refuse the member if it changes.
+//! every directory gets a random id on first use, and members send this id with all messages. Peers record the id at
+//! first contact, and refuse the member if the id ever changes.
 //!
-//! A member's directory id stays on record even after the member is removed, so its node id can never be reused.
-//! Otherwise a node with an outdated member list could forget a recently added member, and would not notice if that
-//! member returned with an empty directory.
+//! Recorded ids are not deleted when a member is removed, so a node id can never be reused. Deleting them would be
+//! unsafe: a node with an outdated member list could mistake a new member for a removed one, and delete an id that is
+//! still needed.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -67,20 +67,23 @@ impl PeerIdentities {
 
     /// Creates identities that are only kept in memory, with this member's `directory_id`.
     #[must_use]
-    pub fn unwritten(directory_id: u64) -> Self {
+    #[doc(hidden)]
+    pub fn in_memory(directory_id: u64) -> Self {
         let ids = DirectoryIds { own: directory_id, ..DirectoryIds::default() };
         Self { path: None, ids: Mutex::new(ids) }
     }
 
     /// The id of this member's directory.
     #[must_use]
-    pub fn own(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn own_directory_id(&self) -> u64 {
         self.lock().own
     }
 
     /// The id of a member's directory, if it is known.
     #[must_use]
-    pub fn of(&self, node: NodeId) -> Option<u64> {
+    #[doc(hidden)]
+    pub fn directory_id_of(&self, node: NodeId) -> Option<u64> {
         self.lock().others.get(&node).copied()
     }
 
@@ -147,18 +150,19 @@ mod tests {
         assert!(first.check_directory_id(NodeId(2), 7).unwrap());
         assert!(!first.check_directory_id(NodeId(2), 8).unwrap());
         let again = PeerIdentities::open(dir.path()).unwrap();
-        assert_eq!(again.own(), first.own());
+        assert_eq!(again.own_directory_id(), first.own_directory_id());
         assert!(!again.check_directory_id(NodeId(2), 8).unwrap());
         again.forget_other_members().unwrap();
         let alone = PeerIdentities::open(dir.path()).unwrap();
-        assert_eq!(alone.own(), first.own());
+        assert_eq!(alone.own_directory_id(), first.own_directory_id());
         assert!(alone.check_directory_id(NodeId(2), 8).unwrap(), "it is one of another group");
     }
 
     #[test]
     fn no_two_directories_have_the_same_id() {
         let dirs = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
-        let [a, b] = dirs.each_ref().map(|dir| PeerIdentities::open(dir.path()).unwrap().own());
+        let [a, b] =
+            dirs.each_ref().map(|dir| PeerIdentities::open(dir.path()).unwrap().own_directory_id());
         assert!(a != b && a != 0 && b != 0);
     }
 }

@@ -8,20 +8,22 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use multibeam_ledger::node::disk::{LogEntry, ReadLog};
 
 use super::StoreError;
-use super::content::ReaderView;
 use super::engine::{Engine, ObjectLookup};
 use super::frame::Frame;
+use super::metadata::ReaderView;
 
 /// The read side of a store.
 #[derive(Debug)]
 pub(super) struct Reader {
     pub(super) engine: Engine,
     view: RwLock<ReaderView>,
-    /// The frame that was read last, because entries are mostly read in order.
+    /// The frame (block of entries stored together) that was read last. Caching it helps because entries are mostly
+    /// read in order.
     cached_frame: Mutex<Option<CachedFrame>>,
     /// The first damage that was found.
     damage: OnceLock<String>,
-    // Dropped after `engine`: a reader that outlives its store keeps sled's files open.
+    // Keeps the data directory locked while this reader has the engine's files open, even if the store is dropped
+    // first. Declared after `engine`, so that it is dropped later.
     _lock: Arc<File>,
 }
 
@@ -60,7 +62,7 @@ impl Reader {
     /// Reads an entry. Any damage is recorded for the writer, which then stops: a node that has lost acknowledged data
     /// must not continue.
     pub(super) fn read(&self, index: u64) -> Result<Option<LogEntry>, StoreError> {
-        let read = self.look_up(index);
+        let read = self.read_with_retry(index);
         if let Err(error) = &read {
             let problem = match error {
                 StoreError::Damaged { what: problem, .. } => problem.clone(),
@@ -71,13 +73,13 @@ impl Reader {
         read
     }
 
-    fn look_up(&self, index: u64) -> Result<Option<LogEntry>, StoreError> {
+    fn read_with_retry(&self, index: u64) -> Result<Option<LogEntry>, StoreError> {
         loop {
             let view = self.view();
             let Some((generation, term)) = view.locate(index) else {
                 return Ok(None);
             };
-            let problem = match self.find(view.epoch, generation, index)? {
+            let problem = match self.read_through_cache(view.epoch, generation, index)? {
                 ObjectLookup::Intact(entry) if term.is_none_or(|term| term == entry.term) => {
                     return Ok(Some(entry));
                 }
@@ -93,7 +95,7 @@ impl Reader {
         }
     }
 
-    fn find(
+    fn read_through_cache(
         &self,
         epoch: u64,
         generation: u32,

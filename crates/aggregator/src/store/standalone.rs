@@ -15,10 +15,10 @@ use super::engine::{Batch, ObjectLookup, Writer};
 use super::layout;
 use super::{PeerIdentities, StoreError};
 
-/// The result of [`restore_alone`].
+/// The result of [`recover_as_single_member`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SingleMemberGroup {
-    /// The member that is the whole group now.
+    /// The new group's only member.
     pub node: NodeId,
     /// The new group's name.
     pub group: String,
@@ -39,7 +39,7 @@ pub struct SingleMemberGroup {
 /// # Errors
 /// If the directory is in use, new, or damaged; if the group's name is the old one; if the address is needed
 /// and missing.
-pub fn restore_alone(
+pub fn recover_as_single_member(
     dir: &Path,
     group: &str,
     address: Option<&str>,
@@ -65,14 +65,14 @@ pub fn restore_alone(
     let state = ledger.with_members(members).snapshot();
 
     let mut metadata = store.metadata.clone();
-    let record = &mut metadata.record;
-    record.seq += 1;
+    let record = &mut metadata.root_record;
+    record.write_number += 1;
     record.identity = Some(Identity { node: old_identity.node, group: group.to_owned() });
     record.base.membership =
         Membership { voters: vec![old_identity.node], ..Membership::default() };
     let (committed, last) = (record.hard.commit.max(record.base.index), record.last);
     let batch = store.blank_membership_entries()?;
-    metadata.record.state = Some(store.write_part(&state)?);
+    metadata.root_record.snapshot_part = Some(store.write_part(&state)?);
     PeerIdentities::open(dir)?.forget_other_members()?;
     store.commit(metadata, batch, true)?;
     Ok(SingleMemberGroup { node: old_identity.node, group: group.to_owned(), committed, last })
@@ -82,7 +82,7 @@ impl Store {
     /// Returns a batch that blanks the log entries that involve other members: membership changes, and state hashes,
     /// which cover the member list.
     fn blank_membership_entries(&self) -> Result<Batch, StoreError> {
-        let record = &self.metadata.record;
+        let record = &self.metadata.root_record;
         let mut batch = Batch::default();
         let mut remaining_indexes = record.start.first..=record.last;
         while let Some(index) = remaining_indexes.next() {
@@ -99,7 +99,7 @@ impl Store {
             if frame.entries().iter().any(depends_on_membership) {
                 let keys =
                     layout::key_range(record.generation, frame.first_index(), frame.first_index());
-                self.writer.engine.remove(&mut batch, keys)?;
+                self.writer.engine.remove_range(&mut batch, keys)?;
                 let entries: Vec<LogEntry> =
                     frame.entries().iter().map(blank_if_membership).collect();
                 Writer::add_entries_to_batch(&mut batch, record.generation, &entries);
@@ -120,7 +120,8 @@ fn blank_if_membership(entry: &LogEntry) -> LogEntry {
 fn depends_on_membership(entry: &LogEntry) -> bool {
     match entry.kind {
         EntryKind::Members => true,
-        // An unreadable command is left as it is, and will still stop the node.
+        // `Witness` commands carry the state hashes. An undecodable command is left unchanged, so it will still stop
+        // the node when applied.
         EntryKind::Command => matches!(Command::decode(&entry.data), Ok(Command::Witness { .. })),
     }
 }

@@ -5,15 +5,18 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 
-use crate::hooked::{HookedDisk, command};
+use crate::hooked::{HookedDisk, client_command};
 use bytes::Bytes;
 use multibeam_aggregator::store::{Disk, DiskSpace, Identity, MemoryDisk};
 use multibeam_aggregator::{
-    Aggregator, Handle, LedgerError, Limits, Membership, Setup, Store, StoreError, WatchdogSchedule,
+    Aggregator, BootstrapMode, LedgerError, LedgerHandle, Limits, Setup, Store, StoreError,
+    WatchdogSchedule,
 };
 use multibeam_ledger::Ledger;
 use multibeam_ledger::node::NodeConfig;
-use multibeam_ledger::node::disk::{Base, EntryKind, HardState, LogEntry, NodeId, Write};
+use multibeam_ledger::node::disk::{
+    EntryKind, HardState, LogEntry, LogWrite, NodeId, SnapshotBase,
+};
 use multibeam_ledger::node::members::Member;
 use multibeam_model::command::{Change, Command, Refusal, Reply};
 use multibeam_model::{Epoch, RunId, Timestamp};
@@ -27,8 +30,9 @@ fn claim(at: i64) -> Command {
     Command::Claim { coordinator: "c".to_owned(), at: Timestamp(at), take_over: true }
 }
 
-/// A ledger whose writes of commands wait for the test, and fail if it says so.
-fn gated(limits: Limits) -> (Handle, MemoryDisk, Receiver<usize>, Sender<bool>) {
+/// Starts a ledger whose writes block. Each write sends its number of commands to the returned receiver, then waits for
+/// the test to send `true` (succeed) or `false` (fail).
+fn start_gated_ledger(limits: Limits) -> (LedgerHandle, MemoryDisk, Receiver<usize>, Sender<bool>) {
     let (entered_tx, entered) = channel();
     let (pass, pass_rx) = channel();
     let inner = MemoryDisk::default();
@@ -40,19 +44,19 @@ fn gated(limits: Limits) -> (Handle, MemoryDisk, Receiver<usize>, Sender<bool>) 
         let source = std::io::Error::other("no space left");
         Err(StoreError::Io { action: "write", path: "disk".into(), source })
     });
-    (Aggregator::alone_with(disk, limits).unwrap(), inner, entered, pass)
+    (Aggregator::start_standalone_with_limits(disk, limits).unwrap(), inner, entered, pass)
 }
 
-/// The commands of others on a disk, in order.
+/// The client commands stored on `disk`, in order.
 fn commands(disk: &MemoryDisk) -> Vec<Command> {
     let reader = disk.reader();
     let entries = (1..=disk.recovered().unwrap().last).filter_map(|i| reader.entry(i).unwrap());
-    entries.filter_map(|entry| command(&entry.data)).collect()
+    entries.filter_map(|entry| client_command(&entry.data)).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn proposals_queued_during_a_flush_share_the_next_one_in_order() {
-    let (handle, disk, entered, pass) = gated(Limits::default());
+    let (handle, disk, entered, pass) = start_gated_ledger(Limits::default());
     let order = Arc::new(Mutex::new(Vec::new()));
     let mut tasks = tokio::task::JoinSet::new();
     for number in 0..8 {
@@ -93,7 +97,7 @@ async fn proposals_queued_during_a_flush_share_the_next_one_in_order() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failing_disk_stops_the_ledger_and_answers_all_callers() {
-    let (handle, _, entered, pass) = gated(Limits::default());
+    let (handle, _, entered, pass) = start_gated_ledger(Limits::default());
     let mut first = Box::pin(handle.propose(vec![create("a", b"")]));
     assert!(futures::poll!(&mut first).is_pending());
     entered.recv().unwrap();
@@ -102,28 +106,27 @@ async fn a_failing_disk_stops_the_ledger_and_answers_all_callers() {
     pass.send(false).unwrap();
     assert_eq!(first.await.unwrap_err().to_string(), "the ledger has stopped");
     assert!(second.await.is_err());
-    let end = handle.stopped().await.unwrap_err();
-    assert_eq!(end.to_string(), "cannot write disk");
+    let error = handle.stopped().await.unwrap_err();
+    assert_eq!(error.to_string(), "cannot write disk");
     assert!(handle.propose(vec![create("c", b"")]).await.is_err());
     assert!(handle.runs().is_empty());
 }
 
-/// A node that cannot return what it has acknowledged must not continue as if it could, even if no reader
-/// tells its owner.
+/// A node that cannot read acknowledged data must stop, even if no reader reports the error to the ledger thread.
 #[tokio::test(flavor = "multi_thread")]
 async fn damage_that_a_read_finds_stops_the_ledger() {
     let disk = HookedDisk::new(MemoryDisk::default(), |_| Ok(()));
     let damaged = disk.damaged();
-    let handle = Aggregator::alone_with(disk, Limits::default()).unwrap();
+    let handle = Aggregator::start_standalone_with_limits(disk, Limits::default()).unwrap();
     damaged.store(true, Ordering::Relaxed);
-    let end = handle.stopped().await.unwrap_err();
-    assert!(end.to_string().contains("is damaged: entry 7"), "{end}");
+    let error = handle.stopped().await.unwrap_err();
+    assert!(error.to_string().contains("is damaged: entry 7"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shutdown_finishes_what_was_proposed_and_frees_the_store() {
     let temp = tempfile::tempdir().unwrap();
-    let handle = Aggregator::alone(Store::open(temp.path()).unwrap()).unwrap();
+    let handle = Aggregator::start_standalone(Store::open(temp.path()).unwrap()).unwrap();
     let proposals: Vec<_> = (0..20)
         .map(|number| Box::pin(handle.propose(vec![create(&format!("r{number:02}"), b"x")])))
         .collect();
@@ -139,20 +142,20 @@ async fn a_shutdown_finishes_what_was_proposed_and_frees_the_store() {
     assert!(handle.propose(vec![create("late", b"")]).await.is_err());
     assert_eq!(handle.runs().len(), 20, "what is known stays readable");
 
-    let again = Aggregator::alone(Store::open(temp.path()).unwrap()).unwrap();
-    assert_eq!(again.runs(), handle.runs());
+    let restarted = Aggregator::start_standalone(Store::open(temp.path()).unwrap()).unwrap();
+    assert_eq!(restarted.runs(), handle.runs());
     let records =
-        |handle: &Handle| handle.read(|ledger| ledger.runs().cloned().collect::<Vec<_>>());
-    assert_eq!(records(&again), records(&handle));
-    assert_eq!(again.propose(vec![create("r07", b"x")]).await.unwrap(), [Reply::Duplicate]);
-    let other = again.propose(vec![create("r07", b"y")]).await.unwrap();
+        |handle: &LedgerHandle| handle.read(|ledger| ledger.runs().cloned().collect::<Vec<_>>());
+    assert_eq!(records(&restarted), records(&handle));
+    assert_eq!(restarted.propose(vec![create("r07", b"x")]).await.unwrap(), [Reply::Duplicate]);
+    let other = restarted.propose(vec![create("r07", b"y")]).await.unwrap();
     assert_eq!(other, [Reply::Refused(Refusal::RunExists)]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn proposals_are_bounded_in_size_and_in_sum() {
+async fn proposals_are_bounded_in_individual_and_total_size() {
     let limits = Limits { queue: 4, queue_bytes: 1000, proposal_bytes: 600, reserve: true };
-    let (handle, disk, entered, pass) = gated(limits);
+    let (handle, disk, entered, pass) = start_gated_ledger(limits);
     let error = handle.propose(vec![create("big", &[0; 700])]).await.unwrap_err();
     assert!(error.to_string().contains("too large"), "{error}");
     let mut proposals: Vec<_> = (0..6)
@@ -177,7 +180,7 @@ async fn proposals_are_bounded_in_size_and_in_sum() {
     assert_eq!(commands(&disk).len(), 6);
 }
 
-/// The core returns no newer state before it knows that the disk has the last one.
+/// The Raft core produces no new snapshot until the previous one is on disk.
 #[tokio::test(flavor = "multi_thread")]
 async fn snapshots_are_stored_one_at_a_time_while_commands_arrive() {
     const CALLERS: i64 = 16;
@@ -188,7 +191,7 @@ async fn snapshots_are_stored_one_at_a_time_while_commands_arrive() {
     let handle = Aggregator::start(Setup {
         disk: disk.clone(),
         identity: Identity { node, group: "alone".to_owned() },
-        membership: Membership::Founding(members),
+        membership: BootstrapMode::Founding(members),
         peers: None,
         config: NodeConfig { compact_every: 100, trailing: 0, ..Aggregator::config(node) },
         limits: Limits::default(),
@@ -213,14 +216,14 @@ async fn snapshots_are_stored_one_at_a_time_while_commands_arrive() {
     handle.shutdown().await.unwrap();
     let recovered = disk.recovered().unwrap();
     assert!(recovered.start.first > 300, "{:?}", recovered.start);
-    let again = Aggregator::alone(disk).unwrap();
-    assert_eq!(again.read(Ledger::epoch), epoch);
+    let restarted = Aggregator::start_standalone(disk).unwrap();
+    assert_eq!(restarted.read(Ledger::epoch), epoch);
 }
 
 #[tokio::test]
 async fn encoded_commands_are_checked_before_any_is_taken() {
     let disk = MemoryDisk::default();
-    let handle = Aggregator::alone(disk.clone()).unwrap();
+    let handle = Aggregator::start_standalone(disk.clone()).unwrap();
     let good = create("r", b"x").encode();
     let mut newer = good.clone();
     newer[0] = 99;
@@ -233,15 +236,15 @@ async fn encoded_commands_are_checked_before_any_is_taken() {
 #[tokio::test]
 async fn a_log_of_a_newer_version_is_refused() {
     let mut disk = MemoryDisk::default();
-    Aggregator::alone(disk.clone()).unwrap().shutdown().await.unwrap();
+    Aggregator::start_standalone(disk.clone()).unwrap().shutdown().await.unwrap();
     let mut data = create("r", b"x").encode();
     data[0] = 99;
     let recovered = disk.recovered().unwrap();
     let index = recovered.last + 1;
     let HardState { term, .. } = recovered.hard;
     let entry = LogEntry { index, term, kind: EntryKind::Command, data: Bytes::from(data) };
-    disk.write(&Write { entries: vec![entry], hard: None, sync: true }).unwrap();
-    let error = Aggregator::alone(disk).unwrap_err();
+    disk.write(&LogWrite { entries: vec![entry], hard: None, sync: true }).unwrap();
+    let error = Aggregator::start_standalone(disk).unwrap_err();
     assert!(error.to_string().contains(&format!("entry {index}")), "{error}");
 }
 
@@ -250,8 +253,8 @@ async fn a_directory_of_another_member_is_refused() {
     let mut disk = MemoryDisk::default();
     let identity =
         Identity { node: multibeam_ledger::node::disk::NodeId(2), group: "g".to_owned() };
-    disk.found(&identity, &Base::default(), &[]).unwrap();
-    let error = Aggregator::alone(disk).unwrap_err().to_string();
+    disk.found(&identity, &SnapshotBase::default(), &[]).unwrap();
+    let error = Aggregator::start_standalone(disk).unwrap_err().to_string();
     assert!(error.contains("member 2") && error.contains("\"g\""), "{error}");
 }
 
@@ -259,17 +262,17 @@ async fn a_directory_of_another_member_is_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_nearly_full_disk_accepts_only_small_commands() {
     let disk = HookedDisk::new(MemoryDisk::default(), |_| Ok(()));
-    let room = disk.room();
-    let handle = Aggregator::alone_with(disk, Limits::default()).unwrap();
+    let disk_space = disk.disk_space();
+    let handle = Aggregator::start_standalone_with_limits(disk, Limits::default()).unwrap();
     assert_eq!(handle.propose(vec![create("before", b"")]).await.unwrap(), [Reply::Done]);
     let total = 100 << 30;
-    let becomes = async |free, short| {
-        *room.lock().unwrap() = Some(DiskSpace { free, total });
-        while handle.is_disk_nearly_full() != short {
+    let set_free_space = async |free, nearly_full| {
+        *disk_space.lock().unwrap() = Some(DiskSpace { free, total });
+        while handle.is_disk_nearly_full() != nearly_full {
             tokio::task::yield_now().await;
         }
     };
-    becomes(1 << 20, true).await;
+    set_free_space(1 << 20, true).await;
     let refused = handle.propose(vec![claim(1), create("meanwhile", b"")]).await;
     assert!(matches!(refused, Err(LedgerError::Short)), "{refused:?}");
     assert_eq!(handle.propose(vec![claim(2)]).await.unwrap(), [Reply::Claimed(Epoch(1))]);
@@ -277,7 +280,7 @@ async fn a_nearly_full_disk_accepts_only_small_commands() {
     let change = Change::Cancel { by: "me".to_owned(), force: false, at: Timestamp(3) };
     let cancelled = handle.propose(vec![Command::Run { run, change }]).await.unwrap();
     assert_eq!(cancelled, [Reply::Done]);
-    becomes(1 << 30, false).await;
+    set_free_space(1 << 30, false).await;
     assert_eq!(handle.propose(vec![create("after", b"")]).await.unwrap(), [Reply::Done]);
     assert_eq!(handle.runs().len(), 2);
 }

@@ -6,12 +6,12 @@ use std::path::Path;
 
 use crate::disk::*;
 use multibeam_aggregator::StoreError;
-use multibeam_aggregator::store::{Disk, Store, backup, check, restore, restore_alone};
+use multibeam_aggregator::store::{Disk, Store, backup, check, recover_as_single_member, restore};
 use multibeam_ledger::Ledger;
 use multibeam_ledger::node::disk::{EntryKind, NodeId};
 use multibeam_model::command::Command;
 
-fn written(dir: &Path) -> Vec<u8> {
+fn backup_bytes(dir: &Path) -> Vec<u8> {
     let mut out = Vec::new();
     backup(dir, &mut out).unwrap();
     out
@@ -23,7 +23,7 @@ fn checking_an_intact_directory_does_not_change_it() {
     fill(temp.path());
     let before = files(temp.path());
     let report = check(temp.path()).unwrap();
-    assert!(report.is_sound(), "{report:?}");
+    assert!(report.is_intact(), "{report:?}");
     let summary = report.summary;
     assert_eq!((summary.node, summary.group.as_deref()), (Some(NodeId(3)), Some("old")));
     assert_eq!((summary.base, summary.first, summary.last), (40, 31, LAST));
@@ -54,7 +54,7 @@ fn damage_is_found_and_located() {
     fs::write(&db, &bytes).unwrap();
     let before = files(temp.path());
     let report = check(temp.path()).unwrap();
-    assert!(!report.is_sound());
+    assert!(!report.is_intact());
     assert!(files(temp.path()) == before, "the check has changed files");
     assert!(matches!(backup(temp.path(), Vec::new()), Err(StoreError::Damaged { .. })));
 }
@@ -62,10 +62,10 @@ fn damage_is_found_and_located() {
 #[test]
 fn missing_payloads_are_reported() {
     let mut ledger = Ledger::default();
-    for (index, command) in (11..).zip(crate::common::opening().iter().take(3)) {
+    for (index, command) in (11..).zip(crate::common::setup_commands().iter().take(3)) {
         ledger.apply(index, command);
     }
-    assert_eq!(ledger.payloads(..), [13]);
+    assert_eq!(ledger.payload_log_indexes(..), [13]);
     let temp = tempfile::tempdir().unwrap();
     let mut store = Store::open(temp.path()).unwrap();
     store.found(&identity(), &base(13), &ledger.snapshot()).unwrap();
@@ -82,7 +82,7 @@ fn only_a_store_is_checked() {
     let store = Store::open(temp.path()).unwrap();
     assert!(matches!(check(temp.path()), Err(StoreError::Locked { .. })));
     drop(store);
-    assert!(check(temp.path()).unwrap().is_sound());
+    assert!(check(temp.path()).unwrap().is_intact());
     assert!(matches!(backup(temp.path(), Vec::new()), Err(StoreError::Fresh { .. })));
 }
 
@@ -91,8 +91,8 @@ fn a_backup_round_trips() {
     let temp = tempfile::tempdir().unwrap();
     let (old, new) = (temp.path().join("old"), temp.path().join("new"));
     fill(&old);
-    let bytes = written(&old);
-    assert!(written(&old) == bytes, "the same content gives another backup");
+    let bytes = backup_bytes(&old);
+    assert!(backup_bytes(&old) == bytes, "the same content gives another backup");
     let summary = restore(&bytes[..], &new, None).unwrap();
     assert_eq!(summary, check(&old).unwrap().summary);
     assert_same(&old, &new);
@@ -103,7 +103,7 @@ fn a_backup_round_trips() {
     let other = temp.path().join("other");
     restore(&bytes[..], &other, Some(NodeId(7))).unwrap();
     assert_eq!(Store::open(&other).unwrap().identity().unwrap().node, NodeId(7));
-    // A node continues with it.
+    // The restored store accepts new writes.
     let mut store = Store::open(&other).unwrap();
     store.write(&write(LAST + 1..=LAST + 3)).unwrap();
     drop(store);
@@ -115,12 +115,12 @@ fn no_changed_or_shortened_backup_is_accepted() {
     let temp = tempfile::tempdir().unwrap();
     let dir = temp.path().join("old");
     fill(&dir);
-    let bytes = written(&dir);
-    let mut noise = 9_u64;
+    let bytes = backup_bytes(&dir);
+    let mut rng_state = 9_u64;
     for round in 0..60 {
         let into = temp.path().join("new");
-        noise = noise.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        let at = (noise >> 20) as usize % bytes.len();
+        rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        let at = (rng_state >> 20) as usize % bytes.len();
         let mut bad = bytes.clone();
         match round % 3 {
             0 => bad[at] ^= 1 << (round % 8),
@@ -132,7 +132,7 @@ fn no_changed_or_shortened_backup_is_accepted() {
             matches!(error, StoreError::BadBackup { .. } | StoreError::BackupFormat { .. }),
             "{error}"
         );
-        // Nobody mistakes what is there for a store.
+        // A partial restore cannot be opened as a store.
         if into.join("FORMAT").exists() {
             let error = Store::open(&into).unwrap_err();
             assert!(matches!(error, StoreError::Unfinished { .. }), "{error}");
@@ -165,42 +165,52 @@ fn a_backup_that_cannot_be_written_is_an_error() {
 }
 
 #[test]
-fn a_survivor_continues_alone() {
+fn a_surviving_member_recovers_as_a_single_member_group() {
     let temp = tempfile::tempdir().unwrap();
     let (dir, before) = (temp.path().join("node"), temp.path().join("before"));
     fill(&dir);
-    let bytes = written(&dir);
+    let bytes = backup_bytes(&dir);
     restore(&bytes[..], &before, None).unwrap();
-    let same = restore_alone(&dir, "old", None).unwrap_err().to_string();
-    assert!(same.contains("already called \"old\""), "{same}");
-    let alone = restore_alone(&dir, "new", None).unwrap();
-    assert_eq!((alone.node, alone.committed, alone.last), (NodeId(3), LAST - 5, LAST));
-    assert!(check(&dir).unwrap().is_sound());
+    let error = recover_as_single_member(&dir, "old", None).unwrap_err().to_string();
+    assert!(error.contains("already called \"old\""), "{error}");
+    let recovery = recover_as_single_member(&dir, "new", None).unwrap();
+    assert_eq!((recovery.node, recovery.committed, recovery.last), (NodeId(3), LAST - 5, LAST));
+    assert!(check(&dir).unwrap().is_intact());
 
     let (old, new) = (Store::open(&before).unwrap(), Store::open(&dir).unwrap());
     assert_eq!(new.identity().unwrap().group, "new");
-    let (was, is) = (old.recovered().unwrap(), new.recovered().unwrap());
-    assert_eq!(is.base.membership.voters, [NodeId(3)]);
-    assert!(is.base.membership.outgoing.is_empty() && is.base.membership.learners.is_empty());
-    assert_eq!((is.last, is.terms, is.hard, is.start), (was.last, was.terms, was.hard, was.start));
-    let members = Ledger::from_snapshot(&is.state).unwrap().members().clone();
+    let (original, recovered) = (old.recovered().unwrap(), new.recovered().unwrap());
+    assert_eq!(recovered.base.membership.voters, [NodeId(3)]);
+    assert!(
+        recovered.base.membership.outgoing.is_empty()
+            && recovered.base.membership.learners.is_empty()
+    );
+    assert_eq!(
+        (recovered.last, recovered.terms, recovered.hard, recovered.start),
+        (original.last, original.terms, original.hard, original.start)
+    );
+    let members = Ledger::from_snapshot(&recovered.state).unwrap().members().clone();
     assert_eq!(
         members.into_iter().map(|(id, m)| (id, m.address)).collect::<Vec<_>>(),
         [(NodeId(3), "http://three".to_owned())]
     );
     let (old, new) = (old.reader(), new.reader());
     for index in 0..=LAST {
-        let (was, is) = (old.entry(index).unwrap(), new.entry(index).unwrap());
-        let Some(was) = was else {
-            assert!(is.is_none());
+        let (original, recovered) = (old.entry(index).unwrap(), new.entry(index).unwrap());
+        let Some(original) = original else {
+            assert!(recovered.is_none());
             continue;
         };
-        let is = is.unwrap();
-        let witness = matches!(Command::decode(&was.data), Ok(Command::Witness { .. }));
-        if index >= 31 && (was.kind == EntryKind::Members || witness) {
-            assert!(is.kind == EntryKind::Command && is.data.is_empty() && is.term == was.term);
+        let recovered = recovered.unwrap();
+        let witness = matches!(Command::decode(&original.data), Ok(Command::Witness { .. }));
+        if index >= 31 && (original.kind == EntryKind::Members || witness) {
+            assert!(
+                recovered.kind == EntryKind::Command
+                    && recovered.data.is_empty()
+                    && recovered.term == original.term
+            );
         } else {
-            assert!(is == was, "entry {index}");
+            assert!(recovered == original, "entry {index}");
         }
     }
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
 use multibeam_aggregator::store::MemoryDisk;
-use multibeam_aggregator::{Aggregator, Handle, services};
-use multibeam_ginkgo::admission::Admission;
+use multibeam_aggregator::{Aggregator, LedgerHandle, services};
+use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::catalog::SpecIndex as CatalogIndex;
 use multibeam_ginkgo::catalog::{Catalog, GroupIndex, Placement, RequiredTest, SerialIndex, Spec};
 use multibeam_ginkgo::dryrun::{PreRunStats, Selection};
@@ -30,9 +30,9 @@ pub(crate) const TARGET: TargetId = TargetId(0);
 /// 2026-01-01T00:00:00Z.
 pub(crate) const START: i64 = 1_767_225_600_000_000_000;
 
-/// A served ledger.
+/// An in-memory ledger with clients of its gRPC services.
 pub(crate) struct ServedLedger {
-    pub(crate) ledger: Handle,
+    pub(crate) ledger: LedgerHandle,
     pub(crate) ledger_client: LedgerClient<Channel>,
     pub(crate) results: ResultsClient<Channel>,
 }
@@ -43,15 +43,15 @@ pub(crate) async fn serve() -> ServedLedger {
 
 /// Serves a ledger for one peer, as the layer that checks certificates does.
 pub(crate) async fn serve_for(peer: Peer) -> ServedLedger {
-    let ledger = Aggregator::alone(MemoryDisk::default()).unwrap();
+    let ledger = Aggregator::start_standalone(MemoryDisk::default()).unwrap();
     let (client, server) = tokio::io::duplex(1 << 20);
     let incoming = tokio_stream::iter([Ok::<_, std::io::Error>(server)]);
-    let known = InterceptorLayer::new(move |mut request: tonic::Request<()>| {
+    let peer_layer = InterceptorLayer::new(move |mut request: tonic::Request<()>| {
         request.extensions_mut().insert(peer.clone());
         Ok(request)
     });
     let router = Server::builder()
-        .layer(known)
+        .layer(peer_layer)
         .add_service(services::ledger_server(ledger.clone(), None))
         .add_service(services::results_server(ledger.clone()));
     #[expect(clippy::disallowed_methods, reason = "tests end their own tasks")]
@@ -124,7 +124,7 @@ pub(crate) fn spec_name(index: u32) -> String {
 }
 
 pub(crate) fn catalog() -> Catalog {
-    let place = |index: u32| match index {
+    let placement_of = |index: u32| match index {
         0 => Placement::Parallel(GroupIndex(0)),
         1 | 2 => Placement::Parallel(GroupIndex(1)),
         3 => Placement::Serial(SerialIndex(0)),
@@ -141,7 +141,7 @@ pub(crate) fn catalog() -> Catalog {
             5 => Selection::Skipped,
             _ => Selection::Selected,
         },
-        placement: place(index),
+        placement: placement_of(index),
     };
     let indices = |specs: &[u32]| specs.iter().copied().map(CatalogIndex).collect::<Vec<_>>();
     Catalog {
@@ -167,8 +167,8 @@ pub(crate) fn decide(decision: Decision) -> Command {
     in_run(Change::Decide { epoch: Epoch(1), decision })
 }
 
-/// Everything up to the first assignment.
-pub(crate) fn opening() -> Vec<Command> {
+/// The commands that set up the run, up to its first assignment.
+pub(crate) fn setup_commands() -> Vec<Command> {
     let spec = serde_json::to_vec(&run_spec()).unwrap();
     vec![
         Command::Claim { coordinator: "test".to_owned(), at: Timestamp(START), take_over: true },
@@ -176,7 +176,7 @@ pub(crate) fn opening() -> Vec<Command> {
         decide(Decision::AdmitCatalog {
             target: TARGET,
             digest: "d1".to_owned(),
-            catalog: pack(&admission(&catalog())),
+            catalog: compress(&discovery_record(&catalog())),
             at: Timestamp(START),
         }),
         decide(Decision::OpenSession {
@@ -187,7 +187,7 @@ pub(crate) fn opening() -> Vec<Command> {
     ]
 }
 
-pub(crate) fn pack(bytes: &[u8]) -> Vec<u8> {
+pub(crate) fn compress(bytes: &[u8]) -> Vec<u8> {
     zstd::stream::encode_all(bytes, 1).unwrap()
 }
 
@@ -237,7 +237,7 @@ pub(crate) fn spec_json(index: u32, state: &str, second: u32, output: &str) -> V
 }
 
 pub(crate) fn report(group: u32, number: u32, ordinal: u32, spec: u32, state: &str) -> Command {
-    let payload = pack(&spec_json(spec, state, 5 + spec, "some output\n"));
+    let payload = compress(&spec_json(spec, state, 5 + spec, "some output\n"));
     in_run(Change::Report(Report {
         attempt: attempt(group, number),
         ordinal,
@@ -264,18 +264,18 @@ pub(crate) fn suite_node(ordinal: u32, node: &str) -> Command {
         process: process(1),
         ordinal,
         state: SpecState::Passed,
-        payload: pack(&serde_json::to_vec(&report).unwrap()),
+        payload: compress(&serde_json::to_vec(&report).unwrap()),
     }))
 }
 
-pub(crate) async fn done(ledger: &Handle, commands: Vec<Command>) {
+pub(crate) async fn propose_ok(ledger: &LedgerHandle, commands: Vec<Command>) {
     for reply in ledger.propose(commands).await.unwrap() {
         assert!(matches!(reply, Reply::Done | Reply::Sealed | Reply::Claimed(_)), "{reply:?}");
     }
 }
 
-/// What a worker would send for this catalog.
-pub(crate) fn admission(catalog: &Catalog) -> Vec<u8> {
+/// The encoded discovery record that a worker would send for `catalog`.
+pub(crate) fn discovery_record(catalog: &Catalog) -> Vec<u8> {
     let specs = catalog.specs.iter().map(|spec| {
         json!({
             "ContainerHierarchyTexts": spec.containers,
@@ -302,5 +302,5 @@ pub(crate) fn admission(catalog: &Catalog) -> Vec<u8> {
         },
         "SpecReports": specs.collect::<Vec<_>>(),
     }]);
-    Admission::encode(catalog, report.to_string().as_bytes())
+    DiscoveryRecord::encode(catalog, report.to_string().as_bytes())
 }

@@ -1,5 +1,5 @@
-//! Whatever happens to the files, reads return what was written, or there is a clear error: never an older
-//! log or vote, never a hang, never a panic that escapes.
+//! Tests a store with corrupted files. Reads must return the written data or a clear error: never an older log or vote,
+//! a hang, or an uncaught panic.
 
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -14,35 +14,35 @@ use multibeam_fixtures::SmallDisk;
 
 const DIR: &str = "MULTIBEAM_TEST_DAMAGED_DIR";
 
-/// The exit status of a process that could not use a directory and said so clearly.
+/// The exit status of a child process that reported the directory as damaged.
 const REFUSED: i32 = 42;
 
-/// The child: reads a damaged directory, and continues with it if it can. Damage may break the engine's
-/// threads, so each case has a process of its own.
+/// Child process: verifies a damaged directory, then writes to it. Damage may break sled's threads, so each case runs
+/// in its own process.
 #[test]
 fn child() {
     let Ok(dir) = std::env::var(DIR) else { return };
     let dir = Path::new(&dir);
-    verify(dir).unwrap_or_else(refuse);
+    verify(dir).unwrap_or_else(exit_damaged);
     // Either the node can continue with what was read, or the damage shows here.
-    let mut store = Store::open(dir).unwrap_or_else(refuse);
+    let mut store = Store::open(dir).unwrap_or_else(exit_damaged);
     let written = (LAST + 1..LAST + 60).try_for_each(|index| store.write(&write(index..=index)));
-    written.unwrap_or_else(refuse);
+    written.unwrap_or_else(exit_damaged);
     drop(store);
-    let store = Store::open(dir).unwrap_or_else(refuse);
+    let store = Store::open(dir).unwrap_or_else(exit_damaged);
     let reader = store.reader();
     for index in LAST + 1..LAST + 60 {
         assert_eq!(reader.entry(index).unwrap(), Some(entry(index)));
     }
 }
 
-/// Ends the child with a clear error.
-fn refuse<T>(error: StoreError) -> T {
+/// Asserts that `error` reports damage, and exits the child process.
+fn exit_damaged<T>(error: StoreError) -> T {
     assert!(matches!(error, StoreError::Damaged { .. }), "{error:?}");
     std::process::exit(REFUSED);
 }
 
-/// A directory that a child reads, within a time that is far too long for it.
+/// A damaged copy of a data directory, and the child process that reads it.
 struct Case {
     name: String,
     dir: PathBuf,
@@ -64,14 +64,14 @@ impl Case {
         Self { name, dir, child }
     }
 
-    /// Whether the damage was noticed.
+    /// Waits for the child, and returns whether it detected the damage.
     fn finish(mut self) -> bool {
-        let begun = Instant::now();
+        let started = Instant::now();
         let status = loop {
             if let Some(status) = self.child.try_wait().unwrap() {
                 break status;
             }
-            if begun.elapsed() > Duration::from_secs(120) {
+            if started.elapsed() > Duration::from_secs(120) {
                 self.child.kill().unwrap();
                 panic!("{}: it hangs", self.name);
             }
@@ -94,14 +94,14 @@ fn overwrite(file: &Path, at: u64, change: impl Fn(u8) -> u8, length: usize) {
     file.write_all_at(&bytes[..length], at).unwrap();
 }
 
-/// The files that matter, with a range of each for damage; the large one most often.
-fn targets(dir: &Path) -> Vec<(PathBuf, u64)> {
+/// The relative path and length of each file in `dir`.
+fn file_lengths(dir: &Path) -> Vec<(PathBuf, u64)> {
     let names = files(dir).into_keys();
     let relative = names.map(|path| path.strip_prefix(dir).unwrap().to_owned());
     relative.map(|path| (path.clone(), fs::metadata(dir.join(path)).unwrap().len())).collect()
 }
 
-fn noise(seed: &mut u64) -> u64 {
+fn next_random(seed: &mut u64) -> u64 {
     *seed ^= *seed << 13;
     *seed ^= *seed >> 7;
     *seed ^= *seed << 17;
@@ -109,18 +109,18 @@ fn noise(seed: &mut u64) -> u64 {
 }
 
 #[test]
-fn slow_a_hundred_damages_are_errors_or_harmless() {
+fn slow_random_corruption_is_detected_or_harmless() {
     let temp = tempfile::tempdir().unwrap();
     let good = temp.path().join("good");
     fill(&good);
     verify(&good).unwrap();
-    let targets = targets(&good);
+    let targets = file_lengths(&good);
     let mut seed = std::env::var("SEED").map_or(0x9e37_79b9_7f4a_7c15, |s| s.parse().unwrap());
     let mut noticed = 0;
     let mut running = std::collections::VecDeque::new();
     for number in 0..100 {
-        let draw = noise(&mut seed);
-        // Nine of ten in the engine's large file.
+        let draw = next_random(&mut seed);
+        // Nine of ten cases corrupt the largest file.
         let (file, length) = match number % 10 {
             0 => targets[draw as usize % targets.len()].clone(),
             _ => targets.iter().max_by_key(|(_, length)| *length).unwrap().clone(),
@@ -128,7 +128,7 @@ fn slow_a_hundred_damages_are_errors_or_harmless() {
         if length == 0 {
             continue;
         }
-        let at = noise(&mut seed) % length;
+        let at = next_random(&mut seed) % length;
         let bytes = if number % 2 == 0 { 1 } else { 64 };
         let name = format!("damage {number} of {bytes} in {} at {at}", file.display());
         let name = name.replace('/', "_");
@@ -155,7 +155,7 @@ fn a_cut_off_file_is_an_error_or_harmless() {
     let mut seed = 77;
     for cut in [0, 1, 20, 512 << 10, length / 2, length - 1]
         .into_iter()
-        .chain(std::iter::repeat_with(|| noise(&mut seed) % length).take(8))
+        .chain(std::iter::repeat_with(|| next_random(&mut seed) % length).take(8))
     {
         let case = Case::start(&good, format!("cut at {cut}"), |dir| {
             let db = OpenOptions::new().write(true).open(dir.join("log/db")).unwrap();
@@ -166,7 +166,7 @@ fn a_cut_off_file_is_an_error_or_harmless() {
     }
 }
 
-/// The owner learns of damage that others find; see `damage_that_a_read_finds_stops_the_ledger`.
+/// Damage found by a reader is reported to the store's owner. See also `damage_that_a_read_finds_stops_the_ledger`.
 #[test]
 fn damage_under_an_open_store_is_reported_to_its_owner() {
     let temp = tempfile::tempdir().unwrap();
@@ -188,19 +188,19 @@ fn missing_files_are_noticed() {
     let temp = tempfile::tempdir().unwrap();
     let good = temp.path().join("good");
     fill(&good);
-    for gone in ["log", "log/db"] {
-        let case = Case::start(&good, format!("without {}", gone.replace('/', "_")), |dir| {
-            let path = dir.join(gone);
+    for missing in ["log", "log/db"] {
+        let case = Case::start(&good, format!("without {}", missing.replace('/', "_")), |dir| {
+            let path = dir.join(missing);
             let removed =
                 if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
             removed.unwrap();
         });
-        assert!(case.finish(), "nobody noticed that {gone} is missing");
+        assert!(case.finish(), "nobody noticed that {missing} is missing");
     }
 }
 
-/// A write that reached the disk only in part, because the machine stopped. It was not acknowledged, so
-/// everything before it has to be there, and nothing of it.
+/// Simulates a power loss during an unacknowledged write. Earlier writes must survive, and the torn write must be
+/// applied completely or not at all.
 #[test]
 fn a_torn_last_write_is_no_damage() {
     let temp = tempfile::tempdir().unwrap();
@@ -224,7 +224,7 @@ fn a_torn_last_write_is_no_damage() {
         let pages = torn.len().div_ceil(4096);
         for page in 0..pages {
             let range = page * 4096..((page + 1) * 4096).min(torn.len());
-            let lost = round > 0 && noise(&mut seed) % 20 < round;
+            let lost = round > 0 && next_random(&mut seed) % 20 < round;
             if lost {
                 for at in range {
                     torn[at] = before.get(at).copied().unwrap_or(0);
@@ -246,7 +246,7 @@ fn a_torn_last_write_is_no_damage() {
 }
 
 #[test]
-fn a_full_disk_is_named_and_loses_nothing() {
+fn a_full_disk_is_reported_and_loses_nothing() {
     let temp = tempfile::tempdir().unwrap();
     let small = temp.path().join("small");
     fs::create_dir(&small).unwrap();
@@ -276,5 +276,5 @@ fn a_full_disk_is_named_and_loses_nothing() {
     assert!(last_index >= last, "{last_index} of {last}");
     store.write(&write(last_index + 1..=last_index + 5)).unwrap();
     drop(store);
-    assert!(check(&dir).unwrap().is_sound());
+    assert!(check(&dir).unwrap().is_intact());
 }

@@ -72,7 +72,7 @@ fn other_formats_are_refused_before_anything_is_touched() {
 }
 
 #[test]
-fn a_directory_with_other_things_is_left_alone() {
+fn a_directory_with_unrelated_files_is_left_untouched() {
     let temp = tempfile::tempdir().unwrap();
     fs::write(temp.path().join("notes.txt"), "mine").unwrap();
     assert!(matches!(Store::open(temp.path()), Err(StoreError::Foreign { .. })));
@@ -80,7 +80,7 @@ fn a_directory_with_other_things_is_left_alone() {
 }
 
 #[test]
-fn a_start_that_was_killed_early_is_no_obstacle() {
+fn a_store_opens_after_a_kill_during_initialization() {
     let temp = tempfile::tempdir().unwrap();
     fs::write(temp.path().join("LOCK"), "").unwrap();
     fs::write(temp.path().join("FORMAT.new"), "multibeam-le").unwrap();

@@ -9,7 +9,8 @@ use bytes::Bytes;
 use multibeam_aggregator::store::{Disk, Identity, Store};
 use multibeam_ledger::Ledger;
 use multibeam_ledger::node::disk::{
-    Base, CompactedSnapshot, EntryKind, HardState, LogEntry, Membership, NodeId, Start, Write,
+    CompactedSnapshot, EntryKind, HardState, LogEntry, LogStart, LogWrite, Membership, NodeId,
+    SnapshotBase,
 };
 use multibeam_ledger::node::members::Member;
 use multibeam_model::command::Command;
@@ -37,12 +38,12 @@ pub fn entry(index: u64) -> LogEntry {
     LogEntry { index, term: 1 + index / 25, kind, data }
 }
 
-pub fn write(indexes: impl Iterator<Item = u64>) -> Write {
+pub fn write(indexes: impl Iterator<Item = u64>) -> LogWrite {
     let entries: Vec<_> = indexes.map(entry).collect();
     let last = entries.last().map_or(0, |entry| entry.index);
     let term = entries.last().map_or(1, |entry| entry.term);
     let hard = HardState { term, vote: 2, commit: last.saturating_sub(5) };
-    Write { entries, hard: Some(hard), sync: true }
+    LogWrite { entries, hard: Some(hard), sync: true }
 }
 
 fn members() -> BTreeMap<NodeId, Member> {
@@ -51,23 +52,23 @@ fn members() -> BTreeMap<NodeId, Member> {
     named.into_iter().map(member).collect()
 }
 
-pub fn base(index: u64) -> Base {
+pub fn base(index: u64) -> SnapshotBase {
     let voters = members().into_keys().collect();
     let outgoing = vec![NodeId(1), NodeId(2)];
     let membership = Membership { voters, outgoing, ..Membership::default() };
-    Base { index, term: if index == 1 { 1 } else { entry(index).term }, membership }
+    SnapshotBase { index, term: if index == 1 { 1 } else { entry(index).term }, membership }
 }
 
 pub fn state() -> Vec<u8> {
-    Ledger::founded(members()).snapshot()
+    Ledger::with_founding_members(members()).snapshot()
 }
 
-/// The entries that are kept before the log.
+/// Indexes of the entries that are retained after compaction removed them from the log.
 pub fn kept() -> impl Iterator<Item = u64> {
     (3..31).step_by(3)
 }
 
-/// Kept entries to 30, a log from 31, a base at 40, the end at [`LAST`].
+/// Creates a store with retained entries up to 30, a log from 31 to [`LAST`], and a snapshot at 40.
 pub fn fill(dir: &Path) {
     let mut store = Store::open(dir).unwrap();
     store.found(&identity(), &base(1), &state()).unwrap();
@@ -81,7 +82,7 @@ pub fn fill(dir: &Path) {
 }
 
 pub fn compact() -> CompactedSnapshot {
-    let start = Start { first: 31, before: entry(30).term };
+    let start = LogStart { first: 31, before: entry(30).term };
     let keep = kept().collect();
     CompactedSnapshot { base: base(40), state: state(), start, keep }
 }
@@ -105,14 +106,14 @@ pub fn verify(dir: &Path) -> Result<(), multibeam_aggregator::StoreError> {
     Ok(())
 }
 
-/// Two directories hold the same.
-pub fn assert_same(one: &Path, other: &Path) {
-    let (one, other) = (Store::open(one).unwrap(), Store::open(other).unwrap());
-    let recovered = one.recovered().unwrap();
-    assert_eq!(other.recovered().unwrap(), recovered);
-    let (one, other) = (one.reader(), other.reader());
+/// Asserts that two data directories hold the same state and entries.
+pub fn assert_same(left: &Path, right: &Path) {
+    let (left, right) = (Store::open(left).unwrap(), Store::open(right).unwrap());
+    let recovered = left.recovered().unwrap();
+    assert_eq!(right.recovered().unwrap(), recovered);
+    let (left, right) = (left.reader(), right.reader());
     for index in 0..recovered.last + 5 {
-        assert!(one.entry(index).unwrap() == other.entry(index).unwrap(), "entry {index}");
+        assert!(left.entry(index).unwrap() == right.entry(index).unwrap(), "entry {index}");
     }
 }
 

@@ -9,16 +9,16 @@ use crate::model::*;
 use multibeam_aggregator::store::{Disk, MemoryDisk, Store, check};
 
 const DIR: &str = "MULTIBEAM_TEST_DISK_DIR";
-const LIVES: &str = "MULTIBEAM_TEST_DISK_LIVES";
+const INCARNATIONS: &str = "MULTIBEAM_TEST_DISK_LIVES";
 
-/// Step `number` of a life with this seed.
+/// Generates step `number` of the child process that uses `seed`.
 fn step(seed: u64, number: usize) -> Step {
-    let mut noise = seed.wrapping_add(number as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    let mut draw = |most: u64| {
-        noise ^= noise << 13;
-        noise ^= noise >> 7;
-        noise ^= noise << 17;
-        noise % most
+    let mut rng_state = seed.wrapping_add(number as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    let mut draw = |bound: u64| {
+        rng_state ^= rng_state << 13;
+        rng_state ^= rng_state >> 7;
+        rng_state ^= rng_state << 17;
+        rng_state % bound
     };
     draw(2);
     match draw(20) {
@@ -49,11 +49,11 @@ fn syncs(step: &Step) -> bool {
     }
 }
 
-/// What processes with these seeds and numbers of steps leave behind, each ended by a kill.
-fn replay(lives: &[(u64, usize)]) -> (Model, MemoryDisk) {
+/// Computes the state left by a series of killed processes, each given as a seed and a step count.
+fn replay(incarnations: &[(u64, usize)]) -> (Model, MemoryDisk) {
     let mut disk = MemoryDisk::default();
-    let mut model = founded(&mut disk, 1);
-    for &(seed, steps) in lives {
+    let mut model = bootstrap(&mut disk, 1);
+    for &(seed, steps) in incarnations {
         for number in 0..steps {
             model.step(&step(seed, number), &mut disk);
         }
@@ -63,18 +63,20 @@ fn replay(lives: &[(u64, usize)]) -> (Model, MemoryDisk) {
     (model, disk)
 }
 
-/// The child: continues with a disk until it is killed, and prints the number of each finished step. Does
-/// nothing when the test runs in the ordinary way.
+/// Child process: applies steps to the store until it is killed, and prints the number of each finished step. Does
+/// nothing in a normal test run.
 #[test]
 fn child() {
-    let (Ok(dir), Ok(lives)) = (std::env::var(DIR), std::env::var(LIVES)) else { return };
+    let (Ok(dir), Ok(incarnations)) = (std::env::var(DIR), std::env::var(INCARNATIONS)) else {
+        return;
+    };
     let number = |text: &str| text.parse::<u64>().unwrap();
-    let lives: Vec<(u64, usize)> = lives
+    let incarnations: Vec<(u64, usize)> = incarnations
         .split(',')
-        .map(|life| life.split_once(':').unwrap())
+        .map(|incarnation| incarnation.split_once(':').unwrap())
         .map(|(seed, steps)| (number(seed), number(steps) as usize))
         .collect();
-    let ((seed, _), before) = lives.split_last().unwrap();
+    let ((seed, _), before) = incarnations.split_last().unwrap();
     let (mut model, _) = replay(before);
     let mut disk = Store::open(dir).unwrap();
     for number in 0.. {
@@ -84,12 +86,13 @@ fn child() {
 }
 
 /// Starts the child and kills it. Returns how many steps it had reported as done.
-fn run_and_kill(dir: &Path, lives: &[(u64, usize)], after: usize) -> usize {
-    let lives: Vec<_> = lives.iter().map(|(seed, steps)| format!("{seed}:{steps}")).collect();
+fn run_and_kill(dir: &Path, incarnations: &[(u64, usize)], after: usize) -> usize {
+    let incarnations: Vec<_> =
+        incarnations.iter().map(|(seed, steps)| format!("{seed}:{steps}")).collect();
     let mut child = Process::new(std::env::current_exe().unwrap())
         .args(["--exact", "disk_kill::child", "--nocapture"])
         .env(DIR, dir)
-        .env(LIVES, lives.join(","))
+        .env(INCARNATIONS, incarnations.join(","))
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
@@ -99,7 +102,7 @@ fn run_and_kill(dir: &Path, lives: &[(u64, usize)], after: usize) -> usize {
         let Some(number) = line.strip_prefix("done ") else { continue };
         done = number.parse::<usize>().unwrap() + 1;
         if done == after {
-            // What is still in the pipe was done as well.
+            // Keep reading: steps still reported in the pipe have finished too.
             child.kill().unwrap();
         }
     }
@@ -111,18 +114,17 @@ fn run_and_kill(dir: &Path, lives: &[(u64, usize)], after: usize) -> usize {
 #[test]
 fn slow_durable_writes_survive_sigkill() {
     let temp = tempfile::tempdir().unwrap();
-    founded(&mut Store::open(temp.path()).unwrap(), 1);
-    let mut lives = Vec::new();
+    bootstrap(&mut Store::open(temp.path()).unwrap(), 1);
+    let mut incarnations = Vec::new();
     let base: u64 = std::env::var("SEED").map_or(11, |seed| seed.parse().unwrap());
     for (round, after) in [1, 40, 7, 90, 3, 200, 25, 60, 2, 130].into_iter().enumerate() {
         let seed = base.wrapping_mul(1000) + round as u64;
-        lives.push((seed, 0));
-        let done = run_and_kill(temp.path(), &lives, after);
-        lives.pop();
+        incarnations.push((seed, 0));
+        let done = run_and_kill(temp.path(), &incarnations, after);
+        incarnations.pop();
 
-        // It is as it was after some step: not before the last one that was synced, and at most
-        // the one that was in progress.
-        let (mut model, mut memory) = replay(&lives);
+        // The store must match the model after some step between the last synced one and the one in progress.
+        let (mut model, mut memory) = replay(&incarnations);
         let mut histories = vec![model.clone()];
         let mut durable = 0;
         for number in 0..=done {
@@ -133,16 +135,16 @@ fn slow_durable_writes_survive_sigkill() {
                 durable = number + 1;
             }
         }
-        assert!(check(temp.path()).unwrap().is_sound());
+        assert!(check(temp.path()).unwrap().is_intact());
         let mut disk = Store::open(temp.path()).unwrap();
         let matching_step =
-            (durable..histories.len()).rev().find(|&at| histories[at].is_like(&disk));
+            (durable..histories.len()).rev().find(|&at| histories[at].matches_disk(&disk));
         let matching_step = matching_step.unwrap_or_else(|| {
             panic!("round {round}: not as after any of {durable}..={}", done + 1)
         });
-        // What a start finds can be tidied, and that changes nothing.
+        // Tidying the recovered store does not change its contents.
         while disk.tidy().unwrap() {}
-        assert!(histories[matching_step].is_like(&disk));
-        lives.push((seed, matching_step));
+        assert!(histories[matching_step].matches_disk(&disk));
+        incarnations.push((seed, matching_step));
     }
 }

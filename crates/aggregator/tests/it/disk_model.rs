@@ -2,7 +2,7 @@
 
 use crate::model::*;
 use multibeam_aggregator::store::{Disk, MemoryDisk, Store};
-use multibeam_ledger::node::disk::Write;
+use multibeam_ledger::node::disk::LogWrite;
 use proptest::prelude::*;
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
@@ -37,7 +37,7 @@ proptest! {
     fn slow_a_store_is_as_the_model(steps in steps(), first in 0..2_u64) {
         let temp = tempfile::tempdir().unwrap();
         let mut disk = Store::open(temp.path()).unwrap();
-        let mut model = founded(&mut disk, first);
+        let mut model = bootstrap(&mut disk, first);
         for step in &steps {
             model.step(step, &mut disk);
             if matches!(step, Step::Reopen) {
@@ -45,33 +45,33 @@ proptest! {
                 disk = Store::open(temp.path()).unwrap();
                 assert_eq!(disk.identity(), Some(identity()));
             }
-            model.compare(&disk);
+            model.assert_matches_disk(&disk);
         }
         while disk.tidy().unwrap() {}
-        model.compare(&disk);
+        model.assert_matches_disk(&disk);
     }
 
     #[test]
     fn a_disk_in_memory_is_as_the_model(steps in steps(), first in 0..2_u64) {
         let mut disk = MemoryDisk::default();
-        let mut model = founded(&mut disk, first);
+        let mut model = bootstrap(&mut disk, first);
         for step in &steps {
             model.step(step, &mut disk);
             if matches!(step, Step::Reopen) {
                 disk.restart();
             }
-            model.compare(&disk);
+            model.assert_matches_disk(&disk);
         }
         disk.unstage().unwrap();
         while disk.tidy().unwrap() {}
-        model.compare(&disk);
+        model.assert_matches_disk(&disk);
         prop_assert_eq!(disk.stored(), model.log.len() + model.kept.len());
     }
 
     #[test]
     fn a_crash_takes_back_what_was_not_synced(steps in steps(), crash in 0..40_usize) {
-        let mut disk = MemoryDisk::forgetful();
-        let mut model = founded(&mut disk, 1);
+        let mut disk = MemoryDisk::losing_unsynced_writes();
+        let mut model = bootstrap(&mut disk, 1);
         let mut durable = model.clone();
         for step in steps.iter().take(crash) {
             model.step(step, &mut disk);
@@ -79,20 +79,20 @@ proptest! {
                 disk.restart();
             }
             let synced = matches!(step, Step::Write { sync: true, .. } | Step::Install { .. });
-            if synced || (matches!(step, Step::Compact { .. }) && model.is.last > 0) {
+            if synced || (matches!(step, Step::Compact { .. }) && model.contents.last > 0) {
                 durable = model.clone();
             }
         }
         disk.crash();
-        durable.compare(&disk);
+        durable.assert_matches_disk(&disk);
     }
 }
 
 #[test]
 fn invalid_calls_are_refused() {
     let mut disk = MemoryDisk::default();
-    founded(&mut disk, 1);
-    let write = |index| Write { entries: vec![entry(index, 1, 3, 0)], hard: None, sync: true };
+    bootstrap(&mut disk, 1);
+    let write = |index| LogWrite { entries: vec![entry(index, 1, 3, 0)], hard: None, sync: true };
     for (index, word) in [(1, "entry 1"), (3, "entry 3")] {
         let error = disk.clone().write(&write(index)).unwrap_err().to_string();
         assert!(error.contains(word) && error.contains("hint"), "{error}");

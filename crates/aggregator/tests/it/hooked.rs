@@ -6,16 +6,15 @@ use std::sync::{Arc, Mutex};
 use multibeam_aggregator::StoreError;
 use multibeam_aggregator::store::{Disk, DiskSpace, Identity, MemoryDisk, SharedReader};
 use multibeam_ledger::node::disk::{
-    Base, CompactedSnapshot, DiskContents, Install, LogEntry, Write,
+    CompactedSnapshot, DiskContents, LogEntry, LogWrite, SnapshotBase, SnapshotInstall,
 };
 use multibeam_model::command::Command;
 
-/// Gets the number of commands of others that are to be written, and decides how the write ends.
+/// Receives the number of client commands in a write, and returns the write's result.
 type Hook = Box<dyn FnMut(usize) -> Result<(), StoreError> + Send>;
 
-/// The command of an entry, if it is one of others: a leader raises the format by itself, at a moment that no
-/// test knows.
-pub(crate) fn command(data: &[u8]) -> Option<Command> {
+/// Decodes an entry's client command. Ignores `Raise`, which a leader proposes by itself at an unpredictable time.
+pub(crate) fn client_command(data: &[u8]) -> Option<Command> {
     let command = (!data.is_empty()).then(|| Command::decode(data).unwrap())?;
     (!matches!(command, Command::Raise { .. })).then_some(command)
 }
@@ -24,7 +23,7 @@ pub(crate) struct HookedDisk {
     inner: MemoryDisk,
     on_write: Hook,
     damaged: Arc<AtomicBool>,
-    room: Arc<Mutex<Option<DiskSpace>>>,
+    disk_space: Arc<Mutex<Option<DiskSpace>>>,
 }
 
 impl HookedDisk {
@@ -32,7 +31,12 @@ impl HookedDisk {
         inner: MemoryDisk,
         on_write: impl FnMut(usize) -> Result<(), StoreError> + Send + 'static,
     ) -> Self {
-        Self { inner, on_write: Box::new(on_write), damaged: Arc::default(), room: Arc::default() }
+        Self {
+            inner,
+            on_write: Box::new(on_write),
+            damaged: Arc::default(),
+            disk_space: Arc::default(),
+        }
     }
 
     /// If set, the disk reports damage.
@@ -41,8 +45,8 @@ impl HookedDisk {
     }
 
     /// The free space that the disk reports.
-    pub(crate) fn room(&self) -> Arc<Mutex<Option<DiskSpace>>> {
-        Arc::clone(&self.room)
+    pub(crate) fn disk_space(&self) -> Arc<Mutex<Option<DiskSpace>>> {
+        Arc::clone(&self.disk_space)
     }
 }
 
@@ -55,12 +59,17 @@ impl Disk for HookedDisk {
         self.inner.identity()
     }
 
-    fn found(&mut self, who: &Identity, base: &Base, state: &[u8]) -> Result<(), StoreError> {
-        self.inner.found(who, base, state)
+    fn found(
+        &mut self,
+        identity: &Identity,
+        base: &SnapshotBase,
+        state: &[u8],
+    ) -> Result<(), StoreError> {
+        self.inner.found(identity, base, state)
     }
 
-    fn write(&mut self, write: &Write) -> Result<(), StoreError> {
-        let commands = write.entries.iter().filter_map(|entry| command(&entry.data)).count();
+    fn write(&mut self, write: &LogWrite) -> Result<(), StoreError> {
+        let commands = write.entries.iter().filter_map(|entry| client_command(&entry.data)).count();
         if commands > 0 {
             (self.on_write)(commands)?;
         }
@@ -95,7 +104,7 @@ impl Disk for HookedDisk {
         self.inner.unstage()
     }
 
-    fn install(&mut self, install: &Install) -> Result<(), StoreError> {
+    fn install(&mut self, install: &SnapshotInstall) -> Result<(), StoreError> {
         self.inner.install(install)
     }
 
@@ -105,7 +114,7 @@ impl Disk for HookedDisk {
     }
 
     fn room(&self) -> Option<DiskSpace> {
-        *self.room.lock().unwrap()
+        *self.disk_space.lock().unwrap()
     }
 
     fn reader(&self) -> SharedReader {

@@ -16,7 +16,7 @@ fn create(name: &str) -> Command {
     // The bytes follow from the name, so that the reader knows what must be there.
     let sum: u64 = name.bytes().fold(7, |sum, byte| sum * 31 % 99_991 + u64::from(byte));
     let length = if sum.is_multiple_of(5) { sum % 60_000 } else { sum % 900 };
-    let spec = (0..length).map(|place| (place * sum % 251) as u8).collect();
+    let spec = (0..length).map(|offset| (offset * sum % 251) as u8).collect();
     Command::CreateRun { run: RunId::from(name), spec, seed: sum as i64, at: Timestamp(1) }
 }
 
@@ -29,7 +29,7 @@ fn child() {
     };
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     runtime.block_on(async {
-        let handle = Aggregator::alone(Store::open(dir).unwrap()).unwrap();
+        let handle = Aggregator::start_standalone(Store::open(dir).unwrap()).unwrap();
         let mut tasks = tokio::task::JoinSet::new();
         for task in 0..TASKS {
             let (handle, round) = (handle.clone(), round.clone());
@@ -55,36 +55,36 @@ fn run_and_kill(dir: &Path, round: usize, after: usize) -> Vec<String> {
         .spawn()
         .unwrap();
     let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-    let mut answered = Vec::new();
+    let mut acknowledged = Vec::new();
     for line in lines {
         let Ok(line) = line else { break };
-        answered.extend(line.strip_prefix("answered ").map(str::to_owned));
-        if answered.len() == after {
-            // What is still in the pipe was acknowledged as well.
+        acknowledged.extend(line.strip_prefix("answered ").map(str::to_owned));
+        if acknowledged.len() == after {
+            // Keep reading: names still in the pipe were acknowledged too.
             child.kill().unwrap();
         }
     }
     let status = child.wait().unwrap();
-    assert!(answered.len() >= after, "the child ended by itself: {status}");
-    answered
+    assert!(acknowledged.len() >= after, "the child ended by itself: {status}");
+    acknowledged
 }
 
 #[test]
 fn acknowledged_proposals_survive_sigkill() {
     let temp = tempfile::tempdir().unwrap();
-    let mut answered = Vec::new();
+    let mut acknowledged = Vec::new();
     let mut before = 0;
     for (round, after) in [1, 250, 3, 90, 17, 600, 41, 2].into_iter().enumerate() {
-        answered.extend(run_and_kill(temp.path(), round, after));
+        acknowledged.extend(run_and_kill(temp.path(), round, after));
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
         let _context = runtime.enter();
-        let handle = Aggregator::alone(Store::open(temp.path()).unwrap()).unwrap();
-        let applied = *handle.applied().borrow();
+        let handle = Aggregator::start_standalone(Store::open(temp.path()).unwrap()).unwrap();
+        let applied = *handle.watch_applied_index().borrow();
         assert!(applied >= before, "the log got shorter");
         before = applied;
-        for name in &answered {
+        for name in &acknowledged {
             let Command::CreateRun { run, spec, seed, .. } = create(name) else { unreachable!() };
-            let record = handle.record(&run).unwrap_or_else(|| panic!("{name} is lost"));
+            let record = handle.run_record(&run).unwrap_or_else(|| panic!("{name} is lost"));
             assert!(record.spec == spec && record.seed == seed, "{name} is another one");
         }
         runtime.block_on(handle.shutdown()).unwrap();

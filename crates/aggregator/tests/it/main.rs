@@ -19,6 +19,6 @@ mod peers;
 mod proxy;
 mod rig;
 mod services;
-mod source;
-mod standstill;
+mod snapshot_fixtures;
 mod state_memory;
+mod watchdog;

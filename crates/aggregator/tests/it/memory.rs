@@ -14,8 +14,8 @@ use crate::common::*;
 const SPECS: u32 = 40;
 const OUTPUT: usize = 4 << 20;
 
-/// What the whole process may reach, in kilobytes. The ledger in memory holds the compressed
-/// payloads, which are small here.
+/// Peak memory limit of the process, in kilobytes. The in-memory ledger holds the compressed payloads, which are small
+/// here.
 const MAX_KB: u64 = 110 << 10;
 
 #[derive(Default)]
@@ -33,7 +33,7 @@ impl Write for ByteCounter {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn slow_large_outputs_pass_through() {
+async fn slow_large_outputs_are_rendered_in_bounded_memory() {
     if ran_in_child() {
         return;
     }
@@ -50,12 +50,12 @@ async fn slow_large_outputs_pass_through() {
         .collect();
     catalog.groups = (0..SPECS).map(|i| vec![CatalogIndex(i)]).collect();
     catalog.serial_groups.clear();
-    let mut commands = opening();
+    let mut commands = setup_commands();
     commands.truncate(2);
     commands.push(decide(Decision::AdmitCatalog {
         target: TARGET,
         digest: "big".to_owned(),
-        catalog: pack(&admission(&catalog)),
+        catalog: compress(&discovery_record(&catalog)),
         at: multibeam_model::Timestamp(START),
     }));
     commands.push(decide(Decision::OpenSession {
@@ -63,11 +63,11 @@ async fn slow_large_outputs_pass_through() {
         target: TARGET,
         cluster: ClusterId(0),
     }));
-    done(&served.ledger, commands).await;
+    propose_ok(&served.ledger, commands).await;
     let line = "a line of output that a spec has printed, more or less\n";
     for index in 0..SPECS {
         let output = line.repeat(OUTPUT / line.len());
-        let payload = pack(&spec_json(index, "passed", 5, &output));
+        let payload = compress(&spec_json(index, "passed", 5, &output));
         let attempt = AttemptId { target: TARGET, group: GroupId(index), number: 1 };
         let report = Report {
             attempt,
@@ -78,7 +78,8 @@ async fn slow_large_outputs_pass_through() {
             cluster_lost: false,
             payload,
         };
-        done(&served.ledger, vec![hand_out(index, 1, 1), in_run(Change::Report(report))]).await;
+        propose_ok(&served.ledger, vec![hand_out(index, 1, 1), in_run(Change::Report(report))])
+            .await;
     }
     let sum = u64::from(SPECS) * OUTPUT as u64;
     for file in ["report.json", "junit_01.xml", "e2e.log"] {

@@ -7,15 +7,15 @@ use bytes::Bytes;
 use multibeam_aggregator::store::{Disk, Identity};
 use multibeam_ledger::Ledger;
 use multibeam_ledger::node::disk::{
-    Base, CompactedSnapshot, DiskContents, EntryKind, HardState, Install, LogEntry, Membership,
-    NodeId, Start, Write,
+    CompactedSnapshot, DiskContents, EntryKind, HardState, LogEntry, LogStart, LogWrite,
+    Membership, NodeId, SnapshotBase, SnapshotInstall,
 };
 use multibeam_ledger::node::members::Member;
 
-/// What a disk should contain, as maps.
+/// The expected contents of a disk.
 #[derive(Clone, Default)]
 pub struct Model {
-    pub is: DiskContents,
+    pub contents: DiskContents,
     pub log: BTreeMap<u64, LogEntry>,
     pub kept: BTreeMap<u64, LogEntry>,
     staged: BTreeMap<u64, LogEntry>,
@@ -36,7 +36,7 @@ pub enum Step {
         every: u64,
         prepared: usize,
     },
-    /// The state of a compaction that never follows.
+    /// Prepares the snapshot for a compaction that never happens.
     Prepare {
         base: u64,
         slices: usize,
@@ -63,14 +63,14 @@ pub enum Step {
 }
 
 pub fn entry(index: u64, term: u64, length: usize, salt: u64) -> LogEntry {
-    let byte = |place: usize| (place as u64 * (index + term * 7 + salt) % 251) as u8;
+    let byte = |offset: usize| (offset as u64 * (index + term * 7 + salt) % 251) as u8;
     let kind = if length.is_multiple_of(7) { EntryKind::Members } else { EntryKind::Command };
     LogEntry { index, term, kind, data: Bytes::from_iter((0..length).map(byte)) }
 }
 
-pub fn base(index: u64, term: u64) -> Base {
+pub fn base(index: u64, term: u64) -> SnapshotBase {
     let voters = (1..=index % 4).map(NodeId).collect();
-    Base { index, term, membership: Membership { voters, ..Membership::default() } }
+    SnapshotBase { index, term, membership: Membership { voters, ..Membership::default() } }
 }
 
 /// A state whose size depends on the index; empty at 0.
@@ -79,36 +79,36 @@ pub fn state(index: u64) -> Vec<u8> {
         return Vec::new();
     }
     let address = "a".repeat((index * 29_989 % 1_000_000) as usize);
-    Ledger::founded(BTreeMap::from([(NodeId(index), Member { address })])).snapshot()
+    Ledger::with_founding_members(BTreeMap::from([(NodeId(index), Member { address })])).snapshot()
 }
 
 impl Model {
     fn term_of(&self, index: u64) -> u64 {
         match self.log.get(&index) {
             Some(entry) => entry.term,
-            None if index + 1 == self.is.start.first => self.is.start.before,
-            None => self.is.base.term,
+            None if index + 1 == self.contents.start.first => self.contents.start.before,
+            None => self.contents.base.term,
         }
     }
 
-    fn terms(&mut self) {
+    fn update_terms(&mut self) {
         let mut terms: Vec<(u64, u64)> = Vec::new();
         for entry in self.log.values() {
             if terms.last().is_none_or(|(_, term)| *term != entry.term) {
                 terms.push((entry.index, entry.term));
             }
         }
-        self.is.terms = terms;
+        self.contents.terms = terms;
     }
 
     fn compaction(&self, ahead: u64, start: u64, every: u64) -> Option<CompactedSnapshot> {
-        let index = (self.is.base.index + ahead).min(self.is.last);
-        let first = (self.is.start.first + start).min(index + 1);
-        let keep = (self.is.start.first..first).filter(|i| i.is_multiple_of(every));
+        let index = (self.contents.base.index + ahead).min(self.contents.last);
+        let first = (self.contents.start.first + start).min(index + 1);
+        let keep = (self.contents.start.first..first).filter(|i| i.is_multiple_of(every));
         (index > 0).then(|| CompactedSnapshot {
             base: base(index, self.term_of(index)),
             state: state(index),
-            start: Start { first, before: self.term_of(first - 1) },
+            start: LogStart { first, before: self.term_of(first - 1) },
             keep: keep.collect(),
         })
     }
@@ -117,9 +117,11 @@ impl Model {
     pub fn step(&mut self, step: &Step, disk: &mut dyn Disk) {
         match step {
             Step::Write { back, lengths, new_term, sync } => {
-                let first = (self.is.last + 1).saturating_sub(*back).max(self.is.base.index + 1);
+                let first = (self.contents.last + 1)
+                    .saturating_sub(*back)
+                    .max(self.contents.base.index + 1);
                 // Entries are replaced only by those of a later term, as in raft.
-                if *new_term || first <= self.is.last {
+                if *new_term || first <= self.contents.last {
                     self.term += 1;
                 }
                 let make = |(index, length): (u64, &usize)| entry(index, self.term, *length, 0);
@@ -127,13 +129,13 @@ impl Model {
                 let hard = HardState {
                     term: self.term,
                     vote: self.term % 3,
-                    commit: self.is.hard.commit + u64::from(*new_term),
+                    commit: self.contents.hard.commit + u64::from(*new_term),
                 };
-                disk.write(&Write { entries: entries.clone(), hard: Some(hard), sync: *sync })
+                disk.write(&LogWrite { entries: entries.clone(), hard: Some(hard), sync: *sync })
                     .unwrap();
-                self.is.hard = hard;
+                self.contents.hard = hard;
                 if let Some(last) = entries.last() {
-                    self.is.last = last.index;
+                    self.contents.last = last.index;
                     self.log.split_off(&first);
                 }
                 self.log.extend(entries.into_iter().map(|entry| (entry.index, entry)));
@@ -147,9 +149,9 @@ impl Model {
                 let log = self.log.split_off(&compact.start.first);
                 let old = std::mem::replace(&mut self.log, log);
                 self.kept.extend(old.into_iter().filter(|(i, _)| compact.keep.contains(i)));
-                self.is.base = compact.base;
-                self.is.state = compact.state;
-                self.is.start = compact.start;
+                self.contents.base = compact.base;
+                self.contents.state = compact.state;
+                self.contents.start = compact.start;
             }
             Step::Prepare { base: ahead, slices } => {
                 if let Some(compact) = self.compaction(*ahead, 0, 1) {
@@ -157,20 +159,21 @@ impl Model {
                 }
             }
             Step::Forget { every } => {
-                let gone: Vec<_> =
-                    (0..=self.is.last).filter(|i| i.is_multiple_of(*every)).collect();
-                disk.forget(&gone).unwrap();
-                self.kept.retain(|index, _| !gone.contains(index));
+                let forgotten: Vec<_> =
+                    (0..=self.contents.last).filter(|i| i.is_multiple_of(*every)).collect();
+                disk.forget(&forgotten).unwrap();
+                self.kept.retain(|index, _| !forgotten.contains(index));
             }
             Step::Retain { every } => {
-                let stay: Vec<_> =
-                    (0..=self.is.last).filter(|i| i.is_multiple_of(*every)).collect();
-                disk.retain(&stay).unwrap();
-                self.kept.retain(|index, _| stay.contains(index));
+                let retained: Vec<_> =
+                    (0..=self.contents.last).filter(|i| i.is_multiple_of(*every)).collect();
+                disk.retain(&retained).unwrap();
+                self.kept.retain(|index, _| retained.contains(index));
             }
             Step::Stage { ahead, every, length } => {
-                let first = self.is.start.first;
-                let indexes = (first..=self.is.last + ahead).filter(|i| i.is_multiple_of(*every));
+                let first = self.contents.start.first;
+                let indexes =
+                    (first..=self.contents.last + ahead).filter(|i| i.is_multiple_of(*every));
                 let entries: Vec<_> = indexes.map(|i| entry(i, self.term, *length, 1)).collect();
                 disk.stage(&entries).unwrap();
                 self.staged.extend(entries.into_iter().map(|entry| (entry.index, entry)));
@@ -180,17 +183,19 @@ impl Model {
                 self.staged.clear();
             }
             Step::Install { ahead } => {
-                let index = self.is.base.index + 1 + ahead;
+                let index = self.contents.base.index + 1 + ahead;
                 self.term += 1;
                 let hard = HardState { term: self.term, vote: 0, commit: index };
-                let install = Install { base: base(index, self.term), state: state(index), hard };
+                let install =
+                    SnapshotInstall { base: base(index, self.term), state: state(index), hard };
                 disk.install(&install).unwrap();
                 self.kept.append(&mut self.log);
                 self.kept.append(&mut self.staged);
                 self.kept.split_off(&(index + 1));
-                let start = Start { first: index + 1, before: self.term };
-                let Install { base, state, hard } = install;
-                self.is = DiskContents { base, state, hard, start, terms: Vec::new(), last: index };
+                let start = LogStart { first: index + 1, before: self.term };
+                let SnapshotInstall { base, state, hard } = install;
+                self.contents =
+                    DiskContents { base, state, hard, start, terms: Vec::new(), last: index };
             }
             Step::Tidy { slices } => {
                 for _ in 0..*slices {
@@ -199,23 +204,23 @@ impl Model {
             }
             Step::Reopen => self.staged.clear(),
         }
-        self.terms();
+        self.update_terms();
     }
 
     /// Whether a disk contains the same as the model.
-    pub fn is_like(&self, disk: &dyn Disk) -> bool {
+    pub fn matches_disk(&self, disk: &dyn Disk) -> bool {
         let reader = disk.reader();
         let same = |index| {
             let expected = self.log.get(&index).or_else(|| self.kept.get(&index));
             reader.entry(index).unwrap().as_ref() == expected
         };
-        disk.recovered().unwrap() == self.is && (0..self.is.last + 22).all(same)
+        disk.recovered().unwrap() == self.contents && (0..self.contents.last + 22).all(same)
     }
 
-    pub fn compare(&self, disk: &dyn Disk) {
-        assert_eq!(disk.recovered().unwrap(), self.is);
+    pub fn assert_matches_disk(&self, disk: &dyn Disk) {
+        assert_eq!(disk.recovered().unwrap(), self.contents);
         let reader = disk.reader();
-        for index in 0..self.is.last + 22 {
+        for index in 0..self.contents.last + 22 {
             let expected = self.log.get(&index).or_else(|| self.kept.get(&index));
             assert!(reader.entry(index).unwrap().as_ref() == expected, "entry {index}");
         }
@@ -229,7 +234,7 @@ fn prepare(disk: &mut dyn Disk, compact: &CompactedSnapshot, slices: usize) {
         if !disk.prepare(compact).unwrap() {
             break;
         }
-        // What is prepared is not left over.
+        // Tidying must not delete prepared slices.
         disk.tidy().unwrap();
     }
 }
@@ -238,18 +243,18 @@ pub fn identity() -> Identity {
     Identity { node: NodeId(2), group: "a group".to_owned() }
 }
 
-pub fn founded(disk: &mut dyn Disk, index: u64) -> Model {
+pub fn bootstrap(disk: &mut dyn Disk, index: u64) -> Model {
     assert_eq!(disk.identity(), None);
     assert_eq!(disk.recovered().unwrap(), DiskContents::default());
     let term = u64::from(index > 0);
     disk.found(&identity(), &base(index, term), &state(index)).unwrap();
-    let is = DiskContents {
+    let contents = DiskContents {
         base: base(index, term),
         state: state(index),
         hard: HardState { term, vote: 0, commit: index },
-        start: Start { first: index + 1, before: term },
+        start: LogStart { first: index + 1, before: term },
         terms: Vec::new(),
         last: index,
     };
-    Model { is, term, ..Model::default() }
+    Model { contents, term, ..Model::default() }
 }

@@ -1,7 +1,7 @@
 //! Tests that the transport between aggregators delivers Raft messages and snapshots, and refuses anything else.
 
 mod certificates;
+mod corruption;
 mod messages;
 mod refusals;
-mod robust;
-mod states;
+mod snapshot_transfer;

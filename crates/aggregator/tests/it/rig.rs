@@ -7,7 +7,7 @@ use bytes::Bytes;
 use multibeam_aggregator::peers::{Connect, PeerConfig, PeerEvent, Peers};
 use multibeam_aggregator::store::PeerIdentities;
 use multibeam_ledger::node::disk::{NodeId, ReadLog};
-use multibeam_ledger::node::io::{OutgoingMessage, OutgoingState};
+use multibeam_ledger::node::io::{OutgoingMessage, OutgoingSnapshot};
 use multibeam_proto::aggregator::v1::raft_client::RaftClient;
 use multibeam_rt::access::RequireRole;
 use multibeam_rt::backoff::Backoff;
@@ -53,7 +53,7 @@ impl Member {
         // Small, so that tests can fill it.
         let (sender, events) = mpsc::channel(16);
         let mut config =
-            PeerConfig::new(NodeId(node), GROUP, &address, PeerIdentities::unwritten(node));
+            PeerConfig::new(NodeId(node), GROUP, &address, PeerIdentities::in_memory(node));
         let ms = Duration::from_millis;
         config.timing.state_backoff = Backoff::new(ms(10), ms(100), 0.0).unwrap();
         configure(&mut config);
@@ -63,14 +63,14 @@ impl Member {
             .allow("/multibeam.aggregator.v1.Raft", &[Role::Aggregator])
             .accept_plaintext(plaintext);
         let server = security.server().layer(rules).add_service(peers.server());
-        let server =
-            server.serve_with_incoming_shutdown(incoming, tasks.spawner().drain().requested());
+        let server = server
+            .serve_with_incoming_shutdown(incoming, tasks.spawner().drain_signal().requested());
         tasks.spawner().spawn("server", async move { server.await.unwrap() });
         Self { node: NodeId(node), address, peers, events, tasks }
     }
 
     /// The address that it listens on, for a successor.
-    pub(crate) fn listen(&self) -> String {
+    pub(crate) fn listen_address(&self) -> String {
         format!("127.0.0.1:{}", self.address.rsplit_once(':').unwrap().1)
     }
 
@@ -79,7 +79,7 @@ impl Member {
         assert!(self.tasks.shutdown(Duration::from_secs(20)).await.unwrap().is_empty());
     }
 
-    pub(crate) fn knows(&self, others: &[(u64, &str)]) {
+    pub(crate) fn set_members(&self, others: &[(u64, &str)]) {
         let others = others.iter().map(|(node, address)| (NodeId(*node), (*address).to_owned()));
         self.peers.set_members(others);
     }
@@ -89,12 +89,12 @@ impl Member {
         self.peers.send(OutgoingMessage { to: NodeId(to), message });
     }
 
-    /// Sends a state whose payloads are in `log`.
-    pub(crate) fn send_state<L>(&self, state: OutgoingState, log: &Arc<L>)
+    /// Sends a snapshot whose payloads are in `log`.
+    pub(crate) fn send_snapshot<L>(&self, snapshot: OutgoingSnapshot, log: &Arc<L>)
     where
         L: ReadLog + Send + Sync + 'static,
     {
-        self.peers.send_snapshot(state.to, || state, log.clone());
+        self.peers.send_snapshot(snapshot.to, || snapshot, log.clone());
     }
 
     /// The next event, whatever it is.
@@ -112,9 +112,9 @@ impl Member {
         }
     }
 
-    /// Skips events until this one.
-    pub(crate) async fn until(&mut self, mut wanted: impl FnMut(&PeerEvent) -> bool) {
-        while !wanted(&self.next().await) {}
+    /// Skips events until one matches `predicate`.
+    pub(crate) async fn wait_for(&mut self, mut predicate: impl FnMut(&PeerEvent) -> bool) {
+        while !predicate(&self.next().await) {}
     }
 
     pub(crate) async fn client(&self) -> RaftClient<Channel> {
@@ -128,8 +128,8 @@ pub(crate) const PROPOSE: u64 = 2;
 pub(crate) const SNAPSHOT: u64 = 7;
 pub(crate) const HEARTBEAT: u64 = 8;
 
-/// A message of raft as its library encodes it. The number is used as that of a state, because any number is
-/// valid there and can be read again.
+/// Encodes a message as the Raft library does. `number` is stored as the snapshot index, where any value is valid and
+/// can be read back.
 pub(crate) fn message(kind: u64, from: u64, to: u64, number: u64) -> Bytes {
     let mut metadata = Vec::new();
     field(&mut metadata, 2, number);

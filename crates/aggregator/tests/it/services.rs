@@ -1,8 +1,8 @@
 //! Tests the gRPC services for the ledger and for result files.
 
 use crate::common::*;
-use multibeam_model::Cause;
 use multibeam_model::LossCause;
+use multibeam_model::NotRunCause;
 use multibeam_model::command::{Change, Command, Decision, Refusal, Reply};
 use multibeam_model::link::SessionFact;
 use multibeam_model::outcome::{ProcessEnd, Verdict};
@@ -38,9 +38,9 @@ async fn fetch(
     Ok(String::from_utf8(bytes).unwrap())
 }
 
-/// Group 0 passes, group 1 is lost for good after its first spec, group 3 never begins.
+/// Group 0 passes, group 1 is permanently lost after its first spec, and group 3 never starts.
 async fn mixed_run(served: &ServedLedger) {
-    let mut commands = opening();
+    let mut commands = setup_commands();
     commands.extend([
         suite_node(0, "SynchronizedBeforeSuite"),
         hand_out(0, 1, 1),
@@ -58,18 +58,18 @@ async fn mixed_run(served: &ServedLedger) {
         decide(Decision::EndTarget {
             target: TARGET,
             verdict: Verdict::Incomplete,
-            cause: Some(Cause::Cancelled),
+            cause: Some(NotRunCause::Cancelled),
             at: Timestamp(START + 60_000_000_000),
         }),
     ]);
-    done(&served.ledger, commands).await;
+    propose_ok(&served.ledger, commands).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_report_counts_once_however_often_it_is_sent() {
     let mut served = serve().await;
-    done(&served.ledger, opening()).await;
-    done(&served.ledger, vec![hand_out(1, 1, 2)]).await;
+    propose_ok(&served.ledger, setup_commands()).await;
+    propose_ok(&served.ledger, vec![hand_out(1, 1, 2)]).await;
     let (first, second) = (report(1, 1, 0, 1, "passed"), report(1, 1, 1, 2, "passed"));
     assert_eq!(send(&mut served, std::slice::from_ref(&first)).await.unwrap(), [Reply::Done]);
     let again = send(&mut served, &[first.clone(), second.clone()]).await.unwrap();
@@ -93,7 +93,7 @@ async fn read_run(served: &mut ServedLedger) -> bytes::Bytes {
 #[tokio::test(flavor = "multi_thread")]
 async fn workers_may_only_send_reports() {
     let mut served = serve().await;
-    done(&served.ledger, opening()).await;
+    propose_ok(&served.ledger, setup_commands()).await;
     let before = read_run(&mut served).await;
     let mixed = [report(0, 1, 0, 0, "passed"), hand_out(0, 1, 1)];
     assert_eq!(send(&mut served, &mixed).await.unwrap_err().code(), Code::PermissionDenied);
@@ -117,8 +117,8 @@ async fn a_worker_reports_for_its_own_cluster_only() {
         [report(0, 1, 0, 0, "passed"), suite_node(0, "SynchronizedBeforeSuite"), fact.clone()];
     for (name, allowed) in [("c1", true), ("c2", false)] {
         let mut served = serve_for(worker(name)).await;
-        done(&served.ledger, opening()).await;
-        done(&served.ledger, vec![hand_out(0, 1, 1)]).await;
+        propose_ok(&served.ledger, setup_commands()).await;
+        propose_ok(&served.ledger, vec![hand_out(0, 1, 1)]).await;
         for command in &all {
             let answer = send(&mut served, std::slice::from_ref(command)).await;
             if allowed {
@@ -127,7 +127,7 @@ async fn a_worker_reports_for_its_own_cluster_only() {
                 assert_eq!(answer.unwrap_err().code(), Code::PermissionDenied)
             }
         }
-        // What the ledger does not know is left to the ledger to refuse.
+        // A report for an unknown attempt passes authorization, and the ledger refuses it.
         let unknown = send(&mut served, &[report(3, 1, 0, 3, "passed")]).await.unwrap();
         assert_eq!(unknown, [Reply::Refused(Refusal::Unknown)]);
     }
@@ -143,7 +143,7 @@ async fn runs_and_catalogs_are_read() {
     let runs = list(served.ledger_client.clone()).await;
     assert_eq!((runs[0].run.as_str(), runs[0].name.as_str()), (run().0.as_str(), "nightly"));
     assert_eq!((runs[0].state(), runs[0].verdict), (wire::RunState::Running, None));
-    done(&served.ledger, vec![decide(Decision::EndRun { at: Timestamp(START) })]).await;
+    propose_ok(&served.ledger, vec![decide(Decision::EndRun { at: Timestamp(START) })]).await;
     let runs = list(served.ledger_client.clone()).await;
     assert_eq!(
         (runs[0].state(), runs[0].verdict()),
@@ -156,7 +156,7 @@ async fn runs_and_catalogs_are_read() {
     while let Some(chunk) = stream.message().await.unwrap() {
         packed.extend_from_slice(&chunk.data);
     }
-    assert_eq!(zstd::stream::decode_all(&packed[..]).unwrap(), admission(&catalog()));
+    assert_eq!(zstd::stream::decode_all(&packed[..]).unwrap(), discovery_record(&catalog()));
     let request = wire::ReadCatalogRequest { run: run().0, target: 5 };
     let error = served.ledger_client.read_catalog(request).await.unwrap_err();
     assert_eq!(error.code(), Code::NotFound);
@@ -267,11 +267,12 @@ async fn wrong_requests_have_different_errors() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_followed_log_shows_what_is_sealed_and_ends_with_the_target() {
     let mut served = serve().await;
-    done(&served.ledger, opening()).await;
-    done(&served.ledger, vec![hand_out(0, 1, 1), hand_out(1, 1, 2)]).await;
+    propose_ok(&served.ledger, setup_commands()).await;
+    propose_ok(&served.ledger, vec![hand_out(0, 1, 1), hand_out(1, 1, 2)]).await;
     let request = wire::FollowRequest { run: run().0, target: None, spec: None, until_now: false };
     let mut stream = served.results.follow(request).await.unwrap().into_inner();
-    done(&served.ledger, vec![report(1, 1, 0, 1, "passed"), report(0, 1, 0, 0, "passed")]).await;
+    propose_ok(&served.ledger, vec![report(1, 1, 0, 1, "passed"), report(0, 1, 0, 0, "passed")])
+        .await;
     let first = stream.message().await.unwrap().unwrap().lines;
     let head = "[v1.36 / cilium] passed [sig-test] Things spec 0 <&> [5.000 seconds]";
     assert_eq!(first, [head, "  some output"], "group 1 is not sealed yet");
@@ -279,7 +280,7 @@ async fn the_followed_log_shows_what_is_sealed_and_ends_with_the_target() {
     let mut so_far = served.results.follow(now).await.unwrap().into_inner();
     assert_eq!(so_far.message().await.unwrap().unwrap().lines, first);
     assert!(so_far.message().await.unwrap().is_none());
-    done(&served.ledger, vec![report(1, 1, 1, 2, "failed")]).await;
+    propose_ok(&served.ledger, vec![report(1, 1, 1, 2, "failed")]).await;
     let second = stream.message().await.unwrap().unwrap().lines;
     assert!(second[0].contains("passed [sig-test] Things spec 1"), "{second:?}");
     let third = stream.message().await.unwrap().unwrap().lines;
@@ -290,7 +291,7 @@ async fn the_followed_log_shows_what_is_sealed_and_ends_with_the_target() {
         cause: None,
         at: Timestamp(START),
     };
-    done(&served.ledger, vec![decide(end)]).await;
+    propose_ok(&served.ledger, vec![decide(end)]).await;
     assert!(stream.message().await.unwrap().is_none());
 
     let request = wire::FollowRequest {

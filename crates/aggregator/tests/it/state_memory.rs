@@ -9,7 +9,9 @@ use multibeam_ledger::node::io::OutgoingMessage;
 
 use crate::proxy::{Mode, Proxy};
 use crate::rig::member;
-use crate::source::{GeneratedLog, TransferOutcome, sent, state, take_state};
+use crate::snapshot_fixtures::{
+    GeneratedLog, TransferOutcome, receive_snapshot, send_succeeded, snapshot,
+};
 
 /// 200 MB and more.
 const ENTRIES: u64 = 2000;
@@ -18,7 +20,7 @@ const SIZE: usize = 50_000;
 /// How much both members may use together, in kilobytes.
 const MAX_KB: u64 = 64 << 10;
 
-/// What may wait for two members that are down.
+/// Memory limit for messages queued for two unreachable members, in kilobytes.
 const MAX_WAITING_KB: u64 = 128 << 10;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -27,22 +29,22 @@ async fn slow_memory_stays_bounded() {
         return;
     }
     let (mut a, mut b, c) = (member(1), member(2), member(3));
-    let silent = Proxy::before(&c.address).await;
+    let silent = Proxy::in_front_of(&c.address).await;
     silent.set(Mode::Silent);
-    a.knows(&[(2, &b.address)]);
+    a.set_members(&[(2, &b.address)]);
     let log = Arc::new(GeneratedLog::new(SIZE));
     let bytes: usize = (1..=ENTRIES).map(|index| log.make(index).data.len()).sum();
     assert!(bytes > 200 << 20, "{bytes}");
     let before = resident_kib();
-    a.send_state(state(1, 2, ENTRIES), &log);
-    let whole = TransferOutcome::Whole { entries: ENTRIES, index: ENTRIES };
-    assert_eq!(take_state(&mut b, 0, &log).await, whole);
-    assert!(sent(&mut a).await);
+    a.send_snapshot(snapshot(1, 2, ENTRIES), &log);
+    let whole = TransferOutcome::Complete { entries: ENTRIES, index: ENTRIES };
+    assert_eq!(receive_snapshot(&mut b, 0, &log).await, whole);
+    assert!(send_succeeded(&mut a).await);
     let grown = peak_kib() - before;
     println!("a state of {bytes} bytes took {grown} kB");
     assert!(grown < MAX_KB, "both sides took {grown} kB");
 
-    a.knows(&[(3, &silent.address), (4, "http://127.0.0.1:1")]);
+    a.set_members(&[(3, &silent.address), (4, "http://127.0.0.1:1")]);
     let before = resident_kib();
     for _ in 0..10_000 {
         for to in [3, 4] {

@@ -1,9 +1,13 @@
 //! The schema of the product file, which describes a product to certify: its keys and their validation rules.
 
-use multibeam_conformance::Minor;
-use multibeam_conformance::product::{TYPES, has_host, is_email, is_url, non_vector_extension};
+use multibeam_conformance::MinorRelease;
+use multibeam_conformance::product::{
+    PRODUCT_TYPES, has_host, is_email, is_url, non_vector_extension,
+};
 use multibeam_document::Format;
-use multibeam_document::table::{Extra, Field, KeyRule, Object, Rule, Ty, optional, required};
+use multibeam_document::table::{
+    Field, KeyRule, Object, Rule, Ty, UserDefinedKeys, optional, required,
+};
 
 /// A field of PRODUCT.yaml.
 #[derive(Debug, Clone, Copy)]
@@ -109,8 +113,13 @@ pub const FIELDS: [FieldInfo; 10] = [
     ),
 ];
 
-const fn field(name: &'static str, needed: bool, kind: FieldKind, doc: &'static str) -> FieldInfo {
-    FieldInfo { name, needed, doc, kind }
+const fn field(
+    name: &'static str,
+    is_required: bool,
+    kind: FieldKind,
+    doc: &'static str,
+) -> FieldInfo {
+    FieldInfo { name, needed: is_required, doc, kind }
 }
 
 /// Converts [`FIELDS`] to schema keys. Without `enforce_required`, all of them are optional.
@@ -118,12 +127,12 @@ const fn keys(enforce_required: bool) -> [Field; FIELDS.len()] {
     let mut keys = [const { optional("", Ty::Bool, "") }; FIELDS.len()];
     let mut index = 0;
     while index < FIELDS.len() {
-        let FieldInfo { name, needed, doc, kind } = FIELDS[index];
+        let FieldInfo { name, needed: is_required, doc, kind } = FIELDS[index];
         let ty = match kind {
             FieldKind::Text(rule) => Ty::Ruled(rule),
-            FieldKind::ProductType => Ty::Choice(&TYPES),
+            FieldKind::ProductType => Ty::Choice(&PRODUCT_TYPES),
         };
-        keys[index] = Field { key: name, ty, required: needed && enforce_required, doc };
+        keys[index] = Field { key: name, ty, required: is_required && enforce_required, doc };
         index += 1;
     }
     keys
@@ -165,7 +174,7 @@ static RELEASES: Object = Object {
     name: "releases",
     doc: "Overrides for individual releases of Kubernetes.",
     fields: &[],
-    extra: Some(&Extra {
+    extra: Some(&UserDefinedKeys {
         keys: KeyRule {
             what: "a release",
             pattern: "^v1\\.[0-9]{2}$",
@@ -180,7 +189,7 @@ static TARGETS: Object = Object {
     name: "targets",
     doc: "Overrides for individual targets, by name. They override those for the release.",
     fields: &[],
-    extra: Some(&Extra {
+    extra: Some(&UserDefinedKeys {
         keys: KeyRule {
             what: "a target",
             pattern: "[^ ]",
@@ -229,7 +238,8 @@ static ROOT: Object = Object {
     extra: None,
 };
 
-/// The format of product files.
+/// The format of product files. `example` and `shorter` are hints in error messages: how to get an example, and how to
+/// shrink a file that is too large.
 pub(super) static FORMAT: Format = Format {
     root: &ROOT,
     api_version: "multibeam.dev/v1",
@@ -252,13 +262,14 @@ impl FieldInfo {
         match self.kind {
             FieldKind::Text(rule) if (rule.allows)(value) => Ok(()),
             FieldKind::Text(rule) => Err(format!("expected {} (hint: {})", rule.what, rule.hint)),
-            FieldKind::ProductType if TYPES.contains(&value) => Ok(()),
-            FieldKind::ProductType => Err(format!("expected {}", TYPES.join(", "))),
+            FieldKind::ProductType if PRODUCT_TYPES.contains(&value) => Ok(()),
+            FieldKind::ProductType => Err(format!("expected {}", PRODUCT_TYPES.join(", "))),
         }
     }
 }
 
-/// Whether a text is a single line, also in YAML 1.1, which has three more line breaks.
+/// Whether `text` is a single non-blank line. YAML 1.1 also breaks lines at U+0085 (a control character), U+2028, and
+/// U+2029.
 fn is_line(text: &str) -> bool {
     let breaks = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
     is_non_blank(text) && !text.contains(breaks)
@@ -281,7 +292,7 @@ fn is_non_blank(text: &str) -> bool {
 }
 
 fn is_minor(text: &str) -> bool {
-    Minor::of_directory(text).is_some()
+    MinorRelease::of_directory(text).is_some()
 }
 
 /// Whether a directory name is safe on every file system, and in the title of a pull request.
@@ -292,7 +303,7 @@ pub(crate) fn is_directory_name(text: &str) -> bool {
         && text.chars().all(plain)
 }
 
-/// The rule for the name of a directory, for questions on the terminal.
+/// Describes a valid directory name, for the error message of the interactive prompt.
 pub(crate) fn directory_hint() -> &'static str {
     DIRECTORY.hint
 }

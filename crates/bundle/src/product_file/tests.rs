@@ -1,4 +1,4 @@
-use multibeam_conformance::product::{OPTIONAL, REQUIRED};
+use multibeam_conformance::product::{OPTIONAL_FIELDS, REQUIRED_FIELDS};
 
 use super::*;
 
@@ -6,25 +6,26 @@ fn read(text: &str) -> Result<ProductFile, String> {
     parse("product.yaml", text.as_bytes()).map(|parsed| parsed.file).map_err(|e| e.to_string())
 }
 
-/// The example with one piece replaced, which must be in it.
-fn with(from: &str, to: &str) -> Result<ProductFile, String> {
+/// Parses the example with the first `from` replaced by `to`.
+fn parse_modified_example(from: &str, to: &str) -> Result<ProductFile, String> {
     assert!(EXAMPLE.contains(from), "{from:?}");
     read(&EXAMPLE.replacen(from, to, 1))
 }
 
 #[test]
-fn the_example_is_good_and_shows_every_key() {
+fn the_example_is_valid_and_shows_every_key() {
     let parsed = parse("product.yaml", EXAMPLE.as_bytes()).unwrap_or_else(|e| panic!("{e}"));
     assert!(parsed.warnings.is_empty(), "{}", parsed.warnings);
     let keys = ["directory", "setup", "qualifying", "releases", "targets"];
     for key in FIELDS.iter().map(|info| info.name).chain(keys) {
         assert!(EXAMPLE.contains(&format!("{key}:")), "{key}");
     }
-    // What is commented out is good as well.
-    let whole = EXAMPLE.replace("\n#   ", "\n  ");
-    let whole =
-        keys.iter().fold(whole, |text, key| text.replace(&format!("# {key}:"), &format!("{key}:")));
-    let file = read(&whole).unwrap_or_else(|e| panic!("{e}"));
+    // The commented-out lines are valid too.
+    let uncommented = EXAMPLE.replace("\n#   ", "\n  ");
+    let uncommented = keys
+        .iter()
+        .fold(uncommented, |text, key| text.replace(&format!("# {key}:"), &format!("{key}:")));
+    let file = read(&uncommented).unwrap_or_else(|e| panic!("{e}"));
     assert_eq!(file.releases.len(), 1);
     assert_eq!(file.targets().collect::<Vec<_>>(), ["v1.38-ipvs"]);
     assert_eq!(file.qualifying.len(), 3);
@@ -32,12 +33,12 @@ fn the_example_is_good_and_shows_every_key() {
 
 #[test]
 fn the_fields_are_those_that_are_verified() {
-    let of = |needed| {
+    let field_names = |needed| {
         let fields = FIELDS.iter().filter(move |info| info.needed == needed);
         fields.map(|info| info.name).collect::<BTreeSet<_>>()
     };
-    assert_eq!(of(true), REQUIRED.into());
-    assert_eq!(of(false), OPTIONAL.into());
+    assert_eq!(field_names(true), REQUIRED_FIELDS.into());
+    assert_eq!(field_names(false), OPTIONAL_FIELDS.into());
 }
 
 #[test]
@@ -55,7 +56,7 @@ targets:
   ipvs: {directory: turbo-ipvs, product: {version: '3'}}
 ";
     let file = read(text).unwrap();
-    let product = |minor, target: &str| file.product(Minor::new(1, minor), target);
+    let product = |minor, target: &str| file.product(MinorRelease::new(1, minor), target);
     assert_eq!(product(35, "x").field("version"), "1");
     assert_eq!(product(36, "x").field("version"), "2");
     let nearest = product(36, "ipvs");
@@ -75,7 +76,7 @@ fn every_mistake_is_reported_in_one_pass_with_its_line_and_a_hint() {
         .replacen("website_url: https://", "website_url: ", 1)
         .replacen("directory: turbo", "directory: ../turbo", 1);
     let diagnostics = parse("product.yaml", text.as_bytes()).unwrap_err();
-    let said = diagnostics.to_string();
+    let message = diagnostics.to_string();
     for expected in [
         "unknown key \"vendro\"",
         "did you mean \"vendor\"?",
@@ -84,9 +85,9 @@ fn every_mistake_is_reported_in_one_pass_with_its_line_and_a_hint() {
         "is not a URL",
         "directory: \"../turbo\" is not the name of a directory",
     ] {
-        assert!(said.contains(expected), "{expected:?} in\n{said}");
+        assert!(message.contains(expected), "{expected:?} in\n{message}");
     }
-    assert_eq!(diagnostics.items.len(), 5, "{said}");
+    assert_eq!(diagnostics.items.len(), 5, "{message}");
     assert!(diagnostics.items.iter().all(|item| item.line > 1));
 }
 
@@ -101,8 +102,8 @@ fn values_are_validated_against_the_rules_of_a_submission() {
         ("kind: Product", "kind: Run", "a product file has kind: Product"),
         ("# releases:\n", "qualifying: ['1.34']\n", "is not a release such as v1.36"),
     ] {
-        let said = with(from, to).unwrap_err();
-        assert!(said.contains(expected), "{from} -> {to}: {said}");
+        let message = parse_modified_example(from, to).unwrap_err();
+        assert!(message.contains(expected), "{from} -> {to}: {message}");
     }
 }
 

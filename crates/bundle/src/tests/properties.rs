@@ -5,16 +5,16 @@ use std::fs;
 use std::sync::OnceLock;
 
 use multibeam_conformance::Verdict;
-use multibeam_conformance::product::REQUIRED;
+use multibeam_conformance::product::REQUIRED_FIELDS;
 use multibeam_fixtures::run_json::{run_json, target};
 use multibeam_fixtures::submission::{
-    Change, OTHER_CASES, OTHER_HEADINGS, Run, blocks, cases, changed, found, other_case,
+    Change, OTHER_CASES, OTHER_HEADINGS, Run, blocks, cases, changed, finding_lines, other_case,
     other_heading,
 };
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use crate::FILES;
+use crate::SUBMISSION_FILES;
 use crate::product_file::parse;
 use crate::tests::support::{Bundle, product_file};
 
@@ -23,7 +23,7 @@ fn text() -> impl Strategy<Value = String> {
     "[a-zA-Z0-9 `|\"'\\\\#:*_<>\\[\\]{}&%@,$!~é\u{202e}-]{1,40}"
 }
 
-/// Lines of such text, as a killed process leaves them.
+/// Several lines of arbitrary text, like the last output of a killed process.
 fn output() -> impl Strategy<Value = String> {
     prop::collection::vec(text(), 1..4).prop_map(|lines| lines.join("\n"))
 }
@@ -90,7 +90,7 @@ fn fixture() -> &'static Run {
     RUN.get_or_init(Run::good)
 }
 
-fn good() -> Bundle {
+fn valid_bundle() -> Bundle {
     Bundle::from_run(&run_json(), &product_file(), fixture())
 }
 
@@ -103,7 +103,7 @@ proptest! {
         prop_assert!(file.is_ok(), "{}\n{product}", file.unwrap_err());
         let bundle = Bundle::from_run(&run, &file.unwrap().file, fixture());
         let checked = bundle.verify();
-        prop_assert_eq!(checked.verdict, Verdict::Verified, "{:#?}", found(&checked));
+        prop_assert_eq!(checked.verdict, Verdict::Verified, "{:#?}", finding_lines(&checked));
     }
 
     #[test]
@@ -114,7 +114,7 @@ proptest! {
         heading in prop::sample::select(OTHER_HEADINGS.to_vec()),
         in_log in any::<bool>(),
     ) {
-        let bundle = good();
+        let bundle = valid_bundle();
         let name = if in_log { "e2e.log" } else { "junit_01.xml" };
         let text = bundle.text(name);
         let all = if in_log { blocks(&text) } else { cases(&text) };
@@ -125,23 +125,24 @@ other_case(part, outcome)
 };
         bundle.put(name, &changed(&text, all[which.index(all.len())], change, flip));
         let checked = bundle.verify();
-        prop_assert_eq!(checked.verdict, Verdict::NotVerified, "{:#?}", found(&checked));
+        prop_assert_eq!(checked.verdict, Verdict::NotVerified, "{:#?}", finding_lines(&checked));
     }
 }
 
 #[test]
 fn removing_or_renaming_a_file_or_field_is_detected() {
-    for name in FILES {
-        let bundle = good();
-        let (path, other) = (bundle.place.join(name), bundle.place.join(format!("{name}.old")));
+    for name in SUBMISSION_FILES {
+        let bundle = valid_bundle();
+        let (path, other) =
+            (bundle.submission_dir.join(name), bundle.submission_dir.join(format!("{name}.old")));
         fs::rename(&path, &other).unwrap();
         assert_eq!(bundle.verify().verdict, Verdict::NotVerified, "{name} renamed");
         fs::remove_file(&other).unwrap();
         assert_eq!(bundle.verify().verdict, Verdict::NotVerified, "{name} removed");
     }
-    let bundle = good();
+    let bundle = valid_bundle();
     let text = bundle.text("PRODUCT.yaml");
-    for field in REQUIRED {
+    for field in REQUIRED_FIELDS {
         let line = text.lines().find(|line| line.starts_with(&format!("{field}:"))).unwrap();
         for other in [String::new(), line.replacen(field, "other", 1), format!("{field}: ''")] {
             bundle.put("PRODUCT.yaml", &text.replacen(line, &other, 1));

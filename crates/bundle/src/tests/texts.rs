@@ -3,7 +3,7 @@
 use multibeam_conformance::product::Product;
 use multibeam_fixtures::run_json::{run_json, target};
 use multibeam_fixtures::submission::Run as Fixture;
-use multibeam_results::{Input, RunJson};
+use multibeam_results::{ArchiveInput, RunJson};
 use serde_json::{Value, json};
 
 use crate::archive::{self, Checksums};
@@ -12,7 +12,7 @@ use crate::product_file::{EXAMPLE, parse};
 use crate::pull_request;
 use crate::tests::support::{Bundle, product_file};
 
-fn facts(run: &Value) -> RunJson {
+fn parse_run(run: &Value) -> RunJson {
     RunJson::read(run.to_string().as_bytes()).unwrap()
 }
 
@@ -75,9 +75,10 @@ fn the_readme_tells_how_to_reproduce_and_what_happened() {
 
 #[test]
 fn only_a_suite_from_the_official_image_is_called_unmodified() {
-    let made = bundle(&run_json());
+    let generated = bundle(&run_json());
     let evidence =
-        &multibeam_conformance::input::collect(std::slice::from_ref(&made.place)).unwrap()[0];
+        &multibeam_conformance::input::collect(std::slice::from_ref(&generated.submission_dir))
+            .unwrap()[0];
     for (version, is_official, expected) in [
         ("v1.36.1", true, "the unmodified `e2e.test` of Kubernetes `v1.36.1`"),
         ("v1.36.1", false, "This run has no record of who built it."),
@@ -85,10 +86,10 @@ fn only_a_suite_from_the_official_image_is_called_unmodified() {
     ] {
         let mut run = run_json();
         run["targets"][0]["suite"]["version"] = json!(version);
-        let runs = [facts(&run)];
+        let runs = [parse_run(&run)];
         let submission = &plan(&runs, &product_file(), &[]).unwrap()[0];
-        let of = crate::Reproduction { submission, run: &runs[0], evidence };
-        let text = crate::readme_text(&of, &made.verify(), is_official);
+        let inputs = crate::ReadmeInputs { submission, run: &runs[0], evidence };
+        let text = crate::readme_text(&inputs, &generated.verify(), is_official);
         assert!(text.contains(expected), "{text}");
         assert_eq!(text.contains("registry.k8s.io"), expected.contains("unmodified"), "{text}");
     }
@@ -156,9 +157,9 @@ fn product_yaml_round_trips_the_product_fields() {
 fn every_target_of_every_run_becomes_one_submission() {
     let mut first = run_json();
     first["targets"] = json!([target("v1.35", "v1.35.3"), target("v1.34", "v1.34.0")]);
-    let runs = [facts(&first), facts(&run_json())];
+    let runs = [parse_run(&first), parse_run(&run_json())];
     let submissions = plan(&runs, &product_file(), &[]).unwrap();
-    let of: Vec<_> = submissions
+    let actual: Vec<_> = submissions
         .iter()
         .map(|s| (s.run, s.directory(), s.name(), s.product.field("version").to_owned()))
         .collect();
@@ -167,7 +168,7 @@ fn every_target_of_every_run_becomes_one_submission() {
         (0, "v1.34/turbo", "v1.34-turbo", "v1.7.4"),
         (1, "v1.36/turbo", "v1.36-turbo", "v1.7.4"),
     ];
-    assert_eq!(of, expected.map(|(n, d, f, v)| (n, d.to_owned(), f.to_owned(), v.to_owned())));
+    assert_eq!(actual, expected.map(|(n, d, f, v)| (n, d.to_owned(), f.to_owned(), v.to_owned())));
     assert_eq!(unused_targets(&runs, &product_file()), ["v1.36-ipvs"]);
     assert_eq!(plan(&runs, &product_file(), &["v1.35".to_owned()]).unwrap().len(), 1);
 }
@@ -176,24 +177,27 @@ fn every_target_of_every_run_becomes_one_submission() {
 fn targets_that_cannot_become_submissions_are_errors() {
     let mut run = run_json();
     run["targets"] = json!([target("one", "v1.36.0"), target("v1.36-ipvs", "v1.36.1")]);
-    assert_eq!(plan(&[facts(&run)], &product_file(), &[]).unwrap().len(), 2);
+    assert_eq!(plan(&[parse_run(&run)], &product_file(), &[]).unwrap().len(), 2);
     run["targets"][1]["name"] = json!("two");
-    let planned =
-        |run: &Value, only: &[String]| plan(&[facts(run)], &product_file(), only).unwrap_err();
-    let error = planned(&run, &[]);
+    let plan_error =
+        |run: &Value, only: &[String]| plan(&[parse_run(run)], &product_file(), only).unwrap_err();
+    let error = plan_error(&run, &[]);
     assert!(matches!(error, PlanError::Twice { .. }));
-    let said = error.to_string();
-    assert!(said.contains("v1.36/turbo: one of run 20260101-000000-aaaa and two of run"), "{said}");
-    assert!(matches!(planned(&run, &["three".to_owned()]), PlanError::Unknown { .. }));
+    let message = error.to_string();
+    assert!(
+        message.contains("v1.36/turbo: one of run 20260101-000000-aaaa and two of run"),
+        "{message}"
+    );
+    assert!(matches!(plan_error(&run, &["three".to_owned()]), PlanError::Unknown { .. }));
     run["targets"][1]["suite"]["version"] = json!(null);
-    assert!(matches!(planned(&run, &[]), PlanError::NoRelease { .. }));
+    assert!(matches!(plan_error(&run, &[]), PlanError::NoRelease { .. }));
     run["targets"][1]["suite"] = json!(null);
-    assert!(matches!(planned(&run, &[]), PlanError::NoSuite { .. }));
+    assert!(matches!(plan_error(&run, &[]), PlanError::NoSuite { .. }));
 }
 
 #[test]
 fn the_pull_request_describes_the_submission_and_its_problems() {
-    let run = facts(&run_json());
+    let run = parse_run(&run_json());
     let runs = [run];
     let submissions = plan(&runs, &product_file(), &[]).unwrap();
     assert_eq!(pull_request::title(&submissions[0]), "Conformance results for v1.36/turbo");
@@ -218,15 +222,15 @@ fn the_pull_request_describes_the_submission_and_its_problems() {
 
 #[test]
 fn the_same_run_gives_the_same_bytes() {
-    let runs = [facts(&run_json())];
+    let runs = [parse_run(&run_json())];
     let submissions = plan(&runs, &product_file(), &[]).unwrap();
     let pack = |bundle: &Bundle| {
-        let texts = crate::FILES.map(|name| (name, bundle.text(name)));
+        let texts = crate::SUBMISSION_FILES.map(|name| (name, bundle.text(name)));
         let mut contents: Vec<(_, &[u8])> =
             texts.iter().map(|(name, text)| (*name, text.as_bytes())).collect();
-        let mut inputs: Vec<Input<'_>> = contents
+        let mut inputs: Vec<ArchiveInput<'_>> = contents
             .iter_mut()
-            .map(|(name, content)| Input { name, bytes: content.len() as u64, content })
+            .map(|(name, content)| ArchiveInput { name, bytes: content.len() as u64, content })
             .collect();
         let mut out = Vec::new();
         archive::write(&submissions[0], &mut inputs, &mut out).unwrap();
@@ -235,17 +239,17 @@ fn the_same_run_gives_the_same_bytes() {
     let (first, second) = (bundle(&run_json()), bundle(&run_json()));
     let bytes = pack(&first);
     assert_eq!(bytes, pack(&second));
-    // What is packed is verified as it is.
+    // The archive can be verified without unpacking it.
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("bundle.tar.gz");
     std::fs::write(&path, bytes).unwrap();
     let collected = multibeam_conformance::input::collect(&[path]).unwrap();
     assert_eq!(collected[0].folder.as_ref().unwrap().1, "turbo");
-    assert_eq!(collected[0].files.len(), crate::FILES.len());
+    assert_eq!(collected[0].files.len(), crate::SUBMISSION_FILES.len());
 }
 
 #[test]
-fn checksums_are_those_of_the_last_content_by_path() {
+fn checksums_are_sorted_by_path_and_keep_the_latest_content() {
     let sums = |files: &[(&str, &str)]| {
         let mut sums = Checksums::default();
         for (path, content) in files {
@@ -268,7 +272,7 @@ fn checksums_are_those_of_the_last_content_by_path() {
 
 #[test]
 fn placeholder_values_are_reported_until_they_are_changed() {
-    let (run, example) = ([facts(&run_json())], product_file());
+    let (run, example) = ([parse_run(&run_json())], product_file());
     let keys = |file| placeholder_keys(&plan(&run, file, &[]).unwrap());
     let all = keys(&example);
     assert!(

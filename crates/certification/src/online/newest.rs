@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use http_body_util::{BodyExt as _, Limited};
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::{Error, ErrorKind};
 use reqwest::{Body, Client};
@@ -21,7 +21,7 @@ const MAX_BODY_BYTES: usize = 4 << 10;
 ///
 /// # Errors
 /// If the request fails, or the response is not a version.
-pub(crate) async fn newest_release() -> Result<Minor, Error> {
+pub(crate) async fn newest_release() -> Result<MinorRelease, Error> {
     let client = http_client_builder().build().or_fail(ErrorKind::Environment)?;
     fetch_newest_release_from(&client, STABLE_URL, URL_TIMEOUT).await
 }
@@ -30,12 +30,12 @@ pub(super) async fn fetch_newest_release_from(
     client: &Client,
     url: &str,
     timeout: Duration,
-) -> Result<Minor, Error> {
+) -> Result<MinorRelease, Error> {
     let result = tokio::time::timeout(timeout, fetch_text(client, url)).await;
     let failed = |reason: &dyn Display| Error::environment(format!("{url}: {reason}"));
     let timed_out = |_| failed(&format_args!("no answer within {} s", timeout.as_secs_f64()));
     let text = result.map_err(timed_out)?.map_err(|reason| failed(&reason))?;
-    let release = Minor::parse(text.trim());
+    let release = MinorRelease::parse(text.trim());
     release.ok_or_else(|| failed(&format_args!("expected a release such as v1.37.4, got {text:?}")))
 }
 
@@ -46,6 +46,6 @@ async fn fetch_text(client: &Client, url: &str) -> Result<String, Error> {
         return Err(Error::environment(format!("the server says {}", response.status())));
     }
     let body = Limited::new(Body::from(response), MAX_BODY_BYTES).collect().await;
-    let body = body.map_err(|error| Error::of(ErrorKind::Environment, &*error))?;
+    let body = body.map_err(|error| Error::from_error_text(ErrorKind::Environment, &*error))?;
     Ok(String::from_utf8_lossy(&body.to_bytes()).into_owned())
 }

@@ -11,26 +11,26 @@ use super::client::{URL_TIMEOUT, http_client_builder};
 use super::newest::fetch_newest_release_from;
 use super::urls::check_urls_with;
 
-/// The client, whatever proxies this machine has.
+/// An HTTP client that ignores this machine's proxy settings.
 fn client() -> Client {
     http_client_builder().no_proxy().build().unwrap()
 }
 
-/// A server on this machine that answers by path, as often as it is asked; gives its address. It ends
-/// with its tasks.
+/// Starts a local HTTP server that responds according to the path, and returns its URL. It stops when `tasks` is
+/// dropped.
 async fn server(tasks: &mut JoinSet<()>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tasks.spawn(async move {
-        let mut conversations = JoinSet::new();
+        let mut connections = JoinSet::new();
         while let Ok((stream, _)) = listener.accept().await {
-            conversations.spawn(converse(stream));
+            connections.spawn(handle_connection(stream));
         }
     });
     format!("http://{address}")
 }
 
-async fn converse(mut stream: TcpStream) {
+async fn handle_connection(mut stream: TcpStream) {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
         let Ok(byte) = stream.read_u8().await else { return };
@@ -42,7 +42,7 @@ async fn converse(mut stream: TcpStream) {
     assert_eq!(method, if path.starts_with("/release/") { "GET" } else { "HEAD" });
     match answer(path) {
         Some(answer) => drop(stream.write_all(answer.as_bytes()).await),
-        // Never, but the connection stays open.
+        // Keep the connection open without responding.
         None => std::future::pending().await,
     }
 }
@@ -81,8 +81,8 @@ fn head(status: &str, fields: &str) -> String {
     format!("HTTP/1.1 {status}\r\n{fields}Connection: close\r\nContent-Length: 0\r\n\r\n")
 }
 
-/// The results for these paths of the server, with a time limit for each.
-async fn asked(paths: &[&str], timeout: Duration) -> Vec<UrlAnswer> {
+/// Checks `paths` on a local server, with `timeout` for each.
+async fn check_paths(paths: &[&str], timeout: Duration) -> Vec<UrlAnswer> {
     let mut tasks = JoinSet::new();
     let server = server(&mut tasks).await;
     let urls: Vec<String> = paths.iter().map(|path| format!("{server}{path}")).collect();
@@ -123,7 +123,7 @@ async fn redirects_of_every_kind_are_followed() {
             why: "the server says 404 Not Found".to_owned(),
         },
     ];
-    assert_eq!(asked(&paths, URL_TIMEOUT).await, expected);
+    assert_eq!(check_paths(&paths, URL_TIMEOUT).await, expected);
 }
 
 #[tokio::test]
@@ -134,40 +134,40 @@ async fn broken_urls_are_reported_with_the_reason() {
         ("/large", "too large"),
         ("/rubbish", "invalid"),
     ];
-    let answers = asked(&expected.map(|(path, _)| path), URL_TIMEOUT).await;
-    for ((path, why), answer) in expected.iter().zip(answers) {
-        let UrlAnswer::Failed(said) = answer else { panic!("{path}: {answer:?}") };
-        assert!(said.contains(why), "{path}: {said}");
+    let answers = check_paths(&expected.map(|(path, _)| path), URL_TIMEOUT).await;
+    for ((path, reason), answer) in expected.iter().zip(answers) {
+        let UrlAnswer::Failed(message) = answer else { panic!("{path}: {answer:?}") };
+        assert!(message.contains(reason), "{path}: {message}");
     }
     let port = ClosedPort::new();
-    let nobody = format!("http://{}/", port.address());
-    let online = check_urls_with(&client(), [nobody.clone()].into(), URL_TIMEOUT).await;
-    assert!(matches!(&online.answers[&nobody], UrlAnswer::Failed(_)), "{online:?}");
+    let closed_url = format!("http://{}/", port.address());
+    let online = check_urls_with(&client(), [closed_url.clone()].into(), URL_TIMEOUT).await;
+    assert!(matches!(&online.answers[&closed_url], UrlAnswer::Failed(_)), "{online:?}");
 }
 
 #[tokio::test]
 async fn an_unresponsive_server_times_out() {
-    let answers = asked(&["/silent"], Duration::from_millis(50)).await;
+    let answers = check_paths(&["/silent"], Duration::from_millis(50)).await;
     assert_eq!(answers, [UrlAnswer::Failed("no answer within 0.05 s".to_owned())]);
 }
 
 #[tokio::test]
-async fn the_newest_release_is_what_kubernetes_says() {
+async fn the_newest_release_is_fetched_from_the_release_url() {
     let mut tasks = JoinSet::new();
     let server = server(&mut tasks).await;
-    let ask = async |path: &str| {
+    let fetch = async |path: &str| {
         let timeout =
             if path == "/release/silent" { Duration::from_millis(50) } else { URL_TIMEOUT };
         fetch_newest_release_from(&client(), &format!("{server}{path}"), timeout).await
     };
-    assert_eq!(ask("/release/moved").await.unwrap(), "v1.38".parse().unwrap());
+    assert_eq!(fetch("/release/moved").await.unwrap(), "v1.38".parse().unwrap());
     for (path, expected) in [
         ("/release/page", "expected a release such as v1.37.4, got \"<html>\""),
         ("/release/large", "length limit exceeded"),
         ("/release/gone", "the server says 404 Not Found"),
         ("/release/silent", "no answer within 0.05 s"),
     ] {
-        let why = ask(path).await.unwrap_err().to_string();
-        assert!(why.starts_with(&server) && why.ends_with(expected), "{why}");
+        let error = fetch(path).await.unwrap_err().to_string();
+        assert!(error.starts_with(&server) && error.ends_with(expected), "{error}");
     }
 }

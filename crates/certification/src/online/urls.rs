@@ -1,5 +1,5 @@
-//! Checks the URLs of a PRODUCT.yaml as the CNCF's bot does: with a HEAD request, following redirects. Unlike the bot,
-//! it verifies certificates.
+//! Checks the URLs of a PRODUCT.yaml as the CNCF's verification bot does: with a HEAD request, following redirects.
+//! Unlike the bot, this module verifies TLS certificates.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -40,11 +40,11 @@ pub(super) async fn check_urls_with(
 /// The answer for one URL, after all redirects.
 async fn check_url(client: &Client, url: &str) -> Result<UrlAnswer, Error> {
     let response = send_following_redirects(client.head(escaped(url))).await?;
-    let (status, kind) = (response.status(), header_text(&response, header::CONTENT_TYPE));
+    let (status, content_type) = (response.status(), header_text(&response, header::CONTENT_TYPE));
     Ok(if status.is_client_error() || status.is_server_error() {
-        UrlAnswer::Refused { kind, why: format!("the server says {status}") }
+        UrlAnswer::Refused { kind: content_type, why: format!("the server says {status}") }
     } else {
-        UrlAnswer::ContentType(kind)
+        UrlAnswer::ContentType(content_type)
     })
 }
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 
 /// `multibeam bundle`
@@ -62,7 +62,7 @@ pub struct BundleArgs {
 
     /// The newest release of Kubernetes. It and the two before it qualify, regardless of the product file.
     #[arg(long, value_name = "vX.Y")]
-    pub latest: Option<Minor>,
+    pub latest: Option<MinorRelease>,
 
     /// Check the URLs of the product, and ask Kubernetes which release is the newest.
     #[arg(long)]

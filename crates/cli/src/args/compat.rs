@@ -6,7 +6,7 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, CommandFactory, Error, FromArgMatches, Id, Parser};
 
-use super::added::AddedFlags;
+use super::added_flags::AddedFlags;
 use super::{Cli, CommandLine};
 
 impl Parser for Cli {}

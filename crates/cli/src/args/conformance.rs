@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
-use multibeam_conformance::{Minor, Release};
+use multibeam_conformance::{MinorRelease, Release};
 
 use super::location::RunLocation;
 
@@ -30,7 +30,7 @@ pub struct VerifyArgs {
     /// The newest release of Kubernetes, which decides what still qualifies. Default: what --online finds, or
     /// else the newest known release.
     #[arg(long, value_name = "vX.Y")]
-    pub latest: Option<Minor>,
+    pub latest: Option<MinorRelease>,
 
     /// Take the required tests from this suite binary, if those of its release are not known.
     #[arg(long, value_name = "FILE", conflicts_with = "required")]
@@ -123,7 +123,7 @@ pub enum ConformanceCommand {
 pub struct ReleasesArgs {
     /// The newest release of Kubernetes. Default: the newest known release.
     #[arg(long, value_name = "vX.Y")]
-    pub latest: Option<Minor>,
+    pub latest: Option<MinorRelease>,
 
     /// Ask Kubernetes which release is the newest.
     #[arg(long, conflicts_with = "latest")]

@@ -1,10 +1,11 @@
-//! Arguments of `multibeam coverage`, which measures Kubernetes API coverage from audit logs.
+//! Arguments of `multibeam coverage`, which measures Kubernetes API coverage from audit logs. Most subcommands query a
+//! database of imported logs, and [`ScopeArgs`] selects the release and run that a query covers.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use clap::{Arg, ArgAction, Args, Subcommand, ValueEnum};
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 
 /// `multibeam coverage`
@@ -77,7 +78,7 @@ pub enum CoverageCommand {
 pub struct ScopeArgs {
     /// The release. Default: the newest one with a log.
     #[arg(long, value_name = "vX.Y")]
-    pub release: Option<Minor>,
+    pub release: Option<MinorRelease>,
     /// Only this run, or the logs that were added under this name.
     #[arg(long, value_name = "NAME")]
     pub run: Option<String>,
@@ -98,7 +99,7 @@ pub struct AddArgs {
     pub run: Option<String>,
     /// The release of the API server. Default: detected from the log.
     #[arg(long, value_name = "vX.Y")]
-    pub release: Option<Minor>,
+    pub release: Option<MinorRelease>,
     /// Add the operations in this OpenAPI description (`kubectl get --raw /openapi/v2`).
     /// Custom resources are counted separately.
     #[arg(long, value_name = "FILE")]
@@ -255,7 +256,7 @@ Exit status:
 pub struct GateArgs {
     /// The release. Default: the newest one with a log.
     #[arg(long, value_name = "vX.Y")]
-    pub release: Option<Minor>,
+    pub release: Option<MinorRelease>,
     /// Only this run, or the logs that were added under this name. Default: all logs of the release.
     #[arg(long, value_name = "NAME")]
     pub run: Option<String>,
@@ -287,7 +288,8 @@ pub enum GateFormat {
 
 /// `multibeam coverage html`
 #[derive(Args, Debug)]
-// Other commands take their output file after `-o`, so this one accepts and ignores that flag.
+// The output file is positional here, but other commands take it as `-o FILE`. A hidden `-o` switch, which does
+// nothing, makes that spelling work too.
 #[command(arg(Arg::new("o").short('o').long("output").action(ArgAction::SetTrue).hide(true)))]
 pub struct HtmlArgs {
     /// File to write.
@@ -295,7 +297,7 @@ pub struct HtmlArgs {
     pub output: PathBuf,
     /// The release. Default: the newest one with a log.
     #[arg(long, value_name = "vX.Y")]
-    pub release: Option<Minor>,
+    pub release: Option<MinorRelease>,
     /// Only this run, or the logs that were added under this name.
     #[arg(long, value_name = "NAME")]
     pub run: Option<String>,
@@ -309,7 +311,7 @@ pub struct WatchArgs {
     pub user_agent: String,
     /// The release. Default: the newest one with a log.
     #[arg(long, value_name = "vX.Y")]
-    pub release: Option<Minor>,
+    pub release: Option<MinorRelease>,
     /// The webhook.
     #[command(flatten)]
     pub webhook: WebhookArgs,

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::added::AddedFlags;
+use super::added_flags::AddedFlags;
 use super::history::parse_label;
 use super::location::RunLocation;
 

@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 use clap::builder::{StyledStr, Styles};
 use clap::{Arg, ArgAction};
 
-/// All commands in groups, with texts short enough for one screen.
+/// All commands, as `(heading, [(command names, description)])`. The descriptions are short, so that the list fits on
+/// one screen.
 const COMMAND_GROUPS: &[(&str, &[(&str, &str)])] = &[
     (
         "Run",
@@ -139,7 +140,7 @@ pub(super) fn place_run_flag(flag: Arg) -> Arg {
     if let Some(order) = COMMON_RUN_FLAGS.iter().position(|(id, _)| flag.get_id() == id) {
         let long_help = flag.get_long_help().or(flag.get_help()).cloned().unwrap_or_default();
         let flag = flag.help(COMMON_RUN_FLAGS[order].1).long_help(long_help);
-        // Global flags, such as --color, have a higher display order.
+        // These flags are listed before the global ones, such as --color, whose display order starts at 100.
         return flag.help_heading(None).display_order(order);
     }
     let position = OTHER_RUN_FLAGS.iter().find_map(|(heading, flags)| {

@@ -1,4 +1,5 @@
-//! Arguments of `multibeam images`, which lists or mirrors a suite's container images.
+//! Arguments of `multibeam images`, which lists or mirrors a suite's container images. Both subcommands select the
+//! suite with the flags in [`ImagesOf`].
 
 use std::path::PathBuf;
 

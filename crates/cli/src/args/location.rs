@@ -26,7 +26,7 @@ pub struct RunLocation {
 impl RunLocation {
     /// The results directory.
     #[must_use]
-    pub fn results(&self) -> &Path {
+    pub(crate) fn results_dir(&self) -> &Path {
         self.results.as_deref().unwrap_or(Path::new(DEFAULT_RESULTS_DIR))
     }
 }

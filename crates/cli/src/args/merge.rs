@@ -6,7 +6,7 @@ use clap::Args;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_runner::shards::{Shard, Sharding};
 
-use super::added::AddedFlags;
+use super::added_flags::AddedFlags;
 
 /// Which part of a run this job is.
 #[derive(Args, Clone, Debug, Default)]

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use multibeam_runfile::HumanDuration;
-use multibeam_runner::plugins::{PluginVariable, Plugins};
+use multibeam_runner::plugins::{PluginOptions, PluginVariable};
 
 /// The plugins of a run.
 #[derive(Args, Clone, Debug, Default)]
@@ -24,7 +24,7 @@ pub struct PluginArgs {
     pub plugin_timeout: Option<HumanDuration>,
 }
 
-impl From<&PluginArgs> for Plugins {
+impl From<&PluginArgs> for PluginOptions {
     fn from(args: &PluginArgs) -> Self {
         let PluginArgs { plugin: paths, plugin_env: env, plugin_timeout } = args.clone();
         Self { paths, env, timeout: plugin_timeout.map(|timeout| timeout.0), sidecar_image: None }

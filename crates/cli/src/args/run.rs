@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use multibeam_runner::shards::MAX_SHARDS;
 
-use super::added::AddedFlags;
+use super::added_flags::AddedFlags;
 use super::location::RunLocation;
 use super::merge::ShardArgs;
 use super::mode::ModeArg;
@@ -88,7 +88,8 @@ pub struct ListArgs {
        multibeam run --resume [RUN] [OPTIONS]
        multibeam run --rerun-failed <RUN> [OPTIONS]",
     args = AddedFlags::run_flags(),
-    // The help orders headings by their first flag. `mut_arg` moves the flags for services to the end.
+    // Clap sorts help sections by their first flag. `mut_arg` moves a flag to the end of the list, so these calls,
+    // which change nothing else, make "Services and TLS" the last section.
     mut_arg("endpoint", identity), mut_arg("ca", identity), mut_arg("cert", identity), mut_arg("key", identity), mut_arg("plaintext", identity),
     mut_arg("results", |results| results.help(
         "Directory for the results. Default: `results.dir` in the run file"

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use multibeam_ginkgo::argv::given::{duration, value_of};
+use multibeam_ginkgo::argv::given::{last_flag_value, parse_go_duration};
 use multibeam_runner::{ReportDir, Run, Selection};
 
 use super::clusters::ClusterArgs;
@@ -14,7 +14,7 @@ use super::clusters::ClusterArgs;
 /// together with a run file.
 pub(super) const CLUSTER_FLAG_COUNT: usize = 2;
 
-/// The flags that replace a run file.
+/// The clap ids of the flags that describe a run in place of a run file, and therefore conflict with `--file`.
 pub(super) const SELECTION_FLAGS: [&str; 16] = [
     "kubeconfig",
     "context",
@@ -119,7 +119,7 @@ pub struct ReportDirArgs {
 impl ReportDirArgs {
     /// The report directory and file prefix, if `--report-dir` was given.
     #[must_use]
-    pub fn wanted(&self) -> Option<ReportDir> {
+    pub(crate) fn to_report_dir(&self) -> Option<ReportDir> {
         let prefix = self.report_prefix.clone().unwrap_or_default();
         Some(ReportDir { path: self.report_dir.clone()?, prefix })
     }
@@ -131,7 +131,7 @@ fn parse_key_value(text: &str) -> Result<(String, String), &'static str> {
 }
 
 pub(super) fn parse_time_limit(text: &str) -> Result<Duration, &'static str> {
-    duration(text).ok_or("expected a duration such as 90m or 1h30m")
+    parse_go_duration(text).ok_or("expected a duration such as 90m or 1h30m")
 }
 
 /// An invalid value of `--processes`. Holds the allowed maximum.
@@ -187,19 +187,20 @@ impl SelectionArgs {
             && self.focus.is_empty()
             && self.skip.is_empty()
             && self.label_filter.is_none()
-            && value_of(&self.args, "kubeconfig").is_none_or(|path| path.is_empty())
+            && last_flag_value(&self.args, "kubeconfig").is_none_or(|path| path.is_empty())
             && self.processes.is_none()
     }
 }
 
 /// Removes each `--focus`, `--skip`, and `--label-filter` with an empty value. Scripts pass `--skip="$SKIP"`, and
-/// Ginkgo treats an empty value as no filter. This runs before parsing, so that such a flag conflicts with no other.
+/// Ginkgo treats an empty value as no filter. Call this before parsing, or clap reports that the empty filter conflicts
+/// with flags such as `--mode`.
 #[must_use]
 pub fn without_empty_filters(args: Vec<OsString>) -> Vec<OsString> {
     let mut kept = Vec::new();
     let mut args = args.into_iter().peekable();
     while let Some(arg) = args.next() {
-        let is_empty = match arg.to_str() {
+        let is_empty_filter = match arg.to_str() {
             Some("--") => {
                 kept.extend(std::iter::once(arg).chain(args));
                 break;
@@ -210,7 +211,7 @@ pub fn without_empty_filters(args: Vec<OsString>) -> Vec<OsString> {
             }
             _ => false,
         };
-        kept.extend((!is_empty).then_some(arg));
+        kept.extend((!is_empty_filter).then_some(arg));
     }
     kept
 }

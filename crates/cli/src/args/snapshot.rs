@@ -1,7 +1,7 @@
 //! Flags for the cluster snapshots (objects, logs, and node journals) that `run` and `doctor` can save.
 
 use clap::Args;
-use multibeam_runner::snapshot::Journals;
+use multibeam_runner::snapshot::JournalAccess;
 
 /// How a snapshot gets the journals of nodes.
 #[derive(Args, Clone, Debug, Default)]
@@ -12,7 +12,7 @@ pub struct JournalArgs {
     pub journal_pod: Option<Option<String>>,
 }
 
-impl From<&JournalArgs> for Journals {
+impl From<&JournalArgs> for JournalAccess {
     fn from(args: &JournalArgs) -> Self {
         args.journal_pod.clone().map_or(Self::KubeletOnly, Self::Pod)
     }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 
-use super::added::AddedFlags;
+use super::added_flags::AddedFlags;
 use super::location::TlsArgs;
 use super::selection::parse_processes;
 

@@ -28,7 +28,9 @@ pub(super) async fn run(args: AggregatorArgs) -> Result<Exit, CliError> {
         Some(AggregatorCommand::Restore { dir, from, node, alone, address }) => {
             match (from, alone) {
                 (Some(from), _) => directory::restore(&from, &dir, node),
-                (None, Some(group)) => directory::restore_alone(&dir, &group, address.as_deref()),
+                (None, Some(group)) => {
+                    directory::restore_as_sole_member(&dir, &group, address.as_deref())
+                }
                 (None, None) => unreachable!("clap requires one of them"),
             }
         }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use multibeam_results::summary::Summary;
 use multibeam_runner::page;
 use multibeam_runner::runs::access::{RunAccess, ensure_no_other_host_writes};
-use multibeam_runner::runs::conclusion::{conclude, of_service};
+use multibeam_runner::runs::conclusion::{fetch_conclusion, read_conclusion};
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::summarize::summarize_results;
@@ -13,15 +13,17 @@ use multibeam_runner::runs::summarize::summarize_results;
 use crate::args::{AttachArgs, ColorChoice};
 use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
-use crate::running::end;
-use crate::running::last_line::LastJsonLine;
+use crate::running::final_summary;
+use crate::running::last_json_line::LastJsonLine;
 use crate::running::watch::{print_status, watch_until_end};
 use crate::view::DisplayOptions;
 
-/// Follows a run until it ends, and exits according to its conclusion: the test verdict, adjusted for known failures.
+/// Follows a run until it ends, and prints its summary. The exit status reflects the run's conclusion: the test
+/// verdict, adjusted for known failures. With `--json`, the last line is held back until the conclusion can be added.
+///
 /// Ctrl-C closes the view, and the run continues.
 pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    let results_dir = args.location.results();
+    let results_dir = args.location.results_dir();
     let access =
         RunAccess::find(&(&args.location).into(), args.run.as_deref(), &stderr_notices()).await?;
     let display = DisplayOptions { json: args.json, plain: args.plain, color };
@@ -31,13 +33,13 @@ pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, Cl
     };
     let directory = match access {
         RunAccess::Service(client) => {
-            let conclusion = of_service(&client).await?;
+            let conclusion = fetch_conclusion(&client).await?;
             if !args.json {
-                let summary = Summary::live(Cow::Owned(final_status))
+                let summary = Summary::from_live_status(Cow::Owned(final_status))
                     .with_conclusion(Some(conclusion.clone()));
                 print_status(&summary, color)?;
             }
-            return last_json_line.finish(&conclusion);
+            return last_json_line.print_with_conclusion(&conclusion);
         }
         RunAccess::Starting(run)
         | RunAccess::Running(run, _)
@@ -45,7 +47,7 @@ pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, Cl
         | RunAccess::Idle(run) => run,
     };
     ensure_no_other_host_writes(&directory)?;
-    if !directory.summary().exists() {
+    if !directory.run_json_path().exists() {
         return Err(
             CliError::input("the run is not running").hint("`multibeam results` shows its results")
         );
@@ -55,7 +57,7 @@ pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, Cl
     if args.json {
         last_json_line.set_if_empty(&summary.status);
     } else {
-        end::print_summary(
+        final_summary::print_summary(
             &summary,
             &run_results,
             &page::read_report(&run_results),
@@ -63,5 +65,5 @@ pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, Cl
             display,
         )?;
     }
-    last_json_line.finish(&conclude(&run_results)?)
+    last_json_line.print_with_conclusion(&read_conclusion(&run_results)?)
 }

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write as _};
 
-use multibeam_certification::bundle::{Settings, SubmissionOutcome, bundle};
+use multibeam_certification::bundle::{Settings, SubmissionOutcome, create_submissions};
 use multibeam_conformance::report::{self, Format};
 use multibeam_conformance::{Verdict, VerificationReport};
 use serde::Serialize;
@@ -29,7 +29,8 @@ pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliErro
         suite: args.suite.clone(),
         required: args.required.clone(),
     };
-    let bundled = bundle(&settings, || load_product(args.product.as_deref()), &stderr_notices())?;
+    let bundled =
+        create_submissions(&settings, || load_product(args.product.as_deref()), &stderr_notices())?;
     let (written, refused): (Vec<&SubmissionOutcome>, Vec<&SubmissionOutcome>) =
         bundled.iter().partition(|bundled| bundled.directory.is_some());
     let verification_reports: Vec<VerificationReport> =
@@ -37,7 +38,7 @@ pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliErro
     print(|out| {
         if args.json {
             let document = BundleJson {
-                checked: report::document(&verification_reports),
+                verification: report::json_document(&verification_reports),
                 written: submission_paths(&written),
                 refused: submission_paths(&refused),
             };
@@ -62,13 +63,14 @@ pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliErro
 struct BundleJson<'a, T> {
     /// The verification reports, as `verify --json` prints them.
     #[serde(flatten)]
-    checked: T,
+    verification: T,
     /// Submissions that were written.
     written: Vec<&'a str>,
     /// Submissions that were not written because they are not verified.
     refused: Vec<&'a str>,
 }
 
+/// The path of each submission, taken from its verification report.
 fn submission_paths<'a>(bundled: &[&'a SubmissionOutcome]) -> Vec<&'a str> {
     bundled.iter().map(|bundled| bundled.checked.place.as_str()).collect()
 }

@@ -1,7 +1,7 @@
 //! `multibeam cancel`: cancels a run permanently.
 
 use multibeam_runner::runs::access::RunAccess;
-use multibeam_runner::runs::stop::{CancelOutcome, cancel};
+use multibeam_runner::runs::stop::{CancelOutcome, cancel_run};
 use multibeam_runner::services::served::user_name;
 
 use crate::args::CancelArgs;
@@ -14,7 +14,7 @@ pub(super) async fn run(args: CancelArgs) -> Result<Exit, CliError> {
     let access =
         RunAccess::find(&(&args.location).into(), args.run.as_deref(), &stderr_notices()).await?;
     let CancelOutcome { run, has_ended } =
-        cancel(access, &user_name(), args.force, &stderr_notices()).await?;
+        cancel_run(access, &user_name(), args.force, &stderr_notices()).await?;
     if has_ended {
         print_message(format_args!("run {run} has already ended"));
     } else {

@@ -1,10 +1,10 @@
 //! `multibeam check`: validates a run file or product file.
 
 use multibeam_bundle::{example_keys, is_product_file, parse};
-use multibeam_certification::bundle::note_example;
+use multibeam_certification::bundle::warn_about_example_values;
 use multibeam_runfile::{self as runfile, Diagnostics};
 use multibeam_runner::run_file::disk::PathChecks;
-use multibeam_runner::run_file::load::{Source, examine, load_source};
+use multibeam_runner::run_file::load::{SourceFile, load_source, validate_run_file};
 
 use crate::args::{CheckArgs, SchemaOf};
 use crate::error::{CliError, Exit};
@@ -26,12 +26,12 @@ pub(super) fn run(args: &CheckArgs) -> Result<Exit, CliError> {
         return Ok(Exit::SUCCESS);
     };
     let paths_to_check = if args.file_only { PathChecks::NOTHING } else { PathChecks::EVERYTHING };
-    let source = Source::read(file)?;
+    let source = SourceFile::read(file)?;
     if is_product_file(&source.bytes) {
         return check_product(&source, args.json);
     }
     if args.json {
-        let (run_file, diagnostics) = examine(source, None, paths_to_check);
+        let (run_file, diagnostics) = validate_run_file(source, None, paths_to_check);
         return print_json(&diagnostics, run_file.is_some());
     }
     let run_file = load_source(source, None, paths_to_check, &stderr_notices())?;
@@ -44,7 +44,7 @@ pub(super) fn run(args: &CheckArgs) -> Result<Exit, CliError> {
     Ok(Exit::SUCCESS)
 }
 
-fn check_product(source: &Source, json: bool) -> Result<Exit, CliError> {
+fn check_product(source: &SourceFile, json: bool) -> Result<Exit, CliError> {
     let parsed = parse(&source.name, &source.bytes);
     if json {
         return match &parsed {
@@ -52,7 +52,10 @@ fn check_product(source: &Source, json: bool) -> Result<Exit, CliError> {
             Err(errors) => print_json(errors, false),
         };
     }
-    note_example(&example_keys(&product::require_valid_product(parsed)?), &stderr_notices());
+    warn_about_example_values(
+        &example_keys(&product::require_valid_product(parsed)?),
+        &stderr_notices(),
+    );
     print_text(&format!("{}: valid\n", source.name))?;
     Ok(Exit::SUCCESS)
 }

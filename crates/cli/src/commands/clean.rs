@@ -4,11 +4,11 @@ use std::io::{self, BufRead as _, IsTerminal as _};
 use std::time::Duration;
 
 use futures::future::join_all;
-use multibeam_kubernetes::clean::{remove, survey};
-use multibeam_kubernetes::{Access, Cluster, ClusterError, Timeouts};
+use multibeam_kubernetes::clean::{remove, scan_for_leftovers};
+use multibeam_kubernetes::{Cluster, ClusterAccess, ClusterError, Timeouts};
 use multibeam_runner::run_file::clusters::connection_settings;
 use multibeam_runner::run_file::disk::PathChecks;
-use multibeam_runner::run_file::load::load;
+use multibeam_runner::run_file::load::load_run_file;
 use multibeam_runner::services::server::host_name;
 
 use crate::args::{CleanArgs, ColorChoice};
@@ -23,7 +23,7 @@ pub(super) async fn run(args: CleanArgs, color: ColorChoice) -> Result<Exit, Cli
     let run_file = args
         .file
         .as_deref()
-        .map(|file| load(file, None, paths_to_check, &stderr_notices()))
+        .map(|file| load_run_file(file, None, paths_to_check, &stderr_notices()))
         .transpose()?;
     let clusters = connection_settings(run_file.as_ref(), &(&args.clusters).into())?;
     let surveys =
@@ -45,7 +45,7 @@ pub(super) async fn run(args: CleanArgs, color: ColorChoice) -> Result<Exit, Cli
                     return;
                 }
                 let report = remove(cluster, &survey.leftovers, host, timeout, args.force).await;
-                cleanup.report = Some(report);
+                cleanup.removal = Some(report);
             }
         });
         join_all(removals).await;
@@ -65,19 +65,20 @@ pub(super) async fn run(args: CleanArgs, color: ColorChoice) -> Result<Exit, Cli
     })
 }
 
-/// Connects to a cluster, and lists the resources that runs left in it.
-async fn survey_cluster(access: Access, by_name: bool) -> (Option<Cluster>, ClusterCleanup) {
+/// Connects to a cluster, and lists the resources that runs left in it. With `by_name`, the list includes objects
+/// outside test namespaces that a client named `e2e.test` created.
+async fn survey_cluster(access: ClusterAccess, by_name: bool) -> (Option<Cluster>, ClusterCleanup) {
     let name = access.cluster.clone();
     let result = async {
         let cluster = Cluster::open(&access, Timeouts::default()).await?;
-        let survey = survey(&cluster, by_name).await?;
+        let survey = scan_for_leftovers(&cluster, by_name).await?;
         Ok::<_, ClusterError>((cluster, survey))
     };
     match result.await {
         Ok((cluster, survey)) => {
-            (Some(cluster), ClusterCleanup { name, survey: Ok(survey), report: None })
+            (Some(cluster), ClusterCleanup { name, survey: Ok(survey), removal: None })
         }
-        Err(error) => (None, ClusterCleanup { name, survey: Err(error), report: None }),
+        Err(error) => (None, ClusterCleanup { name, survey: Err(error), removal: None }),
     }
 }
 

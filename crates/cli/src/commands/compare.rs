@@ -6,10 +6,10 @@ use multibeam_runner::files::write_file;
 use multibeam_runner::runs::read::read_named_run;
 
 use crate::args::{ColorChoice, CompareArgs};
-use crate::error::{CliError, Exit, OrFail as _};
+use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::notices::stderr_notices;
 use crate::terminal::{Style, print_text, stdout_style};
-use crate::view::pieces::styled_line;
+use crate::view::styled_spans::styled_line;
 
 /// Shows how the results of targets differ.
 pub(super) fn run(args: &CompareArgs, color: ColorChoice) -> Result<Exit, CliError> {
@@ -23,7 +23,7 @@ pub(super) fn run(args: &CompareArgs, color: ColorChoice) -> Result<Exit, CliErr
     let runs = runs.collect::<Result<_, _>>()?;
     let label_keys = (!args.by.is_empty()).then_some(args.by.as_slice());
     let (comparison, gaps) =
-        compare_runs(runs, args.earlier.len(), label_keys).or_fail(Exit::INPUT)?;
+        compare_runs(runs, args.earlier.len(), label_keys).or_exit_status(Exit::INPUT)?;
     if let Some(path) = &args.html {
         write_file(path, show::html::page_with_gaps(&comparison, &gaps).as_bytes())?;
     }

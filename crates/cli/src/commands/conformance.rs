@@ -5,9 +5,9 @@ use std::io::Write as _;
 
 use multibeam_certification::lists::{load_list_by_name, load_list_from_file};
 use multibeam_certification::releases::resolve_latest_release;
-use multibeam_conformance::catalog::{Catalog, Origin, OutdatedLists, diff, stats};
-use multibeam_conformance::{qualifying_with, report};
-use multibeam_history::{Durations, Labels};
+use multibeam_conformance::catalog::{Catalog, CatalogOrigin, OutdatedLists, diff, stats};
+use multibeam_conformance::{certifiable_releases, report};
+use multibeam_history::{DurationEstimator, Labels};
 use multibeam_runner::clock::today;
 use multibeam_runner::history::load_history_blocking;
 use multibeam_runner::suites::required::required_test_lists;
@@ -15,7 +15,7 @@ use multibeam_runner::suites::required::required_test_lists;
 use crate::args::{
     ColorChoice, ConformanceArgs, ConformanceCommand, ListsArgs, ReleasesArgs, StatsArgs,
 };
-use crate::error::{CliError, Exit, OrFail as _};
+use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::notices::stderr_notices;
 use crate::terminal::{count, print, print_note, sanitize_line, warn};
 use crate::view::verdict::report_colors;
@@ -33,7 +33,7 @@ pub(super) fn run(args: &ConformanceArgs, color: ColorChoice) -> Result<Exit, Cl
 fn print_releases(args: &ReleasesArgs) -> Result<Exit, CliError> {
     let latest = resolve_latest_release(args.latest, args.online, &stderr_notices());
     let lists = required_test_lists();
-    let certifiable_releases = qualifying_with(latest.unwrap_or(lists.newest()));
+    let certifiable_releases = certifiable_releases(latest.unwrap_or(lists.newest_release()));
     let outdated = lists.outdated(today(), latest).filter(|_| latest.is_none());
     if !args.json {
         warn_if_outdated(outdated.as_ref());
@@ -52,10 +52,11 @@ fn print_releases(args: &ReleasesArgs) -> Result<Exit, CliError> {
     Ok(Exit::SUCCESS)
 }
 
-/// If any of `lists` is built into this binary, checks whether the known lists of required tests are outdated.
-fn check_outdated<'a>(lists: impl IntoIterator<Item = &'a Catalog>) -> Option<OutdatedLists> {
-    let mut origins = lists.into_iter().map(|list| &list.origin);
-    let has_built_in_list = origins.any(|origin| matches!(origin, Origin::BuiltIn(_)));
+/// Checks whether Multibeam's lists of required tests are outdated. Returns `None` if none of `catalogs` is built into
+/// this binary, since the warning would be irrelevant.
+fn check_outdated<'a>(catalogs: impl IntoIterator<Item = &'a Catalog>) -> Option<OutdatedLists> {
+    let mut origins = catalogs.into_iter().map(|catalog| &catalog.origin);
+    let has_built_in_list = origins.any(|origin| matches!(origin, CatalogOrigin::BuiltIn(_)));
     has_built_in_list.then(|| required_test_lists().outdated(today(), None)).flatten()
 }
 
@@ -72,8 +73,8 @@ fn print_list(args: &ListsArgs) -> Result<Exit, CliError> {
     let outdated = check_outdated([&catalog]);
     if !args.json {
         warn_if_outdated(outdated.as_ref());
-        let dropping_releases = catalog.tests().filter_map(|test| catalog.dropped_by(test));
-        if let Some(release) = dropping_releases.min() {
+        let releases_that_drop_tests = catalog.tests().filter_map(|test| catalog.dropped_by(test));
+        if let Some(release) = releases_that_drop_tests.min() {
             print_note(format_args!(
                 "some of these tests are not required from {release} on (hint: `multibeam conformance list {release}` leaves them out)"
             ));
@@ -101,7 +102,7 @@ fn print_diff(args: &ListsArgs, color: ColorChoice) -> Result<Exit, CliError> {
             report::diff_json(out, &old.origin, &new.origin, outdated.as_ref(), &diff)
         } else {
             report::diff_text(out, report_colors(color), &old.origin, &new.origin, &diff)?;
-            report::outdated_text(out, report_colors(color), outdated.as_ref())
+            report::write_outdated_warning(out, report_colors(color), outdated.as_ref())
         }
     })?;
     Ok(Exit::SUCCESS)
@@ -110,9 +111,10 @@ fn print_diff(args: &ListsArgs, color: ColorChoice) -> Result<Exit, CliError> {
 fn print_stats(args: &StatsArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let StatsArgs { lists: args, location } = args;
     let catalog = load_single_list(args)?;
-    let history = load_history_blocking(&location.into(), location.results(), &stderr_notices())?;
+    let history =
+        load_history_blocking(&location.into(), location.results_dir(), &stderr_notices())?;
     // Empty labels select the durations of all targets, since the list is not tied to a target.
-    let durations = Durations::of(&history, &Labels::new());
+    let durations = DurationEstimator::of(&history, &Labels::new());
     let stats = stats::stats(&catalog, |text| durations.expected_duration(text));
     let outdated = check_outdated([&catalog]);
     print(|out| {
@@ -120,7 +122,7 @@ fn print_stats(args: &StatsArgs, color: ColorChoice) -> Result<Exit, CliError> {
             report::stats_json(out, &catalog.origin, outdated.as_ref(), &stats)
         } else {
             report::stats_text(out, report_colors(color), &catalog.origin, &stats)?;
-            report::outdated_text(out, report_colors(color), outdated.as_ref())
+            report::write_outdated_warning(out, report_colors(color), outdated.as_ref())
         }
     })?;
     Ok(Exit::SUCCESS)
@@ -143,7 +145,7 @@ fn load_single_list(args: &ListsArgs) -> Result<Catalog, CliError> {
 fn load_lists(args: &ListsArgs) -> Result<Vec<Catalog>, CliError> {
     let lists = args.lists.iter().map(|name| load_list_by_name(name, &stderr_notices()));
     let list_from_file = args.from.iter().map(|path| load_list_from_file(path));
-    lists.chain(list_from_file).collect::<Result<_, _>>().or_fail(Exit::INPUT)
+    lists.chain(list_from_file).collect::<Result<_, _>>().or_exit_status(Exit::INPUT)
 }
 
 fn list_count_error(expected: usize, given: usize, example: &str) -> CliError {

@@ -4,7 +4,7 @@ use multibeam_runner::services::connect;
 use multibeam_runner::{Location, Tls};
 use multibeam_services::Addresses;
 use multibeam_services::coordinator::{Settings, serve};
-use multibeam_web::{Server, Source};
+use multibeam_web::{WebDataSource, WebServer};
 
 use crate::args::CoordinatorArgs;
 use crate::error::{CliError, Exit};
@@ -12,13 +12,14 @@ use crate::notices::stderr_notices;
 
 /// Runs a coordinator until it is asked to stop.
 pub(super) async fn run(args: CoordinatorArgs) -> Result<Exit, CliError> {
-    let security = connect::security(&(&args.tls).into())?;
-    // Bind the web UI first, so that a failure happens before this coordinator replaces another.
+    let security = connect::load_security(&(&args.tls).into())?;
+    // Bind the web UI's address first. If binding fails, this coordinator exits before it has replaced the active one.
     let web_server = match args.web {
-        Some(address) => Some(Server::open(address, &security, args.notes.clone()).await?),
+        Some(address) => Some(WebServer::open(address, &security, args.notes.clone()).await?),
         None => None,
     };
-    // The commands shown in the web UI omit certificates, because users have their own.
+    // The web UI suggests commands to copy. They omit this service's certificate flags, because users have their own
+    // certificates.
     let tls = Tls { plaintext: args.tls.plaintext, ..Tls::default() };
     let settings = Settings {
         addresses: Addresses { listen: args.listen, file: args.address_file, admin: args.admin },
@@ -30,7 +31,7 @@ pub(super) async fn run(args: CoordinatorArgs) -> Result<Exit, CliError> {
         if let Some(web_server) = web_server {
             let location = Location { results: None, endpoint: Some(vec![url]), tls };
             web_server.serve(
-                Source { location, coordinator: Some(service), notices: stderr_notices() },
+                WebDataSource { location, coordinator: Some(service), notices: stderr_notices() },
                 spawner,
             );
         }

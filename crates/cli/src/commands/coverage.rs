@@ -8,13 +8,13 @@ mod policy;
 mod sql;
 mod watch;
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use multibeam_coverage::answers::{
-    Coverage, Scope, UsageFilter, changes, new_operations, suggest_test, summary,
+    OperationCoverage, Scope, UsageFilter, changes, new_operations, suggest_test, summary,
 };
 use multibeam_coverage::page::page;
 use multibeam_coverage::{Store, StoreError};
-use multibeam_runner::coverage::store::STORE;
+use multibeam_runner::coverage::store::COVERAGE_DB_FILE;
 use multibeam_runner::files::write_file;
 use serde::Serialize;
 
@@ -29,7 +29,7 @@ use crate::view::coverage as view;
 
 /// Runs the subcommand.
 pub(super) fn run(args: &CoverageArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    let store_path = args.store.clone().unwrap_or_else(|| args.results.join(STORE));
+    let store_path = args.store.clone().unwrap_or_else(|| args.results.join(COVERAGE_DB_FILE));
     let style = stdout_style(color);
     let store = || Store::open(&store_path);
     print_text(&match &args.command {
@@ -53,7 +53,7 @@ pub(super) fn run(args: &CoverageArgs, color: ColorChoice) -> Result<Exit, CliEr
         CoverageCommand::New(args) => {
             let store = store()?;
             let scope = resolve_scope(args, &store)?;
-            store.check_earlier(scope.release)?;
+            store.ensure_new_operations_known(scope.release)?;
             let coverage = store.coverage(&scope)?;
             render_list(args, &new_operations(&coverage, scope.release), |new| {
                 view::new_operations_table(new, &scope, style)
@@ -69,15 +69,15 @@ pub(super) fn run(args: &CoverageArgs, color: ColorChoice) -> Result<Exit, CliEr
             if args.json { versioned_json_list(&runs)? } else { view::runs_table(&runs, style) }
         }
         CoverageCommand::Remove(args) => {
-            // Validate the name first, so that a typo changes nothing. Opening the store for writing may upgrade its
-            // format.
-            store()?.scope(None, Some(&args.run))?;
-            let names = Store::create(&store_path)?.remove(&args.run)?;
+            // Check the run's name with a read-only store first. Opening the store for writing may upgrade its format,
+            // which a mistyped name must not cause.
+            store()?.resolve_scope(None, Some(&args.run))?;
+            let names = Store::create(&store_path)?.remove_run(&args.run)?;
             format!("removed {}\n", names.join(", "))
         }
         CoverageCommand::Progress(args) => {
             let store = store()?;
-            note_if_outdated(store.scope(None, None)?.release, &store)?;
+            note_if_outdated(store.resolve_scope(None, None)?.release, &store)?;
             let progress = store.progress()?;
             if args.json {
                 versioned_json_list(&progress)?
@@ -91,7 +91,7 @@ pub(super) fn run(args: &CoverageArgs, color: ColorChoice) -> Result<Exit, CliEr
 
 /// The release and run that the flags select. Prints a note if their data is missing or outdated.
 fn resolve_scope(args: &ScopeArgs, store: &Store) -> Result<Scope, StoreError> {
-    note_missing_data(store.scope(args.release, args.run.as_deref())?, store)
+    note_missing_data(store.resolve_scope(args.release, args.run.as_deref())?, store)
 }
 
 fn render_summary(args: &SummaryArgs, store: &Store, style: Style) -> Result<String, CliError> {
@@ -106,31 +106,33 @@ fn render_summary(args: &SummaryArgs, store: &Store, style: Style) -> Result<Str
         _ if args.scope.json => versioned_json(&summary)?,
         Some(Grouping::Group) => view::breakdown_table(&summary.categories, style),
         Some(Grouping::Kind) => view::breakdown_table(&summary.kinds, style),
-        _ => view::summary(&summary, style),
+        _ => view::summary_table(&summary, style),
     })
 }
 
 fn render_untested(args: &UntestedArgs, store: &Store, style: Style) -> Result<String, CliError> {
     let coverage = store.coverage(&resolve_scope(&args.scope, store)?)?;
-    let is_untested = |entry: &&Coverage| {
-        if args.all { !entry.tested } else { entry.is_eligible() && !entry.conformance }
+    let is_untested = |entry: &&OperationCoverage| {
+        if args.all { !entry.tested } else { entry.needs_conformance_test() && !entry.conformance }
     };
-    let untested: Vec<&Coverage> = coverage.iter().filter(is_untested).collect();
+    let untested: Vec<&OperationCoverage> = coverage.iter().filter(is_untested).collect();
     if !args.scope.json {
         return Ok(view::untested_table(&untested, style));
     }
     #[derive(Serialize)]
     struct UntestedOperation<'a> {
         #[serde(flatten)]
-        coverage: &'a Coverage,
-        todo: String,
+        coverage: &'a OperationCoverage,
+        #[serde(rename = "todo")]
+        suggested_test: String,
     }
-    let with_todo = untested
+    let with_suggestions = untested
         .iter()
-        .map(|coverage| UntestedOperation { coverage, todo: suggest_test(coverage) });
-    versioned_json_list(&Vec::from_iter(with_todo))
+        .map(|coverage| UntestedOperation { coverage, suggested_test: suggest_test(coverage) });
+    versioned_json_list(&Vec::from_iter(with_suggestions))
 }
 
+/// Renders which tests use which API operations, limited by `filter`.
 fn render_usage(
     args: &ScopeArgs,
     filter: UsageFilter<'_>,
@@ -158,11 +160,11 @@ fn render_list<T: Serialize>(
 
 /// Resolves the name of a run or a release. If both match, the run wins.
 fn scope_by_name(store: &Store, name: &str) -> Result<Scope, StoreError> {
-    match Minor::parse(name) {
-        Some(release) if !store.runs()?.iter().any(|run| run == name) => {
-            note_missing_data(store.scope(Some(release), None)?, store)
+    match MinorRelease::parse(name) {
+        Some(release) if !store.run_names()?.iter().any(|run| run == name) => {
+            note_missing_data(store.resolve_scope(Some(release), None)?, store)
         }
-        _ => note_missing_data(store.scope(None, Some(name))?, store),
+        _ => note_missing_data(store.resolve_scope(None, Some(name))?, store),
     }
 }
 
@@ -174,7 +176,7 @@ fn render_diff(args: &DiffArgs, store: &Store, style: Style) -> Result<String, C
 }
 
 fn write_html_report(args: &HtmlArgs, store: &Store) -> Result<Exit, CliError> {
-    let scope = store.scope(args.release, args.run.as_deref())?;
+    let scope = store.resolve_scope(args.release, args.run.as_deref())?;
     note_if_outdated(scope.release, store)?;
     let coverage = store.coverage(&scope)?;
     let page = page(&summary(scope, &coverage), &coverage, &store.progress()?);

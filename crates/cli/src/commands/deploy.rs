@@ -1,8 +1,8 @@
 //! `multibeam deploy`: generates Kubernetes manifests and certificates for the services.
 
 use multibeam_deploy::{DeployOptions, GeneratedSite};
-use multibeam_text::list;
-use multibeam_text::shell::with_value;
+use multibeam_text::join_with_and;
+use multibeam_text::shell::flag_with_value;
 
 use crate::args::deploy::DeployArgs;
 use crate::error::{CliError, Exit};
@@ -12,13 +12,14 @@ use crate::terminal::print_text;
 /// Writes the manifests and certificates to the output directory, and prints the commands to run next.
 pub(super) async fn run(args: DeployArgs) -> Result<Exit, CliError> {
     let DeployArgs { file, clusters, image, schedule, to } = args;
-    let options = DeployOptions { file, clusters: (&clusters).into(), image, schedule, to };
-    let GeneratedSite { clusters, run_file, deletions, expiry } =
-        multibeam_deploy::write(&options, &stderr_notices()).await?;
-    let output_dir = options.to.to_string_lossy();
-    let endpoint = with_value("--endpoint", &output_dir);
+    let options =
+        DeployOptions { file, clusters: (&clusters).into(), image, schedule, output_dir: to };
+    let GeneratedSite { clusters, run_file, delete_commands, expiry } =
+        multibeam_deploy::write_site(&options, &stderr_notices()).await?;
+    let output_dir = options.output_dir.to_string_lossy();
+    let endpoint = flag_with_value("--endpoint", &output_dir);
     let mut text =
-        format!("{output_dir} has the services, with workers for {}.\n", list(&clusters));
+        format!("{output_dir} has the services, with workers for {}.\n", join_with_and(&clusters));
     text += &format!(
         "Its certificates expire on {}. To renew them, deploy and apply again before then.\n",
         expiry.strftime("%F")
@@ -28,9 +29,9 @@ pub(super) async fn run(args: DeployArgs) -> Result<Exit, CliError> {
             text += &format!("\n{heading}:\n  {}\n", commands.join("\n  "));
         }
     };
-    add_step("Delete obsolete resources", &deletions);
-    add_step("Start or update the services", &[with_value("kubectl apply -k", &output_dir)]);
-    let run_command = with_value("multibeam run -f", &run_file.to_string_lossy());
+    add_step("Delete obsolete resources", &delete_commands);
+    add_step("Start or update the services", &[flag_with_value("kubectl apply -k", &output_dir)]);
+    let run_command = flag_with_value("multibeam run -f", &run_file.to_string_lossy());
     add_step("Submit a run", &[format!("{run_command} {endpoint}")]);
     if options.schedule.is_some() {
         add_step("Show the test history", &[format!("multibeam grid {endpoint}")]);

@@ -2,27 +2,27 @@
 
 use multibeam_kubernetes::Diagnosis;
 use multibeam_rt::drain::Signals;
-use multibeam_runner::doctor::{Examination, Pods};
+use multibeam_runner::doctor::{ClusterDiagnoses, PodCheckOptions};
 use multibeam_runner::run_file::clusters::connection_settings;
 use multibeam_runner::run_file::disk::PathChecks;
-use multibeam_runner::run_file::load::load;
+use multibeam_runner::run_file::load::load_run_file;
 use multibeam_runner::snapshot;
 use multibeam_runner::suites::pulls;
 use tokio::sync::watch;
 
 use crate::args::{ColorChoice, DoctorArgs};
-use crate::error::{CliError, Exit, OrFail as _};
+use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::notices::stderr_notices;
 use crate::terminal::{print, print_message, print_note, stdout_style, terminal_width};
 use crate::view::doctor::{write_findings_json, write_findings_text};
 
-/// Runs the checks and prints their findings.
+/// Diagnoses each cluster, runs the optional steps (checks with pods, and a snapshot), and prints the findings.
 pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let paths_to_check = PathChecks { kubeconfigs: true, ..PathChecks::NOTHING };
     let run_file = args
         .file
         .as_deref()
-        .map(|file| load(file, None, paths_to_check, &stderr_notices()))
+        .map(|file| load_run_file(file, None, paths_to_check, &stderr_notices()))
         .transpose()?;
     let clusters = connection_settings(run_file.as_ref(), &(&args.clusters).into())?;
     let images =
@@ -30,17 +30,20 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
             .await?;
     let (is_multi_cluster, release) =
         (clusters.len() > 1, args.release.map(|minor| minor.to_string()));
-    let mut examination = Examination::diagnose(clusters, run_file, release).await;
+    let mut cluster_checks = ClusterDiagnoses::diagnose(clusters, run_file, release).await;
     let completed = async {
-        let pods = Pods { pull: args.pull, probe: args.probe, images, registry: args.registry };
-        if (pods.pull || pods.probe) && !run_pod_checks(&mut examination, pods).await? {
+        let pod_checks =
+            PodCheckOptions { pull: args.pull, probe: args.probe, images, registry: args.registry };
+        if (pod_checks.pull || pod_checks.probe)
+            && !run_pod_checks(&mut cluster_checks, pod_checks).await?
+        {
             return Ok(false);
         }
         let Some(directory) = &args.snapshot else { return Ok(true) };
-        let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
+        let mut signals = Signals::new().or_exit_status(Exit::ENVIRONMENT)?;
         let stop = async move { _ = signals.recv().await };
-        let (clusters, journals) = (examination.reached(), (&args.journals).into());
-        Ok(snapshot::take(
+        let (clusters, journals) = (cluster_checks.reachable_clusters(), (&args.journals).into());
+        Ok(snapshot::take_snapshots(
             &clusters,
             is_multi_cluster,
             directory,
@@ -51,7 +54,7 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
         .await?)
     };
     let completed: Result<bool, CliError> = completed.await;
-    let reports = examination.finish();
+    let reports = cluster_checks.into_reports();
     print(|out| {
         if args.json {
             write_findings_json(out, &reports)
@@ -77,13 +80,17 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
     })
 }
 
-/// Tests the clusters with pods. Returns false if Ctrl-C interrupted the checks; the pods are removed then too.
-async fn run_pod_checks(examination: &mut Examination, pod_checks: Pods) -> Result<bool, CliError> {
+/// Tests the clusters with pods, and removes the pods afterwards. Returns false if Ctrl-C interrupted the checks. A
+/// second Ctrl-C skips the removal, and returns an error.
+async fn run_pod_checks(
+    cluster_checks: &mut ClusterDiagnoses,
+    pod_checks: PodCheckOptions,
+) -> Result<bool, CliError> {
     let notices = stderr_notices();
-    let plan = examination.plan(pod_checks, &notices).await?;
-    let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
+    let plan = cluster_checks.plan_pod_checks(pod_checks, &notices).await?;
+    let mut signals = Signals::new().or_exit_status(Exit::ENVIRONMENT)?;
     let (stop, stopped) = watch::channel(false);
-    let checks = examination.run_pod_checks(&plan, stopped, &notices);
+    let checks = cluster_checks.run_pod_checks(&plan, stopped, &notices);
     tokio::pin!(checks);
     loop {
         tokio::select! {

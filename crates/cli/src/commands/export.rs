@@ -1,9 +1,9 @@
 //! `multibeam export`: converts results to the formats of Sonobuoy or TestGrid.
 
 use multibeam_results::TargetJson;
-use multibeam_results::export::Subject;
+use multibeam_results::export::ExportMetadata;
 use multibeam_results::plugins::PLUGINS;
-use multibeam_runner::runs::export::{sonobuoy_archive, testgrid_build};
+use multibeam_runner::runs::export::{sonobuoy_archive, write_testgrid_build};
 use multibeam_runner::runs::read::RunResults;
 
 use crate::args::{ExportArgs, ExportFormat};
@@ -11,7 +11,8 @@ use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
 use crate::terminal::{print_note, print_text};
 
-/// Exports targets, and prints where the files are.
+/// Exports each selected target, and prints where the files are. A target whose suite was never prepared is skipped,
+/// unless it has plugin results and the format is Sonobuoy's.
 pub(super) fn run(args: &ExportArgs) -> Result<Exit, CliError> {
     let results = RunResults::open(&args.results, args.run.as_deref())?;
     let targets = select_targets(&results, args.target.as_deref())?;
@@ -24,22 +25,22 @@ pub(super) fn run(args: &ExportArgs) -> Result<Exit, CliError> {
     let mut written_paths = String::new();
     for target in targets {
         let has_plugins = results.directory.join(&target.dir).join(PLUGINS).is_dir();
-        let exported_target = match args.format {
+        let metadata = match args.format {
             ExportFormat::Sonobuoy if has_plugins => {
-                Some(Subject::of_any(&results.summary, target))
+                Some(ExportMetadata::of_any(&results.summary, target))
             }
-            _ => Subject::of(&results.summary, target),
+            _ => ExportMetadata::of(&results.summary, target),
         };
-        match exported_target {
-            Some(exported_target) => {
+        match metadata {
+            Some(metadata) => {
                 let path = match args.format {
                     ExportFormat::Sonobuoy => {
-                        sonobuoy_archive(&results, target, &exported_target, &output_dir)?
+                        sonobuoy_archive(&results, target, &metadata, &output_dir)?
                     }
-                    ExportFormat::Testgrid => testgrid_build(
+                    ExportFormat::Testgrid => write_testgrid_build(
                         &results,
                         target,
-                        &exported_target,
+                        &metadata,
                         &output_dir,
                         &stderr_notices(),
                     )?,

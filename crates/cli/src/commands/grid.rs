@@ -1,9 +1,11 @@
-//! `multibeam grid`: shows the test history as a grid of tests and runs. The gate decides from that history whether a
-//! CI job passes. The notes are the user's list of known failures.
+//! `multibeam grid`: shows the test history as a grid of tests and runs. With `--gate`, it also decides from that
+//! history whether a CI job passes. `--notes` names the user's file of known failures.
 
 use std::io::Write as _;
 
-use multibeam_grid::{Column, GateReport, Grid, GridQuery, Results, Rules, Verdict, show};
+use multibeam_grid::{
+    Column, GateReport, Grid, GridQuery, Results, TrendThresholds, Verdict, show,
+};
 use multibeam_runner::blocking::block_on;
 use multibeam_runner::files::write_file;
 use multibeam_runner::runs::past;
@@ -12,40 +14,41 @@ use multibeam_runner::services::served::RunClient;
 use multibeam_runner::suites::cache;
 
 use crate::args::{ColorChoice, GridArgs};
-use crate::error::{CliError, Exit, OrFail as _};
+use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::notices::stderr_notices;
 use crate::terminal::{now, print, print_text, print_verbatim, stdout_style, terminal_width};
 use crate::view::grid as view;
-use crate::view::job::append_job_summary;
+use crate::view::job_summary::append_job_summary;
 
 /// Shows the test history and recent changes. With `--gate`, the exit status reports regressions and inconclusive
 /// results.
 pub(super) fn run(args: &GridArgs, is_strict: bool, color: ColorChoice) -> Result<Exit, CliError> {
-    let notes = past::notes(args.notes.as_deref())?;
+    let known_failures = past::read_known_failures(args.notes.as_deref())?;
     let results = read_results(args)?;
     if let Some(path) = &args.notes {
-        past::warn_of_unused(path, &notes, &results, &stderr_notices());
+        past::warn_about_unused_notes(path, &known_failures, &results, &stderr_notices());
     }
-    let notes = if args.notes.is_some() { notes } else { results.recorded_notes() };
+    let known_failures =
+        if args.notes.is_some() { known_failures } else { results.recorded_known_failures() };
     let filter = GridQuery {
         targets: args.target.clone(),
         labels: args.label.iter().cloned().collect(),
         text: args.spec.clone(),
         by: args.by.clone(),
     };
-    let rules = Rules {
+    let thresholds = TrendThresholds {
         failures: args.failures,
         passes: args.passes,
         recent: args.recent,
         stale_hours: args.stale_after,
     };
-    let grid = Grid::new(&results, &filter, &notes, rules, now().0);
-    past::check(&grid, &results, &filter)?;
-    let gate_report = GateReport::new(&grid, &results, &filter, &notes);
+    let grid = Grid::new(&results, &filter, &known_failures, thresholds, now().0);
+    past::ensure_filter_matches(&grid, &results, &filter)?;
+    let gate_report = GateReport::new(&grid, &results, &filter, &known_failures);
     let gate_report = if is_strict { gate_report.into_strict() } else { gate_report };
     if let Some(path) = &args.html {
-        let reports = past::Pages::of(&results, args.location.results(), path);
-        let link = |column: &Column, test: Option<&str>| reports.link(column, test);
+        let report_links = past::ReportLinks::of(&results, args.location.results_dir(), path);
+        let link = |column: &Column, test: Option<&str>| report_links.link(column, test);
         write_file(path, gate_report.render_html(&grid, &link).as_bytes())?;
     }
     if let Some(path) = &args.junit {
@@ -85,17 +88,26 @@ pub(super) fn run(args: &GridArgs, is_strict: bool, color: ColorChoice) -> Resul
 fn read_results(args: &GridArgs) -> Result<Results, CliError> {
     let (location, cache) = (&args.location, cache::directory(&stderr_notices()));
     if !args.paths.is_empty() {
-        return Ok(past::read(&args.paths, &cache, &stderr_notices())?);
+        return Ok(past::read_test_history(&args.paths, &cache, &stderr_notices())?);
     }
     let Some(urls) = &location.endpoint else {
-        return Ok(past::read(&[location.results().to_owned()], &cache, &stderr_notices())?);
+        return Ok(past::read_test_history(
+            &[location.results_dir().to_owned()],
+            &cache,
+            &stderr_notices(),
+        )?);
     };
-    let reading = async {
+    let fetch_history = async {
         let channel =
             connect::coordinators(urls, &(&location.tls).into(), &stderr_notices()).await?;
-        past::read_served(&RunClient::over(channel, String::new()), &cache, &stderr_notices()).await
+        past::fetch_test_history(
+            &RunClient::from_endpoints(channel, String::new()),
+            &cache,
+            &stderr_notices(),
+        )
+        .await
     };
-    let results = block_on(reading).or_fail(Exit::ENVIRONMENT)??;
+    let results = block_on(fetch_history).or_exit_status(Exit::ENVIRONMENT)??;
     if results.is_empty() {
         return Err(CliError::input("this coordinator has no run"));
     }

@@ -5,20 +5,20 @@ use std::path::Path;
 
 use multibeam_images::internal::mirror_release;
 use multibeam_images::{
-    ImageError, MirrorEvent, MirrorOutcome, MirrorTarget, Mirroring, PlannedCopy, images_in,
-    mirror, mirror_as, plan,
+    ImageError, MirrorEvent, MirrorOutcome, MirrorRequest, MirrorTarget, PlannedCopy, images_in,
+    mirror, mirror_planned, plan_copies,
 };
 use multibeam_runner::suites::cache;
-use multibeam_runner::suites::conformance::is_of_conformance;
+use multibeam_runner::suites::conformance::is_conformance_image;
 use multibeam_runner::suites::images::{SuiteImageList, SuiteWithOrigin, list_suite_images};
 use multibeam_runner::suites::repo_list::Registries;
 use serde_json::{Value, json};
 
 use crate::args::{ImagesArgs, ImagesCommand, ImagesListArgs, ImagesMirrorArgs, ImagesOf};
-use crate::error::{CliError, Exit, with_causes};
+use crate::error::{CliError, Exit, format_error_chain};
 use crate::notices::stderr_notices;
 use crate::terminal::{
-    ProgressMeter, count, print, print_message, print_note, sanitize_line, size,
+    ProgressMeter, count, format_byte_size, print, print_message, print_note, sanitize_line,
 };
 
 /// Version of the `--json` formats. New keys do not change it.
@@ -28,10 +28,11 @@ const JSON_FORMAT_VERSION: u32 = 1;
 pub(super) async fn run(args: ImagesArgs) -> Result<Exit, CliError> {
     match args.command {
         ImagesCommand::List(args) => list(&args).await,
-        ImagesCommand::Mirror(args) => copy(&args).await,
+        ImagesCommand::Mirror(args) => mirror_images(&args).await,
     }
 }
 
+/// Prints the images of the suite that `--suite` or `--release` selects.
 async fn list(args: &ImagesListArgs) -> Result<Exit, CliError> {
     let ImagesOf { suite, release, registry, .. } = &args.of;
     let binary = match (suite, release) {
@@ -63,11 +64,11 @@ async fn list(args: &ImagesListArgs) -> Result<Exit, CliError> {
 /// The images that a suite needs, filtered by `--conformance`.
 async fn selected_images(suite: &Path, args: &ImagesOf) -> Result<SuiteImageList, CliError> {
     let mut image_list = list_suite_images(suite).await?;
-    image_list.images.retain(|image| !args.conformance || is_of_conformance(image));
+    image_list.images.retain(|image| !args.conformance || is_conformance_image(image));
     Ok(image_list)
 }
 
-/// Prints which images are skipped.
+/// Tells the user which images are left out because the suite expects them to be missing or private.
 fn note_skipped(skipped: &[String]) {
     if !skipped.is_empty() {
         let names: Vec<_> = skipped.iter().map(|image| sanitize_line(image)).collect();
@@ -78,7 +79,8 @@ fn note_skipped(skipped: &[String]) {
     }
 }
 
-/// The suite that `--suite` or `--release` names, if any.
+/// The suite that `--suite` or `--release` names, if any. `from` is the directory or archive of images given with
+/// `--from`.
 async fn resolve_suite(
     args: &ImagesOf,
     from: Option<&Path>,
@@ -100,7 +102,9 @@ enum CopyDestination {
     UserRegistries(Registries),
 }
 
-async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
+/// Runs `multibeam images mirror`. It copies the images named on the command line, or else the suite's images, or else
+/// all images in `--from`.
+async fn mirror_images(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
     let destination = match args.to.as_str() {
         "" => CopyDestination::UserRegistries(Registries::of_environment()?),
         destination => CopyDestination::Mirror(MirrorTarget::parse(destination)?),
@@ -124,10 +128,10 @@ async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
         ));
     };
     let copies = match &destination {
-        CopyDestination::Mirror(destination) => plan(&images, destination)?,
+        CopyDestination::Mirror(destination) => plan_copies(&images, destination)?,
         CopyDestination::UserRegistries(registries) => {
             let binary = suite.as_ref().map(|suite| suite.binary.as_path());
-            registries.plan(&images, binary, &stderr_notices()).await?
+            registries.plan_copies(&images, binary, &stderr_notices()).await?
         }
     };
     if args.dry_run {
@@ -137,7 +141,7 @@ async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
     let (outcomes, destination_name) = match &destination {
         CopyDestination::Mirror(destination) => {
             let request =
-                Mirroring { images: &images, from, to: destination, platforms, cache: &cache };
+                MirrorRequest { images: &images, from, to: destination, platforms, cache: &cache };
             let on_event = |event: MirrorEvent<'_>| show_progress(&meter, &event);
             let outcomes = match suite.and_then(|suite| suite.origin) {
                 Some((source, tag)) => mirror_release(&request, &source, &tag, on_event).await,
@@ -146,8 +150,9 @@ async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
             (outcomes?, args.to.as_str())
         }
         CopyDestination::UserRegistries(_) => {
-            let outcomes =
-                mirror_as(&copies, from, platforms, &cache, |event| show_progress(&meter, &event));
+            let outcomes = mirror_planned(&copies, from, platforms, &cache, |event| {
+                show_progress(&meter, &event)
+            });
             (outcomes.await?, "your registries")
         }
     };
@@ -190,17 +195,26 @@ fn show_progress(meter: &ProgressMeter, event: &MirrorEvent<'_>) {
     match event {
         MirrorEvent::Begun { image } => meter.show(|| sanitize_line(image)),
         MirrorEvent::Copying { image, done, total } => {
-            meter.show(|| format!("{}: {} of {}", sanitize_line(image), size(*done), size(*total)));
+            meter.show(|| {
+                format!(
+                    "{}: {} of {}",
+                    sanitize_line(image),
+                    format_byte_size(*done),
+                    format_byte_size(*total)
+                )
+            });
         }
         MirrorEvent::Ended { mirrored } => {
             meter.clear();
             let image = sanitize_line(&mirrored.image);
             match &mirrored.result {
                 Ok(0) => print_message(format_args!("{image}: there already")),
-                Ok(sent) => print_message(format_args!("{image}: copied, {}", size(*sent))),
+                Ok(sent) => {
+                    print_message(format_args!("{image}: copied, {}", format_byte_size(*sent)))
+                }
                 Err(error) => print_message(format_args!(
                     "{image}: failed: {}",
-                    sanitize_line(&with_causes(error))
+                    sanitize_line(&format_error_chain(error))
                 )),
             }
         }
@@ -211,7 +225,7 @@ fn image_json(outcome: &MirrorOutcome) -> Value {
     let (status, sent, error) = match &outcome.result {
         Ok(0) => ("there", 0, None),
         Ok(sent) => ("copied", *sent, None),
-        Err(error) => ("failed", 0, Some(with_causes(error))),
+        Err(error) => ("failed", 0, Some(format_error_chain(error))),
     };
     json!({"image": outcome.image, "to": outcome.to, "status": status, "sentBytes": sent, "error": error})
 }

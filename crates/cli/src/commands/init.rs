@@ -9,12 +9,12 @@ use crate::terminal::print_text;
 /// Writes a commented example to standard output.
 pub(super) fn run(args: &InitArgs) -> Result<Exit, CliError> {
     print_text(match args.example {
-        Example::Full => runfile::template(runfile::Example::Full),
-        Example::Minimal => runfile::template(runfile::Example::Minimal),
-        Example::Matrix => runfile::template(runfile::Example::Matrix),
-        Example::Certification => runfile::template(runfile::Example::Certification),
+        Example::Full => runfile::example_text(runfile::Example::Full),
+        Example::Minimal => runfile::example_text(runfile::Example::Minimal),
+        Example::Matrix => runfile::example_text(runfile::Example::Matrix),
+        Example::Certification => runfile::example_text(runfile::Example::Certification),
         Example::Product => multibeam_bundle::EXAMPLE,
-        Example::Pods => multibeam_kubernetes::pods::PREPARED,
+        Example::Pods => multibeam_kubernetes::pods::ADMIN_SETUP_MANIFESTS,
     })?;
     Ok(Exit::SUCCESS)
 }

@@ -2,22 +2,23 @@
 
 use multibeam_model::run::RunSpec;
 use multibeam_runner::blocking::block_on;
-use multibeam_runner::run_file::cell::no_such_target_error;
 use multibeam_runner::run_file::disk::PathChecks;
-use multibeam_runner::run_file::origin::Origin;
-use multibeam_runner::suites::discovery::{SEED, discover_all, group_targets_by_suite};
-use multibeam_runner::suites::releases::fetch;
+use multibeam_runner::run_file::origin::RunOrigin;
+use multibeam_runner::run_file::single_target::no_such_target_error;
+use multibeam_runner::suites::discovery::{FIXED_SEED, discover_all, group_targets_by_suite};
+use multibeam_runner::suites::releases::fetch_release_suites;
 
 use crate::args::{ColorChoice, ListArgs};
 use crate::default_results::with_run_file_hint;
-use crate::error::{CliError, Exit, OrFail as _};
+use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::notices::stderr_notices;
 use crate::terminal::{print, stdout_style};
 use crate::view::catalog::{ListedSuite, json, text};
 
 /// Lists the specs that a run file selects.
 pub(super) fn run(args: &ListArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    // The suites of other targets may be missing on this host.
+    // With `--target`, skip the check that all suites exist, because this host may lack the suites of the other
+    // targets.
     let paths_to_check =
         if args.target.is_some() { PathChecks::NOTHING } else { PathChecks::SUITES };
     let mode = args.mode.map(Into::into);
@@ -32,24 +33,24 @@ pub(super) fn run(args: &ListArgs, color: ColorChoice) -> Result<Exit, CliError>
             builder.notices(stderr_notices()).preview_specs(paths_to_check).await?;
         let targets = select_targets(&run_file.run, args.target.as_deref())?;
         run_file.releases.retain(|release| targets.contains(&release.target));
-        fetch(&mut run_file, &stderr_notices()).await?;
+        fetch_release_suites(&mut run_file, &stderr_notices()).await?;
         Ok::<_, CliError>((run_file, shards, targets))
     };
     let (run_file, shards, targets) =
-        block_on(loading).or_fail(Exit::ENVIRONMENT)?.map_err(|error| {
+        block_on(loading).or_exit_status(Exit::ENVIRONMENT)?.map_err(|error| {
             with_run_file_hint(error, "list", args.file.is_none() && args.selection.is_empty())
         })?;
     let run = &run_file.run;
-    let seed = args.seed.or(run.seed).unwrap_or(SEED);
+    let seed = args.seed.or(run.seed).unwrap_or(FIXED_SEED);
     let suites = group_targets_by_suite(run, &targets);
     let notices = stderr_notices();
-    let discovered = discover_all(run, &suites, seed, Origin::RunFile(&run_file), &notices);
-    let discovered = block_on(discovered).or_fail(Exit::ENVIRONMENT)??;
+    let discovered = discover_all(run, &suites, seed, RunOrigin::RunFile(&run_file), &notices);
+    let discovered = block_on(discovered).or_exit_status(Exit::ENVIRONMENT)??;
     let suites = suites.into_iter().zip(discovered);
     let suites = suites.map(|((suite, targets), discovered)| ListedSuite {
         suite,
         targets: targets.into_iter().map(|index| &run.targets[index]).collect(),
-        catalog: shards.narrow(discovered.catalog),
+        catalog: shards.restrict_to_shard(discovered.catalog),
     });
     let suites: Vec<ListedSuite<'_>> = suites.collect();
     print(|out| {
@@ -66,7 +67,7 @@ pub(super) fn run(args: &ListArgs, color: ColorChoice) -> Result<Exit, CliError>
 pub(super) fn print_matrix(args: &ListArgs) -> Result<Exit, CliError> {
     let builder = args.selection.build_run(args.file.as_ref()).mode(args.mode.map(Into::into));
     let (run_file, _) = block_on(builder.notices(stderr_notices()).preview(PathChecks::NOTHING))
-        .or_fail(Exit::ENVIRONMENT)??;
+        .or_exit_status(Exit::ENVIRONMENT)??;
     print(|out| json::write_matrix(out, &run_file))?;
     Ok(Exit::SUCCESS)
 }

@@ -10,7 +10,9 @@ use multibeam_rt::endpoints::Endpoints;
 use multibeam_runner::runs::access::{RunAccess, still_starting_error};
 use multibeam_runner::runs::fetch::fetch_summary;
 use multibeam_runner::runs::find::has_results_without_ledger;
-use multibeam_runner::runs::log::{INDENT, SpecLogFilter, rebuild_from_files, state_of};
+use multibeam_runner::runs::log::{
+    INDENT, SpecLogFilter, parse_header_state, rebuild_log_from_files,
+};
 use multibeam_runner::runs::running_log::RunningSpecs;
 use multibeam_runner::runs::stored::OfflineLedger;
 use multibeam_runner::services::served::RunClient;
@@ -29,7 +31,7 @@ pub(super) async fn run(args: LogsArgs) -> Result<Exit, CliError> {
         return print_log_from_files(args.run.as_deref(), &args);
     }
     let (args, notices) = (&args, &stderr_notices());
-    // This closure prints nothing, because it may be retried.
+    // This closure only opens the log and does not print it, because it is retried if the run changes phase meanwhile.
     let open_source = |access| async move {
         Ok::<_, CliError>(match access {
             RunAccess::Service(client) | RunAccess::Running(_, client) => {
@@ -46,7 +48,7 @@ pub(super) async fn run(args: LogsArgs) -> Result<Exit, CliError> {
         })
     };
     let access = RunAccess::find(&location, args.run.as_deref(), notices).await?;
-    match access.clone().with_retry(notices, open_source).await? {
+    match access.clone().retry_on_phase_change(notices, open_source).await? {
         LogSource::Coordinator(log) => {
             access.with_suspension_notice(notices, print_log(*log, args)).await
         }
@@ -76,8 +78,8 @@ fn print_log_from_files(run: Option<&str>, args: &LogsArgs) -> Result<Exit, CliE
     let (mut out, mut has_output, mut write_result) =
         (CiEscapingWriter::new(BlockingWriter(io::stdout().lock())), false, Ok(()));
     let on_terminal = io::stdout().is_terminal();
-    rebuild_from_files(
-        args.location.results(),
+    rebuild_log_from_files(
+        args.location.results_dir(),
         run,
         filter,
         &stderr_notices(),
@@ -85,7 +87,7 @@ fn print_log_from_files(run: Option<&str>, args: &LogsArgs) -> Result<Exit, CliE
             if write_result.is_ok()
                 && lines
                     .first()
-                    .is_some_and(|head| !args.failed || starts_failed_spec(head, target))
+                    .is_some_and(|header| !args.failed || starts_failed_spec(header, target))
             {
                 has_output = true;
                 write_result =
@@ -103,7 +105,7 @@ struct LogStream {
     targets: Vec<String>,
     /// The lines about the specs that are still running.
     running: Vec<String>,
-    /// Whether more specs may get a result.
+    /// Whether the log is a snapshot of an unfinished run. Always false with `--follow`.
     is_in_progress: bool,
 }
 
@@ -159,7 +161,8 @@ async fn print_log(mut log: LogStream, args: &LogsArgs) -> Result<Exit, CliError
     let mut out = CiEscapingWriter::new(BlockingWriter(io::stdout().lock()));
     let on_terminal = io::stdout().is_terminal();
     let (mut has_output, mut is_selected) = (!log.running.is_empty(), true);
-    // With `--follow`, the running specs come first, because the log keeps streaming.
+    // With `--follow`, print the running specs before the log, because the log does not end until the run does.
+    // Otherwise they are printed after it.
     for line in log.running.extract_if(.., |_| args.follow) {
         print_line(&mut out, line, on_terminal)?;
     }
@@ -202,7 +205,7 @@ fn note_if_empty(args: &LogsArgs, has_output: bool) -> Exit {
 
 /// Whether this is the first line of a failed spec of a target.
 fn starts_failed_spec(line: &str, target: &str) -> bool {
-    state_of(line, target).is_some_and(SpecState::is_failure)
+    parse_header_state(line, target).is_some_and(SpecState::is_failure)
 }
 
 #[cfg(test)]

@@ -29,7 +29,7 @@ pub(super) fn run(args: &ManArgs) -> Result<Exit, CliError> {
         })
     });
     result.map_err(|error| {
-        CliError::from_error(Exit::of_directory(&error), &error)
+        CliError::from_error(Exit::from_create_dir_error(&error), &error)
             .context(format!("{}", directory.display()))
     })?;
     Ok(Exit::SUCCESS)

@@ -4,12 +4,12 @@ use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::shards::Merge;
 
-use crate::args::added::AddedFlags;
+use crate::args::added_flags::AddedFlags;
 use crate::args::{ColorChoice, MergeArgs};
-use crate::error::{CliError, Exit, OrFail as _};
+use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::notices::stderr_notices;
-use crate::running::end;
-use crate::running::last_line::LastJsonLine;
+use crate::running::final_summary;
+use crate::running::last_json_line::LastJsonLine;
 use crate::terminal::{print_note, print_text};
 use crate::view::DisplayOptions;
 
@@ -29,12 +29,17 @@ pub(super) fn run(
     if json {
         // Read `run.json` from disk, because `outcome.summary` also counts the tests of plugins and the file does not.
         let run_json = RunResults::in_directory(outcome.directory.path().to_owned())?.summary;
-        let run_json = serde_json::to_string_pretty(&run_json).or_fail(Exit::ENVIRONMENT)?;
-        print_text(&end::summary_json(run_json, &outcome.conclusion()?)?)?;
+        let run_json = serde_json::to_string_pretty(&run_json).or_exit_status(Exit::ENVIRONMENT)?;
+        print_text(&final_summary::summary_json(run_json, &outcome.conclusion()?)?)?;
     }
     if let Some(warning) = outcome.summary.mode.as_ref().and_then(|mode| mode.warning()) {
         print_note(warning);
     }
     let display = DisplayOptions { json, plain: true, color };
-    end::print_outcome(&outcome, RunAt::Here(&merge.results), display, LastJsonLine::default())
+    final_summary::print_outcome(
+        &outcome,
+        RunAt::Here(&merge.results),
+        display,
+        LastJsonLine::default(),
+    )
 }

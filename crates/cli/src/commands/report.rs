@@ -13,9 +13,9 @@ use multibeam_view::job::{job_annotations, job_summary_markdown};
 use crate::args::ReportArgs;
 use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
-use crate::running::end::failure_details;
+use crate::running::final_summary::failure_details;
 use crate::terminal::{print_line, print_verbatim};
-use crate::view::job::append_job_summary;
+use crate::view::job_summary::append_job_summary;
 
 /// Generates the HTML report of each run, and prints its path.
 pub(super) async fn run(args: ReportArgs) -> Result<Exit, CliError> {

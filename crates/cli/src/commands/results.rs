@@ -3,15 +3,15 @@
 use multibeam_model::Timestamp;
 use multibeam_model::status::RunStatus;
 use multibeam_results::summary::RunState;
-use multibeam_runner::runs::conclusion::conclude;
+use multibeam_runner::runs::conclusion::read_conclusion;
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::summarize::{summarize_best_effort, summarize_results};
 use multibeam_runner::runs::write::{ResultFiles, ResultsWriter};
 
 use crate::args::{ColorChoice, ResultsArgs};
-use crate::error::{CliError, Exit, OrFail as _};
+use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::notices::stderr_notices;
-use crate::running::end;
+use crate::running::final_summary;
 use crate::terminal::{now, print_text, warn};
 use crate::view::DisplayOptions;
 
@@ -21,12 +21,15 @@ pub(super) async fn run(args: ResultsArgs, color: ColorChoice) -> Result<Exit, C
     let writer = ResultsWriter { location: &location, notices: &stderr_notices() };
     let ResultFiles { results, report, state } =
         writer.write_results(args.run.as_deref(), args.to.as_deref()).await?;
-    let run_at = RunAt::of(&location);
+    let run_at = RunAt::from_location(&location);
     if args.json {
-        let json = serde_json::to_string_pretty(&results.summary).or_fail(Exit::ENVIRONMENT)?;
-        print_text(&match conclude(&results) {
-            Ok(conclusion) => end::summary_json(report.with_causes(&json), &conclusion)?,
-            Err(_) => report.with_causes(&json) + "\n",
+        let json =
+            serde_json::to_string_pretty(&results.summary).or_exit_status(Exit::ENVIRONMENT)?;
+        print_text(&match read_conclusion(&results) {
+            Ok(conclusion) => {
+                final_summary::summary_json(report.add_causes_to_run_json(&json), &conclusion)?
+            }
+            Err(_) => report.add_causes_to_run_json(&json) + "\n",
         })?;
     } else {
         let (results, display) =
@@ -35,7 +38,7 @@ pub(super) async fn run(args: ResultsArgs, color: ColorChoice) -> Result<Exit, C
         let status = RunStatus { updated, ..RunStatus::default() };
         let summary = summarize_results(&results, state, &status).map_err(warn);
         let summary = summary.unwrap_or_else(|()| summarize_best_effort(&results, state, &status));
-        end::print_summary(&summary, &results, &report, run_at, display)?;
+        final_summary::print_summary(&summary, &results, &report, run_at, display)?;
     }
     Ok(Exit::SUCCESS)
 }

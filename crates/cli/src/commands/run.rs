@@ -5,16 +5,16 @@ use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::suites::selection::nothing_to_run_error;
 use multibeam_runner::{Control, DetachedRun, InCluster, ProbeMode, Run};
 use multibeam_state::{Phase, observe_phase};
-use multibeam_web::{Server, Source, serve_during};
+use multibeam_web::{WebDataSource, WebServer, serve_during};
 
-use crate::args::added::AddedFlags;
+use crate::args::added_flags::AddedFlags;
 use crate::args::{ColorChoice, RunArgs};
 use crate::default_results::{can_be_read_twice, with_run_file_hint};
 use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
 use crate::running::follow::{Signals, follow_own_run, stop_on_signal};
-use crate::running::last_line::LastJsonLine;
-use crate::running::{background, end};
+use crate::running::last_json_line::LastJsonLine;
+use crate::running::{background, final_summary};
 use crate::terminal::{print_line, print_note};
 use crate::view::DisplayOptions;
 
@@ -34,7 +34,7 @@ pub(super) async fn run(
             "--resume after `--` is an argument of the suite (hint: to resume a run, put it before `--`)",
         );
     }
-    args.web.map(Server::require_loopback).transpose()?;
+    args.web.map(WebServer::require_loopback).transpose()?;
     let display = DisplayOptions { json: args.json, plain: args.plain, color };
     // With signal handlers installed, Ctrl-C would not interrupt a blocking read from a terminal or a pipe. If an input
     // is such a stream, install the handlers only after reading that input.
@@ -46,19 +46,26 @@ pub(super) async fn run(
     let mut signals = Some(signals.map_or_else(Signals::new, Ok)?);
     if args.detach {
         let detached = stop_on_signal(&mut signals, &control, run.detach()).await?;
-        return hand_over(detached, &args, display).await;
+        return hand_over_detached_run(detached, &args, display).await;
     }
     let location = run.location().clone();
     let follow_run = async {
         let mut last_json_line = LastJsonLine::default();
         let outcome = follow_own_run(run.start(), signals, display, &mut last_json_line).await?;
-        end::print_outcome(&outcome, RunAt::of(&location), display, last_json_line)
+        final_summary::print_outcome(
+            &outcome,
+            RunAt::from_location(&location),
+            display,
+            last_json_line,
+        )
     };
     let Some(address) = args.web else { return follow_run.await };
-    let source = Source::at(location.clone(), stderr_notices()).await?;
+    let source = WebDataSource::at(location.clone(), stderr_notices()).await?;
     serve_during(address, source, None, follow_run).await
 }
 
+/// Translates the flags into the runner's `Run` builder. `at` sets the run's location: its results directory and
+/// coordinator.
 fn build_run(args: &RunArgs, mut added_flags: AddedFlags) -> Result<Run, CliError> {
     let selects_nothing =
         args.selection.is_empty() && args.mode.is_none() && args.plugins.plugin.is_empty();
@@ -93,7 +100,7 @@ fn build_run(args: &RunArgs, mut added_flags: AddedFlags) -> Result<Run, CliErro
         )
         .shard((&args.shards).into())
         .in_cluster(pods.in_cluster.then_some(in_cluster))
-        .report_dir(args.reports.wanted())
+        .report_dir(args.reports.to_report_dir())
         .plugins((&args.plugins).into())
         .snapshot(args.snapshot.then(|| (&args.journals).into()))
         .detached(args.detach)
@@ -105,7 +112,7 @@ fn build_run(args: &RunArgs, mut added_flags: AddedFlags) -> Result<Run, CliErro
 }
 
 /// Hands a run over to a coordinator service or a background process.
-async fn hand_over(
+async fn hand_over_detached_run(
     run: DetachedRun,
     args: &RunArgs,
     display: DisplayOptions,
@@ -156,7 +163,7 @@ mod tests {
 
     #[test]
     fn each_flag_is_stored_or_concerns_only_the_terminal() {
-        let described = |line: String| {
+        let stored_settings = |line: String| {
             let words = format!("multibeam run --suite s {line}");
             let (cli, added) =
                 crate::args::parse(words.split_whitespace().map(Into::into).collect()).ok()?;
@@ -167,7 +174,7 @@ mod tests {
                 format!("{selection:?}"),
             ))
         };
-        let listed: Vec<&str> = INVOCATION_FLAGS
+        let exempt_flags: Vec<&str> = INVOCATION_FLAGS
             .split(' ')
             .chain(SELECTION_FLAG_NAMES.split(' '))
             .chain(["suite"])
@@ -178,24 +185,28 @@ mod tests {
             .unwrap()
             .get_arguments()
             .filter_map(|flag| flag.get_long());
-        for flag in flags.filter(|flag| !listed.contains(flag)) {
-            let is_stored = ["", "--report-dir r --snapshot --in-cluster"].iter().any(|needed| {
-                let mut values = ["", "=2", "=2s", "=1/2", "=a=b", "=quick"].iter();
-                let with = values.find_map(|value| described(format!("{needed} --{flag}{value}")));
-                with.is_some() && with != described((*needed).to_owned())
-            });
+        for flag in flags.filter(|flag| !exempt_flags.contains(flag)) {
+            let is_stored =
+                ["", "--report-dir r --snapshot --in-cluster"].iter().any(|prerequisite_flags| {
+                    let mut values = ["", "=2", "=2s", "=1/2", "=a=b", "=quick"].iter();
+                    let with_flag = values.find_map(|value| {
+                        stored_settings(format!("{prerequisite_flags} --{flag}{value}"))
+                    });
+                    with_flag.is_some()
+                        && with_flag != stored_settings((*prerequisite_flags).to_owned())
+                });
             assert!(is_stored, "--{flag} is dropped");
         }
     }
 
     #[test]
-    fn the_older_entry_point_refuses_what_it_would_drop() {
+    fn parsing_into_cli_rejects_added_flags() {
         let refused = Cli::try_parse_from(["multibeam", "run", "--repeat", "3"]).unwrap_err();
         assert!(refused.to_string().contains("--repeat"), "{refused}");
     }
 
     #[test]
-    fn only_failed_specs_are_selected_by_name() {
+    fn spec_flag_requires_rerun_failed() {
         let refused = |line: &[&str]| {
             let Ok(cli) = Cli::try_parse_from([&["multibeam", "run"], line].concat()) else {
                 return true;

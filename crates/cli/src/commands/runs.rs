@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal as _, Write};
 
-use multibeam_runner::runs::list::{Row, RunListEntry, list_run_summaries};
+use multibeam_runner::runs::list::{RunListEntry, RunListRow, list_run_summaries};
 use multibeam_text::{Column, Table};
 
 use crate::args::RunsArgs;
@@ -22,13 +22,16 @@ pub(super) async fn run(args: RunsArgs) -> Result<Exit, CliError> {
 
 fn write(out: &mut impl Write, runs: Vec<RunListEntry>, json: bool) -> io::Result<()> {
     if json {
-        return crate::terminal::write_json(out, &Vec::from_iter(runs.into_iter().map(Row::from)));
+        return crate::terminal::write_json(
+            out,
+            &Vec::from_iter(runs.into_iter().map(RunListRow::from)),
+        );
     }
     if runs.is_empty() {
         return writeln!(out, "no runs");
     }
-    let mut table = Table::new(COLUMNS.map(|(title, width)| Column::left(title).at_least(width)));
-    for RunListEntry { summary, waits_for } in runs {
+    let mut table = Table::new(COLUMNS.map(|(title, width)| Column::left(title).min_width(width)));
+    for RunListEntry { summary, queued_behind: waits_for } in runs {
         let verdict =
             summary.verdict.map(|verdict| format!("{verdict}{}", summary.verdict_caveat()));
         let wait_note = waits_for.map(|run| format!(" (waits for {run})"));

@@ -7,21 +7,21 @@ use multibeam_model::status::RunStatus;
 use multibeam_results::summary::{RunState, SpecResultCounts, Summary};
 use multibeam_runner::Conclusion;
 use multibeam_runner::runs::access::RunAccess;
-use multibeam_runner::runs::conclusion::of_service;
+use multibeam_runner::runs::conclusion::fetch_conclusion;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::status::current_summary;
 use multibeam_runner::runs::summarize::summarize_results;
 use serde::Serialize;
 
 use crate::args::{ColorChoice, StatusArgs};
-use crate::error::{CliError, Exit, OrFail as _};
+use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::notices::stderr_notices;
-use crate::running::last_line::LastJsonLine;
+use crate::running::last_json_line::LastJsonLine;
 use crate::running::watch::{print_status, watch_until_end};
 use crate::terminal::{print_message, print_text};
 use crate::view::DisplayOptions;
 
-/// The output of `--json`. `format` is the version of the event format.
+/// The output of `--json`. `format` is a version number, shared with the JSON events that `run --json` prints.
 #[derive(Serialize)]
 struct StatusJson<'a> {
     format: u32,
@@ -29,7 +29,7 @@ struct StatusJson<'a> {
     status: &'a RunStatus,
     state: RunState,
     counts: SpecResultCounts,
-    /// Whether the job passes: the test verdict, adjusted for known failures.
+    /// Whether the run counts as a success: the test verdict, adjusted for known failures.
     #[serde(skip_serializing_if = "Option::is_none")]
     conclusion: Option<&'a Conclusion>,
 }
@@ -52,9 +52,8 @@ async fn watch(access: RunAccess, display: DisplayOptions) -> Result<Exit, CliEr
         return Ok(Exit::SUCCESS);
     };
     let summary = match access {
-        RunAccess::Service(client) => {
-            Summary::live(Cow::Owned(status)).with_conclusion(Some(of_service(&client).await?))
-        }
+        RunAccess::Service(client) => Summary::from_live_status(Cow::Owned(status))
+            .with_conclusion(Some(fetch_conclusion(&client).await?)),
         RunAccess::Starting(run) | RunAccess::Running(run, _) if status.verdict.is_some() => {
             let results = RunResults::in_directory(run.path().to_owned())?.with_plugins();
             summarize_results(&results, results.state(), &status)?
@@ -65,16 +64,20 @@ async fn watch(access: RunAccess, display: DisplayOptions) -> Result<Exit, CliEr
         | RunAccess::Idle(run) => {
             let conclusion =
                 print_current_status(RunAccess::Idle(run), display.json, display.color).await?;
-            return conclusion
-                .map_or(Ok(Exit::INCOMPLETE), |conclusion| last_json_line.finish(&conclusion));
+            return conclusion.map_or(Ok(Exit::INCOMPLETE), |conclusion| {
+                last_json_line.print_with_conclusion(&conclusion)
+            });
         }
     };
     if !display.json {
         print_status(&summary, display.color)?;
     }
-    summary.conclusion.map_or(Ok(Exit::INCOMPLETE), |conclusion| last_json_line.finish(&conclusion))
+    summary.conclusion.map_or(Ok(Exit::INCOMPLETE), |conclusion| {
+        last_json_line.print_with_conclusion(&conclusion)
+    })
 }
 
+/// Prints the run's status once, and returns its conclusion if it has one.
 async fn print_current_status(
     access: RunAccess,
     json: bool,
@@ -89,7 +92,9 @@ async fn print_current_status(
             counts: summary.counts(),
             conclusion: summary.conclusion.as_ref(),
         };
-        print_text(&(serde_json::to_string(&status_json).or_fail(Exit::ENVIRONMENT)? + "\n"))?;
+        print_text(
+            &(serde_json::to_string(&status_json).or_exit_status(Exit::ENVIRONMENT)? + "\n"),
+        )?;
     } else {
         print_status(&summary, color)?;
     }

@@ -13,14 +13,15 @@ use crate::terminal::print_message;
 /// Stops a run that is in progress, like Ctrl-C in its terminal.
 pub(super) async fn run(args: StopArgs) -> Result<Exit, CliError> {
     let run = stop(&(&args.location).into(), args.run.as_deref(), &stderr_notices()).await?;
-    let directory = RunDirectory::new(args.location.results(), &run);
+    let directory = RunDirectory::new(args.location.results_dir(), &run);
     if let Phase::Active(Activity::Starting) | Phase::Died(Activity::Starting) =
         observe_phase(&directory)
     {
         print_message(format_args!("stopping {run} before its first spec"));
         return Ok(Exit::SUCCESS);
     }
-    let resume = format_command(&["run", "--resume", &run], RunAt::Here(args.location.results()));
+    let resume =
+        format_command(&["run", "--resume", &run], RunAt::Here(args.location.results_dir()));
     print_message(format_args!("stopping {run}; resume with `{resume}`"));
     Ok(Exit::SUCCESS)
 }

@@ -3,13 +3,16 @@
 use std::path::Path;
 
 use multibeam_certification::evidence::{
-    check_urls, conformance_results, result_paths, verify_for_certification, verify_run_checksums,
+    check_urls, expand_result_paths, keep_conformance_results, verify_for_certification,
+    verify_run_checksums,
 };
-use multibeam_certification::lists::{lists_for, named_list, require_single_release};
+use multibeam_certification::lists::{
+    load_user_supplied_list, require_single_release, test_lists_for_results,
+};
 use multibeam_certification::releases::resolve_latest_release;
 use multibeam_conformance::input;
 use multibeam_conformance::report::{self, Format};
-use multibeam_conformance::{PullRequest, Request, Verdict, VerificationReport, claim};
+use multibeam_conformance::{PullRequest, Request, Verdict, VerificationReport, claimed_release};
 use multibeam_runner::clock::today;
 use multibeam_runner::files::read_text;
 
@@ -30,41 +33,44 @@ pub(super) fn run(args: &VerifyArgs, color: ColorChoice) -> Result<Exit, CliErro
         Format::Github => print_verbatim(|out| report::write(out, Format::Github, &results))?,
         format => print(|out| report::write(out, format, &results))?,
     }
-    Ok(match report::verdict(&results) {
+    Ok(match report::worst_verdict(&results) {
         Verdict::Verified if !is_complete => Exit::INCOMPLETE,
         verdict => exit_for_verdict(verdict),
     })
 }
 
-/// Returns a report for each set of results at the given paths, and whether all targets of the given runs have results.
+/// Verifies each set of results found at `args.paths`. Returns the reports, and a flag that is false if a run among the
+/// paths has a target without results.
 fn verify_paths(args: &VerifyArgs) -> Result<(Vec<VerificationReport>, bool), CliError> {
     let mut request = build_request(args)?;
-    let (paths, is_complete) = result_paths(&args.paths, &stderr_notices());
-    let evidence = conformance_results(input::collect(&paths)?, &stderr_notices());
+    let (paths, is_complete) = expand_result_paths(&args.paths, &stderr_notices());
+    let result_files = keep_conformance_results(input::collect(&paths)?, &stderr_notices());
     if request.catalog.is_some() {
-        let claimed_releases = evidence.iter().filter_map(|evidence| claim(evidence, &request));
+        let claimed_releases =
+            result_files.iter().filter_map(|result_files| claimed_release(result_files, &request));
         let releases = claimed_releases.map(|claim| claim.minor).collect();
         require_single_release(&releases, "verify the directories of one release at a time")?;
     }
     request.latest = resolve_latest_release(args.latest, args.online, &stderr_notices());
     if args.online {
-        request.online = Some(check_urls(&evidence)?);
+        request.online = Some(check_urls(&result_files)?);
     }
-    let required_tests = lists_for(&evidence, &request, args.online, &stderr_notices());
+    let required_tests =
+        test_lists_for_results(&result_files, &request, args.online, &stderr_notices());
     let reports = Vec::from_iter(
-        evidence
+        result_files
             .iter()
-            .map(|evidence| verify_for_certification(evidence, &request, &required_tests)),
+            .map(|result_files| verify_for_certification(result_files, &request, &required_tests)),
     );
     // Checksums are checked only if the rules pass, because a rule violation is the more useful error.
-    if report::verdict(&reports) == Verdict::Verified {
-        verify_run_checksums(&evidence)?;
+    if report::worst_verdict(&reports) == Verdict::Verified {
+        verify_run_checksums(&result_files)?;
     }
     Ok((reports, is_complete))
 }
 
 fn build_request(args: &VerifyArgs) -> Result<Request, CliError> {
-    let required_tests = named_list(args.suite.as_deref(), args.required.as_deref())?;
+    let required_tests = load_user_supplied_list(args.suite.as_deref(), args.required.as_deref())?;
     let files = args.changed_files.as_deref().map(changed_files).transpose()?;
     Ok(Request {
         version: args.release,

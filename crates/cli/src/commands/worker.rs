@@ -8,7 +8,7 @@ use crate::args::WorkerArgs;
 use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
 
-/// Runs a worker until it is asked to stop.
+/// Runs a worker until it is asked to stop. `registry` is the image registry from `--registry`.
 pub(super) async fn run(args: WorkerArgs, registry: Option<String>) -> Result<Exit, CliError> {
     let settings = Settings {
         cluster: args.cluster,

@@ -23,7 +23,7 @@ use crate::view::DisplayOptions;
 /// The internal first argument that marks the background process.
 const BACKGROUND_ARG: &str = "in-background";
 
-/// The background process's output file, in the run's hidden directory.
+/// The name of the background process's output file, in the run's directory for internal files.
 const OUTPUT_FILE: &str = "output.log";
 
 /// If the run starts within this time, the background process's output is not shown.
@@ -37,7 +37,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 ///
 /// # Errors
 /// When `setsid` fails.
-pub fn leave_terminal(mut args: Vec<OsString>) -> Result<Vec<OsString>, CliError> {
+pub fn detach_if_background(mut args: Vec<OsString>) -> Result<Vec<OsString>, CliError> {
     if args.get(1).is_some_and(|first| first == BACKGROUND_ARG) {
         args.remove(1);
         // In a new session, neither Ctrl-C nor a terminal hangup reaches this process.
@@ -58,21 +58,22 @@ pub(crate) async fn continue_run(
     display: DisplayOptions,
 ) -> Result<Exit, CliError> {
     let io_error = |error: io::Error| {
-        let path = directory.hidden().join(OUTPUT_FILE);
+        let path = directory.internal_dir().join(OUTPUT_FILE);
         CliError::environment(format!("cannot continue in the background: {error}"))
             .context(format!("{}", path.display()))
     };
-    let had_results = directory.summary().exists();
-    // An early exit is not always a failure: a short run may have finished already.
-    let has_failed = |status: ExitStatus| {
+    let had_results = directory.run_json_path().exists();
+    // A short run may finish while this process still waits for its start. So an exit is a failed start only if the
+    // exit status is not a test verdict (0 to 2), and the child did not create `run.json`.
+    let is_failed_start = |status: ExitStatus| {
         status.code().is_none_or(|code| code > Exit::INCOMPLETE.0.into())
-            && (had_results || !directory.summary().exists())
+            && (had_results || !directory.run_json_path().exists())
     };
     let mut output = OutputLog::open(directory).map_err(io_error)?;
     let mut child = spawn(directory, force, display, &output).map_err(io_error)?;
     if let Some(status) =
         wait_for_start(&mut child, directory, &mut output).await.map_err(io_error)?
-        && (observe_phase(directory) == Phase::Prepared || has_failed(status))
+        && (observe_phase(directory) == Phase::Prepared || is_failed_start(status))
     {
         print_stderr(output.read_new().map_err(io_error)?);
         let code = status.code().and_then(|code| u8::try_from(code).ok());
@@ -99,7 +100,7 @@ fn spawn(
     args.extend([OsStr::new("--results"), directory.results().as_os_str()]);
     let flags = [(force, "--force"), (display.json, "--json"), (display.plain, "--plain")];
     args.extend(flags.iter().filter(|(set, _)| *set).map(|(_, flag)| OsStr::new(*flag)));
-    Executable::running()
+    Executable::current()
         .command()
         .arg0("multibeam")
         .arg(BACKGROUND_ARG)
@@ -153,7 +154,7 @@ struct OutputLog {
 
 impl OutputLog {
     fn open(directory: &RunDirectory) -> io::Result<Self> {
-        let path = directory.hidden().join(OUTPUT_FILE);
+        let path = directory.internal_dir().join(OUTPUT_FILE);
         let file = File::options().create(true).read(true).append(true).open(path)?;
         let offset = file.metadata()?.len();
         Ok(Self { file, offset })
@@ -176,7 +177,7 @@ mod tests {
     fn other_arguments_stay_as_they_are() {
         for args in [&["multibeam"][..], &["multibeam", "run", BACKGROUND_ARG], &[]] {
             let args: Vec<OsString> = args.iter().map(OsString::from).collect();
-            assert_eq!(leave_terminal(args.clone()).unwrap(), args);
+            assert_eq!(detach_if_background(args.clone()).unwrap(), args);
         }
     }
 }

@@ -11,8 +11,8 @@ use multibeam_rt::drain::SignalDebouncer;
 use multibeam_runner::{Control, Event, Handle};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use super::cancels::{CancelProblem, Canceller};
-use super::last_line::LastJsonLine;
+use super::cancel_requests::{CancelProblem, Canceller};
+use super::last_json_line::LastJsonLine;
 use crate::error::{CliError, Exit};
 use crate::terminal::{OutputError, Style, now};
 use crate::view::{DisplayOptions, PlainView, View};
@@ -23,7 +23,8 @@ const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
 const TEARDOWN_NOTE_DELAY_SECS: u64 = 2;
 const TEARDOWN_NOTE_INTERVAL_SECS: u64 = 10;
 
-/// The error when the output is closed while the run continues. Exit status 0 would be mistaken for a passed run.
+/// The error for output that is closed while the run continues. Other commands exit with 0 on a closed pipe, but here 0
+/// would be mistaken for a passed run.
 const OUTPUT_CLOSED: CliError = CliError::Printed(Exit(BROKEN_PIPE_EXIT_STATUS));
 
 #[derive(Debug)]
@@ -69,7 +70,7 @@ pub(crate) async fn follow_own_run<T>(
         event_loop(&mut handle, signals, display, CtrlCAction::Abort, last_line).await
     {
         let error = error.print_now();
-        handle.control().leave();
+        handle.control().stop_following();
         let _ = handle.finish().await;
         return Err(error);
     }
@@ -96,7 +97,11 @@ enum ViewExit {
     UserDetached,
 }
 
-/// Displays events and handles signals. If `signals` is `None`, signals keep their default action until the view opens.
+/// Displays events and handles signals, until the run ends or the user detaches. `ctrl_c` is the initial meaning of
+/// Ctrl-C, which changes once the run starts. If `signals` is `None`, signals keep their default action until the view
+/// opens.
+///
+/// A closed output pipe (`CliError::Unread`) stops the run if Ctrl-C would stop it, and otherwise only ends the view.
 async fn event_loop<T>(
     handle: &mut Handle<T>,
     mut signals: Option<Signals>,
@@ -107,8 +112,8 @@ async fn event_loop<T>(
     let null_view = || -> Box<dyn View> { Box::new(PlainView::new(io::sink(), Style::PLAIN)) };
     let output_error = |error: io::Error| CliError::from(OutputError(error));
     let (control, mut view) = (handle.control(), null_view());
-    // Ctrl-C also kills a pipe reader such as `tee`, and the closed pipe stops the run. So the run may already be
-    // stopping when the signal arrives.
+    // `is_stopping` can be true before `has_had_signal`: Ctrl-C also kills a pipe reader such as `tee`, and the closed
+    // pipe may stop the run before this process sees the signal.
     let (mut is_stopping, mut has_had_signal, mut has_ended) = (false, false, false);
     let mut stopping_for = Duration::ZERO;
     let mut debounce = SignalDebouncer::default();
@@ -119,18 +124,18 @@ async fn event_loop<T>(
         let draw_result = tokio::select! {
             event = handle.next_event() => match event {
                 None => return Ok(ViewExit::RunEnded),
-                Some(Event::Starting { resume }) => {
-                    ctrl_c = CtrlCAction::Stop(resume);
+                Some(Event::Starting { resume: resume_command }) => {
+                    ctrl_c = CtrlCAction::Stop(resume_command);
                     Ok(())
                 }
                 Some(Event::Following) => {
                     signals = Some(signals.map_or_else(Signals::new, Ok)?);
-                    view = display.view();
+                    view = display.open_view();
                     if let CtrlCAction::Abort = ctrl_c {
                         ctrl_c = CtrlCAction::Cancel;
                     }
                     match &ctrl_c {
-                        CtrlCAction::Stop(resume) if is_stopping => view.stopping(resume),
+                        CtrlCAction::Stop(resume_command) if is_stopping => view.stopping(resume_command),
                         _ => Ok(()),
                     }
                 }
@@ -143,7 +148,7 @@ async fn event_loop<T>(
                 Some(Event::Stopping { elapsed, limit }) => {
                     stopping_for = elapsed;
                     match &ctrl_c {
-                        CtrlCAction::Stop(resume) if !std::mem::replace(&mut is_stopping, true) => view.stopping(resume),
+                        CtrlCAction::Stop(resume_command) if !std::mem::replace(&mut is_stopping, true) => view.stopping(resume_command),
                         _ if elapsed.as_secs() % TEARDOWN_NOTE_INTERVAL_SECS == TEARDOWN_NOTE_DELAY_SECS => {
                             view.note(&format!("the suite is cleaning up: {} of at most {}", short_duration(elapsed), short_duration(limit)))
                         }
@@ -160,12 +165,12 @@ async fn event_loop<T>(
             _ = tick.tick() => view.tick(handle.status(), now()),
             Some(received) = async { Some(signals.as_mut()?.next().await) } => {
                 if received == ShutdownSignal::Hangup {
-                    // Writing to the terminal would fail.
+                    // The terminal was closed, so writing to it would fail.
                     view = null_view();
                 }
                 match &ctrl_c {
                     _ if !debounce.is_new_signal() => Ok(()),
-                    // Still write the results, but stop waiting for anything else.
+                    // The specs have finished. Stopping now still writes the results, but skips any other waiting.
                     _ if has_ended => {
                         control.stop();
                         Ok(())
@@ -181,10 +186,10 @@ async fn event_loop<T>(
                     }
                     // The run continues without this process.
                     CtrlCAction::Cancel if received == ShutdownSignal::Hangup => return Err(OUTPUT_CLOSED),
-                    CtrlCAction::Stop(resume) if !has_had_signal && (stopping_for.is_zero() || received != ShutdownSignal::Terminate) => {
+                    CtrlCAction::Stop(resume_command) if !has_had_signal && (stopping_for.is_zero() || received != ShutdownSignal::Terminate) => {
                         (is_stopping, has_had_signal) = (true, true);
                         control.stop();
-                        view.stopping(resume)
+                        view.stopping(resume_command)
                     }
                     CtrlCAction::Stop(_) if received == ShutdownSignal::Hangup => Ok(()),
                     // CI systems send SIGKILL next, and the reports have to be written before that.
@@ -195,10 +200,10 @@ async fn event_loop<T>(
                     CtrlCAction::Stop(_) | CtrlCAction::Cancel => view.note(canceller.handle_ctrl_c()),
                 }
             }
-            problem = canceller.next(), if !has_ended => match problem {
+            problem = canceller.next_problem(), if !has_ended => match problem {
                 CancelProblem::Note(text) => view.note(&text),
                 CancelProblem::Fatal(error) => {
-                    // The error matters more than the view.
+                    // Ignore a failure to close the view, so that it does not hide the failed kill request.
                     let _ = view.finish(handle.status());
                     return Err(error.into());
                 }
@@ -274,7 +279,7 @@ impl Signals {
 fn ignores_hangup(status: &str) -> bool {
     let mask = status.lines().find_map(|line| line.strip_prefix(IGNORED_SIGNALS_FIELD));
     let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    // SIGHUP is the first signal.
+    // SIGHUP is signal 1, which is the lowest bit of the mask.
     mask.is_some_and(|mask| mask & 1 == 1)
 }
 

@@ -8,13 +8,13 @@ use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::status::fetch_current_status;
 use multibeam_runner::services::served::RunClient;
 use multibeam_runner::{Notice, Notices, await_retries};
-use multibeam_state::{Activity, Phase, Step, observe_phase};
+use multibeam_state::{Activity, FinishingStep, Phase, observe_phase};
 use multibeam_view::layout::render_full_status;
 
 use super::follow::follow_read_only;
-use super::last_line::LastJsonLine;
+use super::last_json_line::LastJsonLine;
 use crate::args::ColorChoice;
-use crate::error::{CliError, Exit, OrFail as _};
+use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::notices::stderr_notices;
 use crate::terminal::{now, print_message, print_text, stdout_style, terminal_width, warn};
 use crate::view::DisplayOptions;
@@ -36,6 +36,9 @@ pub(crate) async fn watch_until_end(
         .await
 }
 
+/// Follows a run through its phases: waits for it to start, displays its events, and then waits while its process runs
+/// plugins, retries failures, and writes the results. An error from watching is ignored if the run turns out to have
+/// ended.
 async fn watch_phases(
     mut access: RunAccess,
     display: DisplayOptions,
@@ -46,7 +49,7 @@ async fn watch_phases(
             RunAccess::Service(client) => {
                 let status = watch(&client, display, last_line).await?;
                 return if status.verdict.is_some() {
-                    wait_out_retries(&client, status).await
+                    wait_for_service_retries(&client, status).await
                 } else {
                     Ok(None)
                 };
@@ -64,9 +67,10 @@ async fn watch_phases(
             RunAccess::Running(directory, client) => match watch(&client, display, last_line).await
             {
                 Ok(status) if status.verdict.is_none() => return Ok(None),
-                // Return the error only if the coordinator still responds. Otherwise it has just exited.
+                // If the coordinator still responds, the error is real. Otherwise the coordinator has just exited, and
+                // the run's files are checked below.
                 Err(error)
-                    if error.exit() != Exit::INCOMPLETE
+                    if error.exit_status() != Exit::INCOMPLETE
                         && fetch_current_status(&client).await.is_ok() =>
                 {
                     return Err(error);
@@ -80,7 +84,9 @@ async fn watch_phases(
     let mut announced_step = None;
     let is_busy = |phase: &Phase| {
         // Only these steps take long enough to announce.
-        if let Phase::Active(Activity::Finishing(step @ (Step::Plugins | Step::Tries))) = *phase
+        if let Phase::Active(Activity::Finishing(
+            step @ (FinishingStep::Plugins | FinishingStep::Retries),
+        )) = *phase
             && announced_step.replace(step) != Some(step)
         {
             print_message(format_args!("waiting for the run, which is {step}"));
@@ -91,9 +97,10 @@ async fn watch_phases(
         return Ok(None);
     }
     let is_caused_by_stop = |error: &CliError| {
-        error.exit() != Exit::INCOMPLETE && observe_phase(&directory) == Phase::Stopped
+        error.exit_status() != Exit::INCOMPLETE && observe_phase(&directory) == Phase::Stopped
     };
-    let has_ended = RunResults::of(directory.path()).is_some_and(|run| run.summary.ended.is_some());
+    let has_ended = RunResults::try_in_directory(directory.path())
+        .is_some_and(|run| run.summary.ended.is_some());
     if has_ended || watch_result.as_ref().is_err_and(is_caused_by_stop) {
         Ok(Some(watch_result.unwrap_or_default()))
     } else {
@@ -103,16 +110,16 @@ async fn watch_phases(
 
 /// Awaits `wait`. Returns `false` if a signal arrives first.
 async fn wait_unless_interrupted(wait: impl Future<Output = ()>) -> Result<bool, CliError> {
-    let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
+    let mut signals = Signals::new().or_exit_status(Exit::ENVIRONMENT)?;
     Ok(tokio::select! { () = wait => true, _ = signals.recv() => false })
 }
 
 /// Waits while a coordinator service retries the run's failed specs. Returns `None` if the user detaches.
-async fn wait_out_retries(
+async fn wait_for_service_retries(
     client: &RunClient,
     status: RunStatus,
 ) -> Result<Option<RunStatus>, CliError> {
-    let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
+    let mut signals = Signals::new().or_exit_status(Exit::ENVIRONMENT)?;
     let notices = Notices::new(|notice| {
         if let Notice::Info(text) = notice {
             print_message(text);
@@ -140,7 +147,7 @@ async fn watch(
     {
         return Ok(status);
     }
-    follow_read_only(multibeam_runner::watch(client.clone()), display, last_line).await
+    follow_read_only(multibeam_runner::watch_run(client.clone()), display, last_line).await
 }
 
 /// Prints a run's status as text, with failure causes, warnings, and, once known, whether the job passes.

@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal as _};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use multibeam_text::fit;
+use multibeam_text::fit_to_width;
 
 use super::notice::{print_progress, print_stderr};
 
@@ -25,7 +25,7 @@ impl ProgressMeter {
         {
             let columns =
                 terminal_size::terminal_size().map_or(80, |(width, _)| usize::from(width.0));
-            print_progress(&fit(&text(), columns.saturating_sub(1)));
+            print_progress(&fit_to_width(&text(), columns.saturating_sub(1)));
             *last_drawn = Some(Instant::now());
         }
     }

@@ -21,7 +21,7 @@ static LAST_LINE: Mutex<LastLine> = Mutex::new(LastLine::Message);
 /// The kind of the line that was printed last.
 #[derive(Clone, Copy, Debug)]
 enum LastLine {
-    /// Text that stays.
+    /// A message, which later output does not erase.
     Message,
     /// A progress line, which the next text replaces.
     Progress,

@@ -4,8 +4,8 @@ use std::io::{self, Write};
 
 use jiff::Timestamp;
 use multibeam_kubernetes::CleanupReport;
-use multibeam_kubernetes::clean::{Leftover, Survey};
-use multibeam_kubernetes::cleanup::{Entry, Kind};
+use multibeam_kubernetes::clean::{Leftover, LeftoverScan};
+use multibeam_kubernetes::cleanup::{CleanupEntry, LeftoverKind};
 use multibeam_kubernetes::{ClusterError, LockError};
 use multibeam_runner::run_file::clusters::strip_cluster_prefix;
 use serde::Serialize;
@@ -21,9 +21,9 @@ pub(crate) struct ClusterCleanup {
     /// The name of the cluster.
     pub(crate) name: String,
     /// The leftovers, or the error from listing them.
-    pub(crate) survey: Result<Survey, ClusterError>,
+    pub(crate) survey: Result<LeftoverScan, ClusterError>,
     /// The outcome of the removal. `None` if it was not attempted.
-    pub(crate) report: Option<Result<CleanupReport, LockError>>,
+    pub(crate) removal: Option<Result<CleanupReport, LockError>>,
 }
 
 #[derive(Serialize)]
@@ -37,25 +37,30 @@ struct ClusterJson<'a> {
     name: &'a str,
     error: Option<String>,
     /// Runs or tools that may still be using the leftovers.
-    busy: &'a [String],
+    #[serde(rename = "busy")]
+    in_use_by: &'a [String],
     leftovers: Vec<LeftoverJson>,
-    kept: &'a [Entry],
-    removed: &'a [Entry],
-    failed: &'a [Entry],
+    /// Objects that are deliberately not removed.
+    kept: &'a [CleanupEntry],
+    removed: &'a [CleanupEntry],
+    failed: &'a [CleanupEntry],
 }
 
 #[derive(Serialize)]
 struct LeftoverJson {
-    kind: Kind,
+    kind: LeftoverKind,
     name: String,
     /// The evidence that a run created the object.
-    why: String,
+    #[serde(rename = "why")]
+    evidence: String,
     /// When the object was created.
-    made: Option<Timestamp>,
+    #[serde(rename = "made")]
+    created: Option<Timestamp>,
 }
 
 impl ClusterCleanup {
-    /// The number of removable objects. Without `force`, this is 0 if a run may be using them.
+    /// The number of removable objects. Without `force`, this is 0 if a run or tool may still be using them (`busy`
+    /// lists those).
     pub(crate) fn removable_count(&self, force: bool) -> usize {
         let survey = self.survey.as_ref().ok().filter(|survey| force || survey.busy.is_empty());
         survey.map_or(0, |survey| survey.leftovers.len())
@@ -68,7 +73,7 @@ impl ClusterCleanup {
 
     /// Whether no leftovers remain.
     pub(crate) fn is_clean(&self) -> bool {
-        match (&self.survey, &self.report) {
+        match (&self.survey, &self.removal) {
             (Ok(survey), None) => survey.leftovers.is_empty(),
             (Ok(_), Some(Ok(report))) => report.is_clean(),
             _ => false,
@@ -84,18 +89,18 @@ pub(crate) fn write_cleanups_json(
     let to_json = |object: &Leftover| LeftoverJson {
         kind: object.kind(),
         name: object.name(),
-        why: object.why(),
-        made: object.made,
+        evidence: object.reason(),
+        created: object.made,
     };
     let clusters = cleanups.iter().map(|cluster| {
         let survey = cluster.survey.as_ref().ok();
-        let report = cluster.report.as_ref().and_then(|report| report.as_ref().ok());
+        let report = cluster.removal.as_ref().and_then(|report| report.as_ref().ok());
         let survey_error = cluster.survey.as_ref().err().map(|error| cluster.error_text(error));
-        let lock_error = cluster.report.as_ref().and_then(|report| report.as_ref().err());
+        let lock_error = cluster.removal.as_ref().and_then(|report| report.as_ref().err());
         ClusterJson {
             name: &cluster.name,
             error: survey_error.or(lock_error.map(|error| cluster.error_text(error))),
-            busy: survey.map(|survey| &*survey.busy).unwrap_or_default(),
+            in_use_by: survey.map(|survey| &*survey.busy).unwrap_or_default(),
             leftovers: survey
                 .into_iter()
                 .flat_map(|survey| &survey.leftovers)
@@ -109,7 +114,8 @@ pub(crate) fn write_cleanups_json(
     write_json(out, &CleanJson { format: JSON_FORMAT_VERSION, clusters: clusters.collect() })
 }
 
-/// Writes each leftover: its age, kind, name, and the evidence that a run created it.
+/// Writes each leftover: its age, kind, name, and the evidence that a run created it. Then lists the objects that are
+/// deliberately kept, the runs or tools that may still use the leftovers, and the resources that could not be checked.
 pub(crate) fn write_leftovers(
     out: &mut impl Write,
     cleanups: &[ClusterCleanup],
@@ -136,21 +142,21 @@ pub(crate) fn write_leftovers(
             let age = leftover.made.map(|created| survey.now.duration_since(created));
             let age = age.map(|age| short_duration(age.try_into().unwrap_or_default()));
             let margin = format!("  {:>6}  {} ", age.unwrap_or_default(), leftover.kind());
-            let mut line = Line::of(Role::Plain, &margin);
+            let mut line = Line::styled(Role::Plain, &margin);
             line.push(Role::Bold, &leftover.name());
-            line.push(Role::Dim, &format!("  {}", leftover.why()));
+            line.push(Role::Dim, &format!("  {}", leftover.reason()));
             print(line)?;
         }
         for entry in &survey.kept {
             print(entry_line("left alone", Role::Dim, entry))?;
         }
-        for user in survey.busy.iter().filter(|_| leftover_count > 0) {
+        for run_or_tool in survey.busy.iter().filter(|_| leftover_count > 0) {
             let suffix = if force { "" } else { ", so nothing is removed (hint: --force)" };
-            let text = format!("this may be in use by {user}{suffix}");
-            print(Line::of(Role::Warn, &format!("  {text}")))?;
+            let text = format!("this may be in use by {run_or_tool}{suffix}");
+            print(Line::styled(Role::Warn, &format!("  {text}")))?;
         }
         for error in &survey.unseen {
-            print(Line::of(Role::Warn, &format!("  not checked: {error}")))?;
+            print(Line::styled(Role::Warn, &format!("  not checked: {error}")))?;
         }
     }
     Ok(())
@@ -164,7 +170,7 @@ pub(crate) fn write_removals(
 ) -> io::Result<()> {
     let mut print = |line: Line| writeln!(out, "{}", line.paint(style));
     for cluster in cleanups {
-        match &cluster.report {
+        match &cluster.removal {
             Some(Ok(report)) => {
                 let text = format!("removed {}", count(report.removed.len(), "object"));
                 print(cluster_line(&cluster.name, Role::Good, &text))?;
@@ -182,10 +188,10 @@ pub(crate) fn write_removals(
 }
 
 fn cluster_line(name: &str, role: Role, text: &str) -> Line {
-    Line::of(Role::Bold, &format!("{name}: ")).with(role, text)
+    Line::styled(Role::Bold, &format!("{name}: ")).with(role, text)
 }
 
-fn entry_line(label: &str, role: Role, entry: &Entry) -> Line {
-    Line::of(role, &format!("  {label}: "))
+fn entry_line(label: &str, role: Role, entry: &CleanupEntry) -> Line {
+    Line::styled(role, &format!("  {label}: "))
         .with(Role::Plain, &format!("{} {}: {}", entry.kind, entry.name, entry.why))
 }

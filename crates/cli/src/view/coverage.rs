@@ -3,8 +3,8 @@
 mod gate;
 mod text;
 
-pub(crate) use gate::{Gate, junit, text as gate_text};
+pub(crate) use gate::{GateResult, gate_junit, text as gate_text};
 pub(crate) use text::{
     breakdown_table, changes_table, count_by_sig, new_operations_table, progress_table, runs_table,
-    sig_table, summary, unmatched_table, untested_table, usage_table,
+    sig_table, summary_table, unmatched_table, untested_table, usage_table,
 };

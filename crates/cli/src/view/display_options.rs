@@ -8,7 +8,7 @@ use multibeam_text::ci::CiEscapingWriter;
 use super::json::JsonView;
 use super::live::LiveView;
 use super::plain::PlainView;
-use super::watch::View;
+use super::run_view::View;
 use crate::args::ColorChoice;
 use crate::terminal::{Style, stdout_style};
 
@@ -31,7 +31,7 @@ impl DisplayOptions {
     }
 
     /// A view on standard output.
-    pub(crate) fn view(self) -> Box<dyn View> {
+    pub(crate) fn open_view(self) -> Box<dyn View> {
         if self.json {
             Box::new(JsonView::new(CiEscapingWriter::new(BlockingWriter(io::stdout()))))
         } else if self.plain || !io::stdout().is_terminal() {

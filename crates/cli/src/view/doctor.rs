@@ -36,7 +36,8 @@ struct ClusterJson<'a> {
     suite_flags: &'a [String],
     findings: &'a [Finding],
     /// The images that nodes failed to pull.
-    unpulled: &'a [PullFailure],
+    #[serde(rename = "unpulled")]
+    pull_failures: &'a [PullFailure],
     probe: Option<ProbeJson<'a>>,
 }
 
@@ -45,10 +46,10 @@ struct ClusterJson<'a> {
 struct ProbeJson<'a> {
     faults: Vec<Fault>,
     #[serde(flatten)]
-    seen: &'a Observations,
+    observations: &'a Observations,
 }
 
-/// Writes each cluster's facts and findings as JSON.
+/// Writes each cluster's properties (version, nodes, IP families) and findings as JSON.
 pub(crate) fn write_findings_json(
     out: &mut impl Write,
     reports: &[ClusterCheckReport],
@@ -70,17 +71,18 @@ pub(crate) fn write_findings_json(
             in_use_by: facts.and_then(|facts| facts.in_use_by.as_deref()),
             suite_flags: diagnosis.map(|result| &*result.suite_flags).unwrap_or_default(),
             findings: diagnosis.map(|result| &*result.findings).unwrap_or_default(),
-            unpulled: &cluster.unpulled,
-            probe: cluster.probed.as_ref().map(|observations| ProbeJson {
-                faults: diagnose(observations),
-                seen: observations,
-            }),
+            pull_failures: &cluster.unpulled,
+            probe: cluster
+                .probed
+                .as_ref()
+                .map(|observations| ProbeJson { faults: diagnose(observations), observations }),
         }
     });
     write_json(out, &DoctorJson { format: JSON_FORMAT_VERSION, clusters: clusters.collect() })
 }
 
-/// Writes each cluster's findings, the most severe first, wrapped to `columns`.
+/// Writes each cluster's findings, the most severe first, wrapped to `columns`. A finding has three parts: the problem,
+/// why it matters, and the suggested fix.
 pub(crate) fn write_findings_text(
     out: &mut impl Write,
     reports: &[ClusterCheckReport],
@@ -89,11 +91,11 @@ pub(crate) fn write_findings_text(
 ) -> io::Result<()> {
     let mut print = |line: &Line| writeln!(out, "{}", line.paint(style));
     for cluster in reports {
-        let mut head = Line::of(Role::Bold, &cluster.name);
+        let mut heading = Line::styled(Role::Bold, &cluster.name);
         let diagnosis = match &cluster.outcome {
             Ok(diagnosis) => diagnosis,
             Err(error) => {
-                print(&head)?;
+                print(&heading)?;
                 wrap_with_label("  error", Role::Bad, error.message(), Role::Plain, columns)
                     .iter()
                     .try_for_each(&mut print)?;
@@ -117,9 +119,9 @@ pub(crate) fn write_findings_text(
             .as_ref()
             .map(|observations| format!(", {} probed", observations.nodes.len()));
         let (nodes, probed) = (nodes.unwrap_or_default(), probed.unwrap_or_default());
-        head.push(Role::Dim, &format!("  {release}{nodes}{probed}  "));
-        head.push(verdict.0, verdict.1);
-        print(&head)?;
+        heading.push(Role::Dim, &format!("  {release}{nodes}{probed}  "));
+        heading.push(verdict.0, verdict.1);
+        print(&heading)?;
         for finding in &diagnosis.findings {
             let (role, label) = match finding.severity {
                 Severity::Error => (Role::Bad, "  error"),
@@ -166,7 +168,7 @@ fn wrap_with_label(
     }
     let line = |(index, row): (usize, String)| {
         let margin = if index == 0 { label } else { "" };
-        let mut line = Line::of(role, margin);
+        let mut line = Line::styled(role, margin);
         line.push(Role::Plain, &" ".repeat(MARGIN.saturating_sub(width(margin))));
         line.push(text_role, &row);
         line

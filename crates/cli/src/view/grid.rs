@@ -1,7 +1,7 @@
 //! The terminal output of `multibeam grid`: the test history of each target.
 //!
-//! A series is the runs of one target. The gate report says whether the CI job passes. Its digest summarizes recent
-//! changes, and its gaps are missing results, such as specs that stopped running.
+//! A `Series` holds the runs of one target. The `GateReport` says whether the CI job passes. In that report, `digest`
+//! summarizes recent changes, and `gaps` lists missing results, such as specs that stopped running.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -10,14 +10,15 @@ use std::time::Duration;
 use multibeam_compare::show::gaps;
 use multibeam_grid::show::words;
 use multibeam_grid::{
-    Cause, CellOutcome, Change, GateReport, Grid, Kind, Series, Status, TargetDigest, TestDigest,
-    Verdict,
+    CellOutcome, Change, GateReport, Grid, NewFailureGroup, Series, Status, TargetDigest,
+    TestClassification, TestDigest, Verdict,
 };
 use multibeam_model::Timestamp;
 
-use super::pieces::styled_line;
+use super::styled_spans::styled_line;
 use crate::terminal::{
-    Line, Role, Style, between, count, fit_apart, pad, sanitize_line, short_duration, width,
+    Line, Role, Style, count, elapsed_between, pad, sanitize_line, short_duration,
+    shorten_keeping_distinct, width,
 };
 
 /// How many tests of a target are listed.
@@ -44,7 +45,7 @@ pub(crate) fn write(
     let name_width = grid.series.iter().map(|series| width(&sanitize_line(&series.name)));
     let name_width = name_width.max().unwrap_or_default().clamp(6, (columns / 2).max(6));
     let header = format!("{}  status   good runs  last good run", pad("target", name_width));
-    lines.push(Line::of(Role::Dim, &header));
+    lines.push(Line::styled(Role::Dim, &header));
     for (series, target_changes) in grid.series.iter().zip(&digest.targets) {
         lines.push(target_line(
             series,
@@ -52,12 +53,12 @@ pub(crate) fn write(
             name_width,
             grid.now,
         ));
-        if let Some(unclear) = &target_changes.unclear {
-            lines.push(Line::of(Role::Warn, &format!("  {unclear}")));
+        if let Some(inconclusive_reason) = &target_changes.unclear {
+            lines.push(Line::styled(Role::Warn, &format!("  {inconclusive_reason}")));
         }
         let stopped_count = gate_report.lost_spec_count(&series.name);
         if stopped_count > 0 {
-            lines.push(Line::of(
+            lines.push(Line::styled(
                 Role::Warn,
                 &format!("  {} stopped running", count(stopped_count, "spec")),
             ));
@@ -69,7 +70,7 @@ pub(crate) fn write(
             gate_report.gaps.stopped_specs_in(&series.name).into_iter().map(|(_, name)| name);
         push_test_lines(series, target_changes, &stopped.collect(), columns, &mut lines);
     }
-    // These lines end with a reason, so they are never truncated.
+    // The lines about gaps are never truncated, because their explanation is at the end of the line.
     let gaps = Vec::from_iter(gaps::terminal_lines(&gate_report.gaps).iter().map(styled_line));
     let untruncated = lines.len()..lines.len() + gaps.len();
     lines.extend(gaps);
@@ -78,16 +79,16 @@ pub(crate) fn write(
         push_cause(cause, columns, &mut lines);
     }
     lines.push(Line::new());
-    let verdict = match digest.verdict {
+    let verdict_role = match digest.verdict {
         Verdict::Passed => Role::Good,
         Verdict::Failed => Role::Bad,
         Verdict::Unknown => Role::Warn,
     };
     let verdict_start = lines.len();
     lines.extend(
-        gate_report.blockers.iter().map(|blocker| Line::of(Role::Plain, &blocker.to_string())),
+        gate_report.blockers.iter().map(|blocker| Line::styled(Role::Plain, &blocker.to_string())),
     );
-    lines.push(Line::of(verdict, &gate_report.verdict_sentence()));
+    lines.push(Line::styled(verdict_role, &gate_report.verdict_sentence()));
     for (index, line) in lines.iter().enumerate() {
         // The verdict is never truncated.
         let line = if index < verdict_start && !untruncated.contains(&index) {
@@ -102,7 +103,7 @@ pub(crate) fn write(
 
 /// Adds a change to the target's setup as one line, or as three if the new value would be cut off.
 fn push_change(change: &Change, columns: usize, lines: &mut Vec<Line>) {
-    let single_line = format!("  changed {}", words::change(change));
+    let single_line = format!("  changed {}", words::describe_change(change));
     let texts = match change.before.as_ref().zip(change.now.as_ref()) {
         Some((before, now)) if width(&single_line) > columns => {
             vec![
@@ -113,7 +114,7 @@ fn push_change(change: &Change, columns: usize, lines: &mut Vec<Line>) {
         }
         _ => vec![single_line],
     };
-    lines.extend(texts.iter().map(|text| Line::of(Role::Dim, text)));
+    lines.extend(texts.iter().map(|text| Line::styled(Role::Dim, text)));
 }
 
 fn target_line(series: &Series<'_>, status: &str, name_width: usize, now: i64) -> Line {
@@ -123,13 +124,13 @@ fn target_line(series: &Series<'_>, status: &str, name_width: usize, now: i64) -
         Status::Failing | Status::Broken => Role::Bad,
         Status::Unknown => Role::Dim,
     };
-    let mut line = Line::of(Role::Bold, &pad(&sanitize_line(&series.name), name_width));
+    let mut line = Line::styled(Role::Bold, &pad(&sanitize_line(&series.name), name_width));
     line.push(role, &format!("  {status:7}"));
     let good = format!("{} of {}", series.good_run_count(), series.ended_run_count());
     line.push(Role::Plain, &format!("  {good:9}  "));
     match series.last_good.map(|index| series.runs[index].column) {
         Some(run) => {
-            let ago: Duration = between(Timestamp(run.started), Timestamp(now));
+            let ago: Duration = elapsed_between(Timestamp(run.started), Timestamp(now));
             line.push(Role::Plain, &run.run);
             line.push(Role::Dim, &format!(", {} ago", short_duration(ago)));
         }
@@ -142,7 +143,7 @@ fn target_line(series: &Series<'_>, status: &str, name_width: usize, now: i64) -
 fn push_test_lines(
     series: &Series<'_>,
     target_changes: &TargetDigest,
-    stopped: &BTreeSet<&str>,
+    stopped_specs: &BTreeSet<&str>,
     columns: usize,
     lines: &mut Vec<Line>,
 ) {
@@ -150,9 +151,9 @@ fn push_test_lines(
     let run_count = series.runs.len().min(MAX_RUNS);
     let name_width = columns.saturating_sub(2 + run_count + 2 + LABEL_WIDTH + 1);
     let names: Vec<String> = shown.iter().map(|test| sanitize_line(&test.test)).collect();
-    for (test, name) in shown.iter().zip(fit_apart(&names, name_width)) {
+    for (test, name) in shown.iter().zip(shorten_keeping_distinct(&names, name_width)) {
         let Some(row) = series.tests.iter().find(|row| row.name == test.test) else { continue };
-        let mut line = Line::of(Role::Plain, "  ");
+        let mut line = Line::styled(Role::Plain, "  ");
         for sign in row.outcomes().take(run_count) {
             let (role, sign) = match sign {
                 CellOutcome::Passed => (Role::Good, "✓"),
@@ -164,57 +165,62 @@ fn push_test_lines(
             };
             line.push(role, sign);
         }
-        let (role, label) = if stopped.contains(row.name) && test.kind != Kind::Failing {
-            (Role::Warn, "stopped".to_owned())
-        } else {
-            status_label(test)
-        };
+        let (role, label) =
+            if stopped_specs.contains(row.name) && test.kind != TestClassification::Failing {
+                (Role::Warn, "stopped".to_owned())
+            } else {
+                status_label(test)
+            };
         line.push(role, &format!("  {}", pad(&label, LABEL_WIDTH)));
         line.push(Role::Plain, &format!(" {name}"));
         lines.push(line);
     }
     if target_changes.tests.len() > shown.len() {
         let more = count(target_changes.tests.len() - shown.len(), "more test");
-        lines.push(Line::of(Role::Dim, &format!("  … and {more} (--json shows all)")));
+        lines.push(Line::styled(Role::Dim, &format!("  … and {more} (--json shows all)")));
     }
 }
 
+/// The colour and label for a test: failing consistently, newly failed, flaky, always failing, a known failure, or
+/// fixed.
 fn status_label(test: &TestDigest) -> (Role, String) {
     match test.kind {
-        Kind::Failing => (Role::Bad, format!("fails {}×", test.failures)),
-        Kind::New => (Role::Warn, "new".to_owned()),
-        Kind::Flaky => (Role::Warn, format!("{} of {}", test.failures, test.results)),
-        Kind::Old => (Role::Dim, "always".to_owned()),
-        Kind::Known => (Role::Dim, "known".to_owned()),
-        Kind::Mended => (Role::Good, "fixed".to_owned()),
+        TestClassification::Failing => (Role::Bad, format!("fails {}×", test.failures)),
+        TestClassification::New => (Role::Warn, "new".to_owned()),
+        TestClassification::Flaky => (Role::Warn, format!("{} of {}", test.failures, test.results)),
+        TestClassification::Old => (Role::Dim, "always".to_owned()),
+        TestClassification::Known => (Role::Dim, "known".to_owned()),
+        TestClassification::Mended => (Role::Good, "fixed".to_owned()),
     }
 }
 
-fn push_cause(cause: &Cause, columns: usize, lines: &mut Vec<Line>) {
+/// Adds a group of tests with a common failure: a heading with the likely explanation, the evidence for it, the test
+/// names, and the start of the failure message.
+fn push_cause(cause: &NewFailureGroup, columns: usize, lines: &mut Vec<Line>) {
     let tests = count(cause.tests.len(), "test");
     let frequency = if cause.steady { "consistently" } else { "for the first time" };
     let verb = if cause.tests.len() == 1 { "fails" } else { "fail" };
-    let mut line = Line::of(Role::Bold, &format!("{tests} {verb} {frequency}"));
+    let mut line = Line::styled(Role::Bold, &format!("{tests} {verb} {frequency}"));
     if let Some(explanation) = &cause.explanation {
         line.push(Role::Bold, ": ");
         line.push(Role::Accent, explanation);
     }
     lines.push(line);
     if let Some(support) = &cause.support {
-        lines.push(Line::of(Role::Plain, &format!("  {support}")));
+        lines.push(Line::styled(Role::Plain, &format!("  {support}")));
     }
     let shown = &cause.tests[..cause.tests.len().min(MAX_TESTS)];
     let names: Vec<String> = shown.iter().map(|test| sanitize_line(test)).collect();
-    for name in fit_apart(&names, columns.saturating_sub(4)) {
-        lines.push(Line::of(Role::Bad, "  ✗ ").with(Role::Plain, &name));
+    for name in shorten_keeping_distinct(&names, columns.saturating_sub(4)) {
+        lines.push(Line::styled(Role::Bad, "  ✗ ").with(Role::Plain, &name));
     }
     if cause.tests.len() > shown.len() {
         let more = count(cause.tests.len() - shown.len(), "more test");
-        lines.push(Line::of(Role::Dim, &format!("  … and {more}")));
+        lines.push(Line::styled(Role::Dim, &format!("  … and {more}")));
     }
     let message = cause.message.lines().filter(|line| !line.trim().is_empty());
     for text in message.take(MESSAGE_LINES) {
-        lines.push(Line::of(Role::Dim, &format!("  | {}", text.trim_end())));
+        lines.push(Line::styled(Role::Dim, &format!("  | {}", text.trim_end())));
     }
 }
 
@@ -223,7 +229,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use multibeam_compare::input::{Outcome, Target};
-    use multibeam_grid::{Column, GridQuery, Notes, Results, Rules};
+    use multibeam_grid::{Column, GridQuery, KnownFailureNotes, Results, TrendThresholds};
     use multibeam_model::SpecState;
 
     use super::*;
@@ -238,9 +244,10 @@ mod tests {
             let message = "late\u{1b}[2J\n\nno pod".to_owned();
             let failed = Outcome::Failed { state: SpecState::Failed, message };
             let fails = target == "ipvs" && night > 2;
-            let serves = if fails { failed.clone() } else { Outcome::Passed };
-            let long = "should serve ".repeat(9);
-            outcomes.add(format!("[sig-network] Services {long} [Conformance]"), serves);
+            let services_outcome = if fails { failed.clone() } else { Outcome::Passed };
+            let long_text = "should serve ".repeat(9);
+            outcomes
+                .add(format!("[sig-network] Services {long_text} [Conformance]"), services_outcome);
             outcomes.add("flaky".to_owned(), if night == 4 { failed } else { Outcome::Passed });
             outcomes.add("steady".to_owned(), Outcome::Passed);
             let column = Column {
@@ -257,8 +264,10 @@ mod tests {
 
     #[test]
     fn the_grid_fits_a_terminal_and_omits_tests_that_always_pass() {
-        let (results, query, notes) = (results(), GridQuery::default(), Notes::default());
-        let grid = Grid::new(&results, &query, &notes, Rules::default(), 5 * DAY + DAY / 2);
+        let (results, query, notes) =
+            (results(), GridQuery::default(), KnownFailureNotes::default());
+        let grid =
+            Grid::new(&results, &query, &notes, TrendThresholds::default(), 5 * DAY + DAY / 2);
         let gate_report = GateReport::new(&grid, &results, &query, &notes);
         let mut out = Vec::new();
         write(&mut out, &grid, &gate_report, 80, Style::PLAIN).unwrap();

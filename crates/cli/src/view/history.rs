@@ -6,7 +6,7 @@ pub(crate) mod text;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use multibeam_history::{History, Labels, RobustStats, Row, robust_stats};
+use multibeam_history::{History, Labels, RobustStats, SpecSamples, robust_stats};
 use multibeam_model::spec_text::matches_query;
 
 /// Selects the durations to list.
@@ -29,8 +29,9 @@ struct DurationEntry<'a> {
 
 /// The entries that match the filter, the longest first.
 fn matching_entries<'a>(history: &'a History, filter: &DurationFilter) -> Vec<DurationEntry<'a>> {
-    let matches_name =
-        |row: &Row<'_>| filter.spec.as_deref().is_none_or(|text| matches_query(text, row.spec));
+    let matches_name = |row: &SpecSamples<'_>| {
+        filter.spec.as_deref().is_none_or(|text| matches_query(text, row.spec))
+    };
     let tests = history.tests().into_values().filter(matches_name);
     let mut entries: Vec<DurationEntry<'a>> =
         tests.flat_map(|row| group_by_labels(&row, &filter.labels)).collect();
@@ -38,7 +39,9 @@ fn matching_entries<'a>(history: &'a History, filter: &DurationFilter) -> Vec<Du
     entries
 }
 
-fn group_by_labels<'a>(row: &Row<'a>, required_labels: &Labels) -> Vec<DurationEntry<'a>> {
+/// Splits the recorded durations of one spec into an entry per label set, keeping only sets that include
+/// `required_labels`.
+fn group_by_labels<'a>(row: &SpecSamples<'a>, required_labels: &Labels) -> Vec<DurationEntry<'a>> {
     let mut sets: BTreeMap<&'a Labels, Vec<Duration>> = BTreeMap::new();
     for sample in &row.seen {
         if required_labels.iter().all(|(key, value)| sample.labels.get(key) == Some(value)) {

@@ -4,12 +4,12 @@ use std::io::{self, Write};
 
 use multibeam_model::TargetId;
 use multibeam_model::event::{EVENT_FORMAT, Event, EventKind};
-use multibeam_model::outcome::{Cause, Verdict};
+use multibeam_model::outcome::{NotRunCause, Verdict};
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
 use serde::Serialize;
 
-use super::watch::View;
+use super::run_view::View;
 use crate::terminal::print_message;
 
 /// Prints `{"format":1}`, and then each event on its own line. For a run that is already in progress, the first
@@ -88,7 +88,7 @@ impl<W: Write + Send> View for JsonView<W> {
         let ends = unfinished.map(|(target, _)| EventKind::TargetEnded {
             target,
             verdict,
-            cause: Some(Cause::Cancelled),
+            cause: Some(NotRunCause::Cancelled),
         });
         let worst =
             status.targets.iter().filter_map(|target| target.verdict).fold(verdict, Verdict::max);

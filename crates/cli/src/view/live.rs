@@ -19,7 +19,7 @@ use multibeam_text::ci::escape_ci_commands;
 use multibeam_view::layout::render_live_view;
 use multibeam_view::narrator::{Narrator, Note};
 
-use super::watch::{View, stop_message};
+use super::run_view::{View, stop_message};
 use crate::terminal::{Line, Role, Style, width as width_of};
 
 /// The escape sequences before and after a frame. The first starts a synchronized update, hides the cursor, and
@@ -120,14 +120,14 @@ impl<W: Write> LiveView<W> {
             Role::Warn => "! ",
             _ => "",
         };
-        let mut line = Line::of(note.role, sign);
+        let mut line = Line::styled(note.role, sign);
         if !note.subject.is_empty() {
             line.push(Role::Accent, &format!("{}  ", note.subject));
         }
         line.push(note.role, &note.text);
         self.queue_line(&line);
         for detail in &note.more {
-            self.queue_line(&Line::of(Role::Plain, &format!("    {detail}")));
+            self.queue_line(&Line::styled(Role::Plain, &format!("    {detail}")));
         }
     }
 
@@ -143,8 +143,8 @@ impl<W: Write> LiveView<W> {
         }
         frame.push_str(&self.cursor_to_top(size));
         if self.last_size.replace(size) != Some(size) {
-            // Clear everything after a resize: the terminal remembers lines that it has wrapped, and joins
-            // them again when it becomes wider.
+            // After a resize, erase the whole block. Terminals remember which lines they have wrapped, and would rejoin
+            // those lines when the window is widened.
             frame.push_str("\x1b[J");
         }
         if !self.pending_output.is_empty() {
@@ -168,8 +168,8 @@ impl<W: Write> LiveView<W> {
         self.out.flush()
     }
 
-    /// Moves the cursor from the end of the block to its beginning. If the terminal has become narrower, it
-    /// has wrapped lines, which then take several rows.
+    /// The escape sequence that moves the cursor from the end of the block to its beginning. If the terminal was
+    /// narrowed since the last frame, a line of the block may have wrapped onto several rows.
     fn cursor_to_top(&self, size: Size) -> String {
         let columns = usize::from(size.columns.max(1));
         let rows = self.widths.iter().map(|width| width.div_ceil(columns).max(1));
@@ -187,8 +187,13 @@ impl<W: Write> LiveView<W> {
         let columns = usize::from(size.columns).saturating_sub(3).max(1);
         // One row stays free for lines above the block.
         let rows = usize::from(size.rows).saturating_sub(1).max(1);
-        let lines =
-            render_live_view(&Summary::live(Cow::Borrowed(status)), now, columns, rows, self.style);
+        let lines = render_live_view(
+            &Summary::from_live_status(Cow::Borrowed(status)),
+            now,
+            columns,
+            rows,
+            self.style,
+        );
         self.draw(lines, size)
     }
 
@@ -209,7 +214,8 @@ impl<W: Write> LiveView<W> {
 }
 
 impl<W: Write + Send> View for LiveView<W> {
-    /// Only queues lines. [`View::tick`] draws them, so the redraw rate does not depend on the event rate.
+    /// Queues the notes that should stay in the scrollback (`lasting`). [`View::tick`] draws them later, so the redraw
+    /// rate does not depend on the event rate.
     fn update(&mut self, status: &RunStatus, event: Option<&Event>) -> io::Result<()> {
         let Some(event) = event else {
             return Ok(());
@@ -228,7 +234,7 @@ impl<W: Write + Send> View for LiveView<W> {
 
     fn note(&mut self, text: &str) -> io::Result<()> {
         for line in text.lines() {
-            self.queue_line(&Line::of(Role::Warn, line));
+            self.queue_line(&Line::styled(Role::Warn, line));
         }
         // Redraw the block, so that the note appears above it.
         if self.is_block_drawn() {
@@ -268,7 +274,8 @@ impl<W: Write> fmt::Debug for LiveView<W> {
 /// Whether there is a block on standard output. This is global, as the panic hook needs it.
 static STDOUT_HAS_BLOCK: AtomicBool = AtomicBool::new(false);
 
-/// Moves the message of a panic below the block. The message is printed before the view is dropped.
+/// Makes a panic message start on a new line below the block. `Drop` cannot do this, because the message is printed
+/// before the view is dropped.
 fn install_panic_hook() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {

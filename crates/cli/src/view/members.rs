@@ -12,7 +12,7 @@ pub(crate) fn members_table(list: &ListMembersResponse) -> String {
     let mut table = Table::new([
         Column::right("NODE"),
         Column::left("ADDRESS"),
-        Column::left("ROLE").at_least(8),
+        Column::left("ROLE").min_width(8),
         Column::left("ALIVE"),
         Column::left("BEHIND"),
     ]);

@@ -10,17 +10,17 @@ use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
 use multibeam_text::count;
 use multibeam_view::eta;
-use multibeam_view::narrator::{Narrator, Note, queued, tally};
+use multibeam_view::narrator::{Narrator, Note, queue_wait_text, spec_counts_text};
 
-use super::watch::{View, stop_message};
-use crate::terminal::{Line, Role, Style, between, offset, sanitize_line, width};
+use super::run_view::{View, stop_message};
+use crate::terminal::{Line, Role, Style, elapsed_between, format_elapsed, sanitize_line, width};
 
 /// How often the progress of a target is printed.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 const TIME_WIDTH: usize = 8;
 
-/// The widest column for names. Longer names push their line to the right.
+/// The maximum width of the subject column, which names a target or cluster. A longer name overflows the column.
 const MAX_SUBJECT_WIDTH: usize = 30;
 
 /// Prints a line for each important event. The output depends only on the events, not on the clock.
@@ -39,12 +39,13 @@ impl<W: Write> PlainView<W> {
         Self { out, style, narrator: Narrator::default(), last_progress: BTreeMap::new() }
     }
 
+    /// Prints a note with its elapsed time and its subject, followed by its detail lines (`more`), indented.
     fn print(&mut self, status: &RunStatus, at: Timestamp, note: &Note) -> io::Result<()> {
         let names = status.targets.iter().map(|target| target.name.as_str());
         let names = names.chain(status.clusters.iter().map(|cluster| cluster.name.as_str()));
         let subject_width = names.map(width).filter(|width| *width <= MAX_SUBJECT_WIDTH).max();
-        let time = offset(between(status.started, at));
-        let mut line = Line::of(Role::Dim, &format!("[{time:>TIME_WIDTH$}]"));
+        let time = format_elapsed(elapsed_between(status.started, at));
+        let mut line = Line::styled(Role::Dim, &format!("[{time:>TIME_WIDTH$}]"));
         if !note.subject.is_empty() {
             let padding =
                 subject_width.unwrap_or(0).saturating_sub(width(&sanitize_line(&note.subject)));
@@ -54,21 +55,22 @@ impl<W: Write> PlainView<W> {
         line.push(note.role, &format!(" {}", note.text));
         writeln!(self.out, "{}", line.paint(self.style))?;
         for detail in &note.more {
-            let line = Line::of(Role::Plain, &format!("{:1$}{detail}", "", TIME_WIDTH + 5));
+            let line = Line::styled(Role::Plain, &format!("{:1$}{detail}", "", TIME_WIDTH + 5));
             writeln!(self.out, "{}", line.paint(self.style))?;
         }
         Ok(())
     }
 
-    /// The progress of a target, unless it was printed a moment ago.
+    /// A note on a target's progress, at most once per [`PROGRESS_INTERVAL`]. Lost attempts are executions of a spec
+    /// that ended without a result.
     fn progress(&mut self, status: &RunStatus, id: TargetId, at: Timestamp) -> Option<Note> {
         let target = status.targets.get(id.0 as usize)?;
         let last_printed = *self.last_progress.entry(id).or_insert(target.prepared_at);
-        if between(last_printed, at) < PROGRESS_INTERVAL {
+        if elapsed_between(last_printed, at) < PROGRESS_INTERVAL {
             return None;
         }
         self.last_progress.insert(id, at);
-        let mut text = tally(target);
+        let mut text = spec_counts_text(target);
         if target.lost_attempts > 0 {
             text += &format!(", {}", count(target.lost_attempts as usize, "lost attempt"));
         }
@@ -93,10 +95,10 @@ impl<W: Write + Send> View for PlainView<W> {
                 text += &format!(" ({})", status.name);
             }
             self.note(&text)?;
-            for note in self.narrator.catch_up(status) {
+            for note in self.narrator.catch_up_notes(status) {
                 self.print(status, status.updated, &note)?;
             }
-            return self.note(&queued(status).unwrap_or_default());
+            return self.note(&queue_wait_text(status).unwrap_or_default());
         };
         for note in self.narrator.notes_for(status, event) {
             self.print(status, event.at, &note)?;
@@ -115,7 +117,7 @@ impl<W: Write + Send> View for PlainView<W> {
 
     fn note(&mut self, text: &str) -> io::Result<()> {
         for line in text.lines() {
-            writeln!(self.out, "{}", Line::of(Role::Plain, line).paint(self.style))?;
+            writeln!(self.out, "{}", Line::styled(Role::Plain, line).paint(self.style))?;
         }
         self.out.flush()
     }

@@ -1,7 +1,7 @@
 //! The output of `multibeam plan`: the forecast for a run, as text, JSON, or HTML.
 //!
-//! The forecast's `course` is a simulated run. Each of its bars is one execution of a group: a single spec or an
-//! `Ordered` container.
+//! `Forecast::course` is the simulated run. It lists the lifetimes of suite processes (`lives`) and the bars of the
+//! timeline chart (`bars`). A bar is one execution of a group, which is a single spec or an `Ordered` container.
 
 pub(crate) mod html;
 pub(crate) mod json;
@@ -11,10 +11,11 @@ pub(crate) mod text;
 use std::collections::BTreeMap;
 
 use multibeam_forecast::{
-    Costs, Environment, Forecast, GroupExecution, Scenario, TargetForecast, TargetScenario,
+    Environment, Forecast, GroupExecution, ProcessOverheads, Scenario, TargetForecast,
+    TargetScenario,
 };
 use multibeam_ginkgo::catalog::Catalog;
-use multibeam_history::{Basis, Durations};
+use multibeam_history::{DurationEstimator, EstimateBasis};
 use multibeam_model::run::RunSpec;
 use multibeam_model::{ClusterId, ProcessId};
 
@@ -34,11 +35,11 @@ pub(crate) struct PlanView<'a> {
     /// The list of specs of each target, by target index.
     pub(crate) catalogs: &'a BTreeMap<usize, &'a Catalog>,
     /// The number of selected specs by the source of their durations.
-    pub(crate) duration_sources: BTreeMap<Basis, usize>,
+    pub(crate) duration_sources: BTreeMap<EstimateBasis, usize>,
     /// The targets whose durations are mostly guesses. They are shown without times.
     pub(crate) guessed_targets: Vec<multibeam_model::TargetId>,
     /// When each target would end with `--skip-idle-waits`.
-    pub(crate) without_idle_waits: BTreeMap<multibeam_model::TargetId, std::time::Duration>,
+    pub(crate) ends_without_idle_waits: BTreeMap<multibeam_model::TargetId, std::time::Duration>,
     /// The forecast for each shard, with `--shards`.
     pub(crate) shards: &'a [shards::PlannedShard],
     /// The assumed memory of a suite process, in bytes.
@@ -51,7 +52,7 @@ const UNKNOWN_TIME_TEXT: &str = "unknown: most durations are guesses (hint: the 
 
 /// A row of the timeline chart: the groups that one suite process runs, including after restarts.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Row<'a> {
+pub(crate) struct ProcessRow<'a> {
     pub(crate) bars: Vec<&'a GroupExecution>,
 }
 
@@ -60,12 +61,12 @@ pub(crate) struct Row<'a> {
 impl<'a> PlanView<'a> {
     /// The assumptions of the forecast, printed below every plan.
     pub(crate) fn assumptions(&self) -> String {
-        let Costs { boot, before_suite, after_suite, .. } = self.scenario.costs;
-        let sources = |basis: &Basis| {
+        let ProcessOverheads { boot, before_suite, after_suite, .. } = self.scenario.costs;
+        let sources = |basis: &EstimateBasis| {
             let specs = self.duration_sources.get(basis)?;
             Some(format!("{} from {}", count(*specs, "spec"), basis.describe()))
         };
-        let sources: Vec<String> = Basis::ALL.iter().filter_map(sources).collect();
+        let sources: Vec<String> = EstimateBasis::ALL.iter().filter_map(sources).collect();
         format!(
             "Durations of {}. A process takes {} to start, BeforeSuite {}, and AfterSuite {}.",
             sources.join(", "),
@@ -83,7 +84,7 @@ impl<'a> PlanView<'a> {
     ) -> String {
         let [expected, low, high] =
             [forecast.expected, forecast.range.0, forecast.range.1].map(short_duration);
-        if self.environment.has_upper_limit(scenario, forecast) {
+        if self.environment.has_reliable_high_estimate(scenario, forecast) {
             format!("{expected} ({low} to {high})")
         } else if self.environment.is_on_shared_host(scenario) {
             format!("{expected} (no upper limit on a shared host)")
@@ -99,9 +100,9 @@ impl<'a> PlanView<'a> {
             return format!("group {}", bar.group);
         };
         let group_index = bar.group.0 as usize;
-        let parallel = catalog.groups.len();
-        let specs = match group_index.checked_sub(parallel) {
-            Some(serial) => catalog.serial_groups.get(serial),
+        let parallel_group_count = catalog.groups.len();
+        let specs = match group_index.checked_sub(parallel_group_count) {
+            Some(serial_index) => catalog.serial_groups.get(serial_index),
             None => catalog.groups.get(group_index),
         };
         let mut selected =
@@ -114,9 +115,9 @@ impl<'a> PlanView<'a> {
     }
 
     /// The rows of a cluster: one for each process number, in order.
-    pub(crate) fn rows(&self, cluster: ClusterId) -> Vec<Row<'a>> {
+    pub(crate) fn process_rows(&self, cluster: ClusterId) -> Vec<ProcessRow<'a>> {
         let bars = self.forecast.course.bars.iter().filter(|bar| bar.cluster == cluster);
-        let mut rows: BTreeMap<u32, Row<'a>> = BTreeMap::new();
+        let mut rows: BTreeMap<u32, ProcessRow<'a>> = BTreeMap::new();
         let number = |process: ProcessId| process.number.0;
         for bar in bars {
             rows.entry(number(bar.process)).or_default().bars.push(bar);
@@ -142,8 +143,8 @@ impl<'a> PlanView<'a> {
 /// Counts the selected specs by the source of their durations. Both maps are keyed by target index.
 pub(crate) fn count_duration_sources(
     catalogs: &BTreeMap<usize, &Catalog>,
-    durations: &BTreeMap<usize, Durations>,
-) -> BTreeMap<Basis, usize> {
+    durations: &BTreeMap<usize, DurationEstimator>,
+) -> BTreeMap<EstimateBasis, usize> {
     let mut counts = BTreeMap::new();
     for (target, catalog) in catalogs {
         let Some(durations) = durations.get(target) else { continue };

@@ -8,20 +8,20 @@ use std::time::Duration;
 
 use multibeam_model::event::{Event, EventKind, Work};
 use multibeam_model::ids::{ClusterId, SessionId, TargetId};
-use multibeam_model::outcome::{Cause, LossCause, ProcessEnd, SpecState, Verdict};
+use multibeam_model::outcome::{LossCause, NotRunCause, ProcessEnd, SpecState, Verdict};
 use multibeam_model::plan::InitialForecast;
 use multibeam_model::status::RunStatus;
-use multibeam_view::fixture::{Story, at, busy};
+use multibeam_view::fixture::{ScriptedRun, at, busy_run};
 
 use super::json::JsonView;
 use super::live::Size;
 use super::*;
 use crate::terminal::Style;
 
-/// Plays a story to a view; the view is ticked after every event.
-fn play(story: &Story, view: &mut dyn View) -> RunStatus {
+/// Feeds the events of a scripted run to `view`, with a tick after each.
+fn play(script: &ScriptedRun, view: &mut dyn View) -> RunStatus {
     let mut status = RunStatus::default();
-    for event in &story.events {
+    for event in &script.events {
         status.apply(event);
         view.update(&status, Some(event)).unwrap();
         view.tick(&status, event.at).unwrap();
@@ -29,58 +29,68 @@ fn play(story: &Story, view: &mut dyn View) -> RunStatus {
     status
 }
 
-fn plain(story: &Story) -> String {
+fn plain(script: &ScriptedRun) -> String {
     let mut out = Vec::new();
-    play(story, &mut PlainView::new(&mut out, Style::PLAIN));
+    play(script, &mut PlainView::new(&mut out, Style::PLAIN));
     String::from_utf8(out).unwrap()
 }
 
-/// One target with everything that may happen to it.
-fn eventful() -> Story {
-    let mut story = Story::new(&[("v1.36 / cilium", &["a"]), ("b", &["b"])]);
-    story.at(0.5).joined(0, 2).at(1.0).prepared(0, 40, 4, 600).session(1, 0, 0, 2);
-    story.at(5.0).pass(1, 10).outlook(0, 349).at(12.3).pass(1, 1).at(13.0).pass(1, 1);
-    story.start(1, 1, "[sig-x] breaks");
-    story.at(15.0).done(1, "[sig-x] breaks", SpecState::Failed, "Expected\n    1\n\x1b[2Jto be 2");
-    story.start(1, 2, "[sig-x] dies");
+/// A run in which one target has many kinds of events and failures.
+fn eventful_run() -> ScriptedRun {
+    let mut script = ScriptedRun::new(&[("v1.36 / cilium", &["a"]), ("b", &["b"])]);
+    script.at(0.5).joined(0, 2).at(1.0).prepared(0, 40, 4, 600).session(1, 0, 0, 2);
+    script.at(5.0).pass(1, 10).outlook(0, 349).at(12.3).pass(1, 1).at(13.0).pass(1, 1);
+    script.start(1, 1, "[sig-x] breaks");
+    script.at(15.0).done(1, "[sig-x] breaks", SpecState::Failed, "Expected\n    1\n\x1b[2Jto be 2");
+    script.start(1, 2, "[sig-x] dies");
     let cause = LossCause::ProcessDied {
         end: ProcessEnd::Signal(9),
         last_output: "fatal error\ngoroutine 1".to_owned(),
     };
-    let attempt = story.attempt(1);
-    story.at(16.0).tell(EventKind::AttemptLost {
+    let attempt = script.attempt(1);
+    script.at(16.0).push_event(EventKind::AttemptLost {
         attempt,
         spec: "[sig-x] dies".to_owned(),
         cause,
         given_up: false,
     });
     let cluster = ClusterId(0);
-    story.at(20.0).tell(EventKind::ClusterReady {
+    script.at(20.0).push_event(EventKind::ClusterReady {
         cluster,
         ready: false,
         detail: "refused".into(),
     });
-    story.at(30.0).tell(EventKind::ClusterReady { cluster, ready: true, detail: String::new() });
+    script.at(30.0).push_event(EventKind::ClusterReady {
+        cluster,
+        ready: true,
+        detail: String::new(),
+    });
     let node = "SynchronizedAfterSuite".to_owned();
     let (session, message) = (SessionId(1), "left over".to_owned());
-    story.at(40.0).tell(EventKind::SuiteNodeDone {
+    script.at(40.0).push_event(EventKind::SuiteNodeDone {
         session,
         node,
         state: SpecState::Failed,
         message,
     });
-    story.tell(EventKind::SessionClosed { session, lost: true });
-    story.at(41.0).tell(EventKind::Warning { message: "disk nearly full\nsee df".to_owned() });
+    script.push_event(EventKind::SessionClosed { session, lost: true });
+    script
+        .at(41.0)
+        .push_event(EventKind::Warning { message: "disk nearly full\nsee df".to_owned() });
     let target = TargetId(0);
-    let cause = Some(Cause::Cancelled);
-    story.at(75.0).tell(EventKind::TargetEnded { target, verdict: Verdict::Incomplete, cause });
-    story
+    let cause = Some(NotRunCause::Cancelled);
+    script.at(75.0).push_event(EventKind::TargetEnded {
+        target,
+        verdict: Verdict::Incomplete,
+        cause,
+    });
+    script
 }
 
 #[test]
 fn the_plain_view_prints_each_important_event() {
     assert_eq!(
-        plain(&eventful()),
+        plain(&eventful_run()),
         "\
 [    0.0s] run 20260101-000000-ab12 of nightly: 2 targets, 2 clusters
 [    0.5s] a               worker w0 joined, for up to 2 processes
@@ -110,25 +120,25 @@ fn the_plain_view_prints_each_important_event() {
 
 #[test]
 fn the_summary_compares_estimated_and_actual_time() {
-    let mut story = Story::new(&[("t", &["a"])]);
+    let mut script = ScriptedRun::new(&[("t", &["a"])]);
     let secs = Duration::from_secs;
     let planned = InitialForecast { expected: secs(725), low: secs(600), high: secs(850) };
-    story
+    script
         .at(5.0)
         .prepared(0, 4, 0, 700)
-        .tell(EventKind::TargetPlanned { target: TargetId(0), planned });
-    story.session(1, 0, 0, 2).pass(1, 4);
-    assert!(!summary(&story.status(), None, Style::PLAIN).contains("estimated"));
+        .push_event(EventKind::TargetPlanned { target: TargetId(0), planned });
+    script.session(1, 0, 0, 2).pass(1, 4);
+    assert!(!summary(&script.status(), None, Style::PLAIN).contains("estimated"));
     let (target, verdict) = (TargetId(0), Verdict::Passed);
-    story.at(756.0).tell(EventKind::TargetEnded { target, verdict, cause: None });
-    let text = summary(&story.status(), None, Style::PLAIN);
+    script.at(756.0).push_event(EventKind::TargetEnded { target, verdict, cause: None });
+    let text = summary(&script.status(), None, Style::PLAIN);
     assert!(text.contains("\nestimated 12m05s, took 12m31s\n"), "{text}");
 }
 
 #[test]
 fn what_was_done_before_a_resume_is_counted() {
-    let mut story = Story::new(&[("t", &["a"])]);
-    story.tell(EventKind::TargetPrepared {
+    let mut script = ScriptedRun::new(&[("t", &["a"])]);
+    script.push_event(EventKind::TargetPrepared {
         target: TargetId(0),
         selected: 40,
         total: 80,
@@ -138,54 +148,54 @@ fn what_was_done_before_a_resume_is_counted() {
         work: Work::default(),
         since: at(0.0),
     });
-    story.session(1, 0, 0, 2).at(11.0).pass(1, 1);
-    let text = plain(&story);
+    script.session(1, 0, 0, 2).at(11.0).pass(1, 1);
+    let text = plain(&script);
     assert!(text.contains("8 of 40 specs, 7 done before, 1 passed"), "{text}");
 }
 
 #[test]
 fn nothing_is_run_again_after_a_cancel() {
-    let mut story = Story::new(&[("t", &["a"])]);
-    story.prepared(0, 40, 4, 0).session(1, 0, 0, 2).start(1, 1, "[sig-x] dies");
-    let attempt = story.attempt(1);
-    story.tell(EventKind::Cancelling { force: false });
+    let mut script = ScriptedRun::new(&[("t", &["a"])]);
+    script.prepared(0, 40, 4, 0).session(1, 0, 0, 2).start(1, 1, "[sig-x] dies");
+    let attempt = script.attempt(1);
+    script.push_event(EventKind::Cancelling { force: false });
     let cause = LossCause::ProcessDied { end: ProcessEnd::Exit(2), last_output: String::new() };
     let spec = "[sig-x] dies".to_owned();
-    story.tell(EventKind::AttemptLost { attempt, spec, cause, given_up: false });
-    let text = plain(&story);
+    script.push_event(EventKind::AttemptLost { attempt, spec, cause, given_up: false });
+    let text = plain(&script);
     assert!(text.contains("lost: [sig-x] dies (attempt 1)\n"), "{text}");
 }
 
 #[test]
-fn progress_comes_every_ten_seconds_of_the_events() {
-    let mut story = Story::new(&[("t", &["a"])]);
-    story.prepared(0, 1_000, 0, 0).session(1, 0, 0, 2);
+fn progress_is_printed_every_ten_seconds_of_event_time() {
+    let mut script = ScriptedRun::new(&[("t", &["a"])]);
+    script.prepared(0, 1_000, 0, 0).session(1, 0, 0, 2);
     for tenth in 0..1_000 {
-        story.at(f64::from(tenth) / 10.0).pass(1, 1);
+        script.at(f64::from(tenth) / 10.0).pass(1, 1);
     }
-    let text = plain(&story);
+    let text = plain(&script);
     assert_eq!(text.lines().filter(|line| line.contains(" of 1000 specs, ")).count(), 9, "{text}");
 }
 
 #[test]
 fn json_lines_are_the_events() {
-    let story = eventful();
+    let script = eventful_run();
     let mut out = Vec::new();
-    play(&story, &mut JsonView::new(&mut out));
+    play(&script, &mut JsonView::new(&mut out));
     let text = String::from_utf8(out).unwrap();
     let mut lines = text.lines();
     assert_eq!(lines.next(), Some("{\"format\":1}"));
     let events: Vec<Event> = lines.map(|line| serde_json::from_str(line).unwrap()).collect();
-    assert_eq!(events, story.events);
+    assert_eq!(events, script.events);
 }
 
 #[test]
 fn json_of_a_run_in_progress_starts_with_its_status() {
-    let status = busy().status();
+    let status = busy_run().status();
     let mut out = Vec::new();
     let mut view = JsonView::new(&mut out);
     view.update(&status, None).unwrap();
-    view.update(&status, Some(&eventful().events[3])).unwrap();
+    view.update(&status, Some(&eventful_run().events[3])).unwrap();
     let text = String::from_utf8(out).unwrap();
     assert_eq!(text.lines().count(), 2);
     let head: serde_json::Value = serde_json::from_str(text.lines().next().unwrap()).unwrap();
@@ -196,28 +206,28 @@ fn json_of_a_run_in_progress_starts_with_its_status() {
 
 #[test]
 fn the_summary_groups_failures_by_spec() {
-    let mut story = Story::new(&[("v1.36", &["a"]), ("v1.35", &["b"]), ("v1.34", &["c"])]);
+    let mut script = ScriptedRun::new(&[("v1.36", &["a"]), ("v1.35", &["b"]), ("v1.34", &["c"])]);
     for target in 0..3 {
-        story.at(1.0).prepared(target, 4, 0, 60).session(target + 1, target, target, 2);
+        script.at(1.0).prepared(target, 4, 0, 60).session(target + 1, target, target, 2);
     }
-    story.at(61.0).pass(1, 2).pass(2, 3).pass(3, 1);
-    story.done(1, "[sig-x] everywhere", SpecState::Failed, "a\n\nb\nc\nd");
-    story.done(2, "[sig-x] everywhere", SpecState::Failed, "other");
-    story.done(3, "[sig-x] everywhere", SpecState::Failed, "other");
-    story.done(1, "[sig-x] once", SpecState::TimedOut, "\x1b[38;5;9mslow\x07\x1b[0m");
-    story.done(3, "[sig-x] skips", SpecState::Skipped, "");
+    script.at(61.0).pass(1, 2).pass(2, 3).pass(3, 1);
+    script.done(1, "[sig-x] everywhere", SpecState::Failed, "a\n\nb\nc\nd");
+    script.done(2, "[sig-x] everywhere", SpecState::Failed, "other");
+    script.done(3, "[sig-x] everywhere", SpecState::Failed, "other");
+    script.done(1, "[sig-x] once", SpecState::TimedOut, "\x1b[38;5;9mslow\x07\x1b[0m");
+    script.done(3, "[sig-x] skips", SpecState::Skipped, "");
     for target in 0..2 {
         let target = TargetId(target);
-        story.tell(EventKind::TargetEnded { target, verdict: Verdict::Failed, cause: None });
+        script.push_event(EventKind::TargetEnded { target, verdict: Verdict::Failed, cause: None });
     }
-    let cause = Some(Cause::NoCluster("c was not there".to_owned()));
+    let cause = Some(NotRunCause::NoCluster("c was not there".to_owned()));
     let verdict = Verdict::Environment;
-    story.at(65.0).tell(EventKind::TargetEnded { target: TargetId(2), verdict, cause });
-    story
-        .tell(EventKind::Warning { message: "clock skew".to_owned() })
-        .tell(EventKind::RunEnded { verdict });
+    script.at(65.0).push_event(EventKind::TargetEnded { target: TargetId(2), verdict, cause });
+    script
+        .push_event(EventKind::Warning { message: "clock skew".to_owned() })
+        .push_event(EventKind::RunEnded { verdict });
     assert_eq!(
-        summary(&story.status(), Some("results/20260101-000000-ab12"), Style::PLAIN),
+        summary(&script.status(), Some("results/20260101-000000-ab12"), Style::PLAIN),
         "\
 target  verdict                   passed  failed  skipped  not run    time
 v1.36   failed                         2       2        0        0   1m00s
@@ -246,19 +256,19 @@ results in results/20260101-000000-ab12
 }
 
 #[test]
-fn some_targets_are_named() {
-    let mut story = Story::new(&[("x", &["a"]), ("y", &["b"]), ("z", &["c"])]);
+fn the_summary_names_the_targets_in_which_a_spec_fails() {
+    let mut script = ScriptedRun::new(&[("x", &["a"]), ("y", &["b"]), ("z", &["c"])]);
     for target in 0..3 {
-        story.prepared(target, 1, 0, 60).session(target + 1, target, target, 2);
+        script.prepared(target, 1, 0, 60).session(target + 1, target, target, 2);
     }
-    story.done(1, "s", SpecState::Failed, "").done(3, "s", SpecState::Failed, "");
-    let text = summary(&story.status(), None, Style::PLAIN);
+    script.done(1, "s", SpecState::Failed, "").done(3, "s", SpecState::Failed, "");
+    let text = summary(&script.status(), None, Style::PLAIN);
     assert!(text.contains("    fails in 2 of 3 targets: x, z\n"), "{text}");
     assert!(text.contains("x       running"), "{text}");
     assert!(text.ends_with("running, 3 targets in 0s\n"), "{text}");
 }
 
-/// A terminal that understands what the live view writes: what it shows, and what scrolled away.
+/// A fake terminal that interprets the live view's escape sequences, and keeps the screen and the scrollback.
 #[derive(Clone, Default)]
 struct Terminal(Arc<Mutex<Screen>>);
 
@@ -309,7 +319,7 @@ impl Screen {
                             c => parameter.push(c),
                         }
                     };
-                    self.obey(&parameter, end);
+                    self.apply_escape_sequence(&parameter, end);
                 }
                 c => {
                     let line = &mut self.lines[self.row];
@@ -322,12 +332,12 @@ impl Screen {
         }
     }
 
-    fn obey(&mut self, parameter: &str, end: char) {
+    fn apply_escape_sequence(&mut self, parameter: &str, end: char) {
         match (parameter, end) {
             (rows, 'A') => self.row -= rows.parse::<usize>().unwrap(),
-            ("", 'K') => self.cut(),
+            ("", 'K') => self.erase_to_end_of_line(),
             ("", 'J') => {
-                self.cut();
+                self.erase_to_end_of_line();
                 self.lines.truncate(self.row + 1);
             }
             ("?25", 'l') => self.cursor_hidden = true,
@@ -338,7 +348,7 @@ impl Screen {
         }
     }
 
-    fn cut(&mut self) {
+    fn erase_to_end_of_line(&mut self) {
         let line = &mut self.lines[self.row];
         *line = line.chars().take(self.column).collect();
     }
@@ -349,8 +359,8 @@ fn the_live_view_redraws_in_place_below_persistent_notes() {
     let terminal = Terminal::default();
     let size = || Size { columns: 100, rows: 30 };
     let mut view = LiveView::new(terminal.clone(), Style::PLAIN, size);
-    let story = eventful();
-    let status = play(&story, &mut view);
+    let script = eventful_run();
+    let status = play(&script, &mut view);
     view.note("press Ctrl-C again").unwrap();
     {
         let screen = terminal.0.lock().unwrap();
@@ -373,14 +383,14 @@ fn the_live_view_redraws_in_place_below_persistent_notes() {
 }
 
 #[test]
-fn a_typed_ctrl_c_fits_behind_the_block() {
+fn an_echoed_ctrl_c_fits_on_the_last_line() {
     let terminal = Terminal::default();
     let size = || Size { columns: 60, rows: 30 };
     let mut view = LiveView::new(terminal.clone(), Style::PLAIN, size);
-    let mut story = Story::new(&[("t", &["a"])]);
-    story.prepared(0, 40, 4, 600).session(1, 0, 0, 2);
-    story.start(1, 1, &"a spec whose name is longer than the terminal is wide ".repeat(2));
-    play(&story, &mut view);
+    let mut script = ScriptedRun::new(&[("t", &["a"])]);
+    script.prepared(0, 40, 4, 600).session(1, 0, 0, 2);
+    script.start(1, 1, &"a spec whose name is longer than the terminal is wide ".repeat(2));
+    play(&script, &mut view);
     let screen = terminal.0.lock().unwrap();
     assert!(screen.lines[screen.row].contains('…'), "{:?}", screen.lines);
     assert!(screen.column + "^C".len() < 60, "{:?}", screen.lines);
@@ -392,7 +402,7 @@ fn a_panic_clears_the_live_view() {
     let inner = terminal.clone();
     let result = std::panic::catch_unwind(move || {
         let mut view = LiveView::new(inner, Style::PLAIN, || Size { columns: 80, rows: 24 });
-        play(&busy(), &mut view);
+        play(&busy_run(), &mut view);
         panic!("a bug");
     });
     assert!(result.is_err());
@@ -405,10 +415,13 @@ fn a_panic_clears_the_live_view() {
 fn a_terminal_made_narrower_is_cleared_of_wrapped_lines() {
     let terminal = Terminal::default();
     let columns = Arc::new(std::sync::atomic::AtomicU16::new(100));
-    let now = Arc::clone(&columns);
-    let size = move || Size { columns: now.load(std::sync::atomic::Ordering::Relaxed), rows: 50 };
+    let current_columns = Arc::clone(&columns);
+    let size = move || Size {
+        columns: current_columns.load(std::sync::atomic::Ordering::Relaxed),
+        rows: 50,
+    };
     let mut view = LiveView::new(terminal.clone(), Style::PLAIN, size);
-    let status = play(&busy(), &mut view);
+    let status = play(&busy_run(), &mut view);
     // The terminal wraps what it shows, as real ones do.
     columns.store(50, std::sync::atomic::Ordering::Relaxed);
     {

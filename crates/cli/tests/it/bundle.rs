@@ -1,11 +1,11 @@
-//! `bundle`, as a user calls it: from the results of runs to submissions that `verify` accepts.
+//! Tests `multibeam bundle`, from run results to submissions that `verify` accepts.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use multibeam_conformance::catalog::Catalog;
 use multibeam_fixtures::run_json::{run_json, target};
 use multibeam_fixtures::submission::Run;
@@ -14,10 +14,10 @@ use serde_json::{Value, json};
 use crate::common::multibeam;
 
 /// Releases with the version of the suite and of the API server.
-const RELEASES: [(Minor, &str, &str); 3] = [
-    (Minor::new(1, 35), "v1.35.3", "v1.35.5"),
-    (Minor::new(1, 36), "v1.36.1", "v1.36.1"),
-    (Minor::new(1, 37), "v1.37.0", "v1.37.2"),
+const RELEASES: [(MinorRelease, &str, &str); 3] = [
+    (MinorRelease::new(1, 35), "v1.35.3", "v1.35.5"),
+    (MinorRelease::new(1, 36), "v1.36.1", "v1.36.1"),
+    (MinorRelease::new(1, 37), "v1.37.0", "v1.37.2"),
 ];
 
 fn run(home: &Path, args: &[&str]) -> (i32, String, String) {
@@ -30,13 +30,13 @@ fn run(home: &Path, args: &[&str]) -> (i32, String, String) {
     crate::common::run(&mut command)
 }
 
-/// Results of a run with a target for each of the releases, all passed; gives the run's directory.
-fn results(home: &Path, releases: &[(Minor, &'static str, &'static str)]) -> String {
+/// Writes a passed run with one target per release, and returns its directory.
+fn write_results(home: &Path, releases: &[(MinorRelease, &'static str, &'static str)]) -> String {
     let directory = "results/20260101-000000-aaaa";
     let mut targets = Vec::new();
     for (minor, suite, server) in releases {
         let catalog = Catalog::built_in(*minor).unwrap();
-        let specs = catalog.required(Some(*minor)).map(|test| test.text.clone()).collect();
+        let specs = catalog.required_tests(Some(*minor)).map(|test| test.text.clone()).collect();
         let (junit, log) = Run { specs, suite, server, ..Run::good() }.render();
         let name = minor.to_string();
         let files = home.join(directory).join(&name);
@@ -56,7 +56,7 @@ fn write_run(home: &Path, directory: &str, targets: Vec<Value>) {
 }
 
 /// Writes the example of a product file.
-fn product(home: &Path) {
+fn write_product_file(home: &Path) {
     let (code, text, _) = run(home, &["init", "--example", "product"]);
     assert_eq!(code, 0);
     fs::write(
@@ -90,158 +90,170 @@ fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
 #[test]
 fn three_releases_become_three_submissions() {
     let home = tempfile::tempdir().unwrap();
-    let at = home.path();
-    results(at, &RELEASES);
-    product(at);
-    let (code, text, errors) = run(at, &["bundle", "--archive"]);
+    let dir = home.path();
+    write_results(dir, &RELEASES);
+    write_product_file(dir);
+    let (code, text, errors) = run(dir, &["bundle", "--archive"]);
     assert_eq!(code, 0, "{errors}\n{text}");
     // The example has settings for no other target.
     assert!(!errors.contains("settings for a target"), "{errors}");
     let note = "note: the product file still has example values: directory, vendor, name, ";
     assert!(errors.starts_with(note), "{errors}");
     assert!(errors.contains("note: target v1.36 ran on 2 clusters, and no such"), "{errors}");
-    let written = files(&at.join("bundle"));
+    let written = files(&dir.join("bundle"));
     let mut expected = vec!["SHA256SUMS".to_owned()];
     for release in ["v1.35", "v1.36", "v1.37"] {
         assert!(text.contains(&format!("bundle/{release}/turbo  verified\n")), "{text}");
         assert!(text.contains(&format!("wrote bundle/{release}/turbo\n")), "{text}");
-        expected.extend(multibeam_bundle::FILES.map(|name| format!("{release}/turbo/{name}")));
+        expected.extend(
+            multibeam_bundle::SUBMISSION_FILES.map(|name| format!("{release}/turbo/{name}")),
+        );
         expected
             .extend(["title.txt", "body.md"].map(|f| format!("pull-requests/{release}-turbo/{f}")));
         expected.push(format!("{release}-turbo.tar.gz"));
     }
     expected.sort();
     assert_eq!(written.keys().cloned().collect::<Vec<_>>(), expected);
-    let of = |name: &str| String::from_utf8(written[name].clone()).unwrap();
-    assert!(of("v1.35/turbo/PRODUCT.yaml").contains("version: \"v1.6.9\"\n"));
-    assert!(of("v1.36/turbo/README.md").contains("| API server | `v1.36.1` |"));
-    assert_eq!(of("pull-requests/v1.37-turbo/title.txt"), "Conformance results for v1.37/turbo\n");
+    let content = |name: &str| String::from_utf8(written[name].clone()).unwrap();
+    assert!(content("v1.35/turbo/PRODUCT.yaml").contains("version: \"v1.6.9\"\n"));
+    assert!(content("v1.36/turbo/README.md").contains("| API server | `v1.36.1` |"));
+    assert_eq!(
+        content("pull-requests/v1.37-turbo/title.txt"),
+        "Conformance results for v1.37/turbo\n"
+    );
     // The run's own files are copied unchanged.
-    let log = fs::read(at.join("results/20260101-000000-aaaa/v1.37/e2e.log")).unwrap();
+    let log = fs::read(dir.join("results/20260101-000000-aaaa/v1.37/e2e.log")).unwrap();
     assert!(written["v1.37/turbo/e2e.log"] == log);
     let mut check = Command::new("sha256sum");
-    check.args(["--check", "--quiet", "SHA256SUMS"]).current_dir(at.join("bundle"));
+    check.args(["--check", "--quiet", "SHA256SUMS"]).current_dir(dir.join("bundle"));
     assert!(check.stdout(Stdio::null()).status().unwrap().success());
-    assert_eq!(of("SHA256SUMS").lines().count(), 15);
-    let (code, text, _) = run(at, &["verify", "bundle", "--strict"]);
+    assert_eq!(content("SHA256SUMS").lines().count(), 15);
+    let (code, text, _) = run(dir, &["verify", "bundle", "--strict"]);
     assert_eq!(code, 0, "{text}");
     // Every archive is a submission, too, and does not depend on the time at which it was made.
-    let (code, text, _) = run(at, &["verify", "bundle/v1.37-turbo.tar.gz", "--strict"]);
+    let (code, text, _) = run(dir, &["verify", "bundle/v1.37-turbo.tar.gz", "--strict"]);
     assert_eq!(code, 0, "{text}");
-    let (code, text, _) = run(at, &["bundle", "--archive", "--json"]);
+    let (code, text, _) = run(dir, &["bundle", "--archive", "--json"]);
     assert_eq!(code, 0);
-    assert!(files(&at.join("bundle")) == written);
-    let told: Value = serde_json::from_str(&text).unwrap();
-    assert_eq!((&told["format"], &told["verdict"]), (&json!(1), &json!("verified")), "{text}");
-    let places = ["v1.35", "v1.36", "v1.37"].map(|release| format!("bundle/{release}/turbo"));
-    assert_eq!((&told["written"], &told["refused"]), (&json!(places), &json!([])), "{text}");
+    assert!(files(&dir.join("bundle")) == written);
+    let parsed: Value = serde_json::from_str(&text).unwrap();
+    assert_eq!((&parsed["format"], &parsed["verdict"]), (&json!(1), &json!("verified")), "{text}");
+    let paths = ["v1.35", "v1.36", "v1.37"].map(|release| format!("bundle/{release}/turbo"));
+    assert_eq!((&parsed["written"], &parsed["refused"]), (&json!(paths), &json!([])), "{text}");
 }
 
 #[test]
 fn checksums_accumulate_across_invocations() {
     let home = tempfile::tempdir().unwrap();
-    let at = home.path();
-    results(at, &RELEASES);
-    product(at);
+    let dir = home.path();
+    write_results(dir, &RELEASES);
+    write_product_file(dir);
     let bundle = |args: &[&str]| {
-        let (code, _, errors) = run(at, &[&["bundle"], args].concat());
+        let (code, _, errors) = run(dir, &[&["bundle"], args].concat());
         assert_eq!(code, 0, "{errors}");
     };
-    let sums = |directory: &str| fs::read_to_string(at.join(directory).join("SHA256SUMS")).unwrap();
+    let sums =
+        |directory: &str| fs::read_to_string(dir.join(directory).join("SHA256SUMS")).unwrap();
     bundle(&["--archive"]);
     for release in ["v1.37", "v1.35", "v1.36"] {
         bundle(&["--archive", "--to", "one", "--target", release]);
     }
     assert_eq!(sums("one"), sums("bundle"));
     // Removed files have no checksums.
-    fs::remove_dir_all(at.join("one/v1.35")).unwrap();
+    fs::remove_dir_all(dir.join("one/v1.35")).unwrap();
     bundle(&["--archive", "--to", "one", "--target", "v1.37"]);
-    let (all, left) = (sums("bundle"), sums("one"));
-    assert!(left.lines().eq(all.lines().filter(|line| !line.contains("  v1.35/"))), "{left}");
+    let (all, remaining) = (sums("bundle"), sums("one"));
+    assert!(
+        remaining.lines().eq(all.lines().filter(|line| !line.contains("  v1.35/"))),
+        "{remaining}"
+    );
     // A submission that is written again without --archive loses its checksums and its archive.
     bundle(&["--to", "one", "--target", "v1.37"]);
-    let (before, left) = (left, sums("one"));
-    assert!(left.lines().eq(before.lines().filter(|line| !line.contains("  v1.37"))), "{left}");
-    assert!(!at.join("one/v1.37-turbo.tar.gz").exists());
+    let (before, remaining) = (remaining, sums("one"));
+    assert!(
+        remaining.lines().eq(before.lines().filter(|line| !line.contains("  v1.37"))),
+        "{remaining}"
+    );
+    assert!(!dir.join("one/v1.37-turbo.tar.gz").exists());
     for release in ["v1.35", "v1.36"] {
         bundle(&["--to", "one", "--target", release]);
     }
-    assert!(!at.join("one/SHA256SUMS").exists());
+    assert!(!dir.join("one/SHA256SUMS").exists());
 }
 
 #[test]
 fn a_test_list_applies_to_one_release_and_a_path_counts_once() {
     let home = tempfile::tempdir().unwrap();
-    let at = home.path();
-    results(at, &RELEASES);
-    product(at);
-    assert_eq!(run(at, &["bundle"]).0, 0);
+    let dir = home.path();
+    write_results(dir, &RELEASES);
+    write_product_file(dir);
+    assert_eq!(run(dir, &["bundle"]).0, 0);
     let first = &multibeam_fixtures::submission::Run::good().specs[0];
     let list = format!("- codename: '{first}'\n  release: v1.30\n");
-    fs::write(at.join("required.yaml"), list).unwrap();
-    let (code, text, errors) = run(at, &["verify", "bundle", "--required", "required.yaml"]);
+    fs::write(dir.join("required.yaml"), list).unwrap();
+    let (code, text, errors) = run(dir, &["verify", "bundle", "--required", "required.yaml"]);
     assert_eq!((code, text.as_str()), (3, ""), "{errors}");
-    let said =
+    let expected =
         "error: expected only one release with --suite or --required, got v1.35, v1.36, v1.37";
-    assert!(errors.starts_with(said), "{errors}");
+    assert!(errors.starts_with(expected), "{errors}");
     let paths = ["bundle/v1.37", "bundle/v1.37/turbo", "bundle/v1.37/../v1.37"];
     let (code, text, errors) =
-        run(at, &[&["verify", "--required", "required.yaml"], &paths[..]].concat());
+        run(dir, &[&["verify", "--required", "required.yaml"], &paths[..]].concat());
     assert_eq!((code, errors.as_str()), (0, ""), "{text}");
     assert_eq!(text.matches("bundle/v1.37/turbo  verified").count(), 1, "{text}");
     // Files belong together, however their directory is spelled.
     let files = ["bundle/v1.37/turbo/e2e.log", "bundle/v1.37/../v1.37/turbo/junit_01.xml"];
     let (code, text, errors) =
-        run(at, &[&["verify", "--required", "required.yaml"], &files[..]].concat());
+        run(dir, &[&["verify", "--required", "required.yaml"], &files[..]].concat());
     assert_eq!((code, errors.as_str()), (0, ""), "{text}");
 }
 
 #[test]
 fn what_verify_rejects_is_refused_unless_forced() {
     let home = tempfile::tempdir().unwrap();
-    let at = home.path();
-    let directory = results(at, &RELEASES[1..]);
-    product(at);
-    let junit = at.join(&directory).join("v1.37/junit_01.xml");
+    let dir = home.path();
+    let directory = write_results(dir, &RELEASES[1..]);
+    write_product_file(dir);
+    let junit = dir.join(&directory).join("v1.37/junit_01.xml");
     let text = fs::read_to_string(&junit).unwrap();
     let (begin, end) = multibeam_fixtures::submission::cases(&text)[7];
     fs::write(&junit, format!("{}{}", &text[..begin], &text[end..])).unwrap();
-    let (code, text, errors) = run(at, &["bundle"]);
+    let (code, text, errors) = run(dir, &["bundle"]);
     assert_eq!(code, 1, "{text}");
     assert!(text.contains("error[tests-required]"), "{text}");
-    assert_eq!(run(at, &["bundle", "--target", "v1.37", "--to", "none"]).0, 1);
-    assert!(!at.join("none").exists(), "nothing was written");
+    assert_eq!(run(dir, &["bundle", "--target", "v1.37", "--to", "none"]).0, 1);
+    assert!(!dir.join("none").exists(), "nothing was written");
     assert!(text.contains("wrote bundle/v1.36/turbo\nrefused bundle/v1.37/turbo: not verified\n"));
     assert!(errors.contains("--force writes them anyway"), "{errors}");
-    let names: Vec<String> = files(&at.join("bundle")).into_keys().collect();
+    let names: Vec<String> = files(&dir.join("bundle")).into_keys().collect();
     assert_eq!(names.len(), 6, "{names:?}");
     assert!(names.iter().all(|name| name.contains("v1.36")), "{names:?}");
 
-    let (code, text, _) = run(at, &["bundle", "--json"]);
-    let told: Value = serde_json::from_str(&text).unwrap();
-    assert_eq!((code, &told["refused"]), (1, &json!(["bundle/v1.37/turbo"])), "{text}");
+    let (code, text, _) = run(dir, &["bundle", "--json"]);
+    let parsed: Value = serde_json::from_str(&text).unwrap();
+    assert_eq!((code, &parsed["refused"]), (1, &json!(["bundle/v1.37/turbo"])), "{text}");
 
-    let (code, text, _) = run(at, &["bundle", "--force", "--target", "v1.37"]);
+    let (code, text, _) = run(dir, &["bundle", "--force", "--target", "v1.37"]);
     assert_eq!(code, 0, "{text}");
     assert!(text.contains("wrote bundle/v1.37/turbo, forced: not verified"), "{text}");
-    let body = fs::read_to_string(at.join("bundle/pull-requests/v1.37-turbo/body.md")).unwrap();
+    let body = fs::read_to_string(dir.join("bundle/pull-requests/v1.37-turbo/body.md")).unwrap();
     assert!(body.contains("**`multibeam verify` says: not verified.**"), "{body}");
 
-    let (found, text, _) = run(at, &["bundle", "--target", "v1.36", "--latest", "v1.39"]);
-    assert_eq!(found, 1, "{text}");
+    let (latest_code, text, _) = run(dir, &["bundle", "--target", "v1.36", "--latest", "v1.39"]);
+    assert_eq!(latest_code, 1, "{text}");
 }
 
 #[test]
 fn the_product_file_says_which_releases_qualify_unless_it_is_outdated() {
     let home = tempfile::tempdir().unwrap();
-    let at = home.path();
-    results(at, &RELEASES[1..2]);
-    product(at);
-    let example = fs::read_to_string(at.join("product.yaml")).unwrap();
+    let dir = home.path();
+    write_results(dir, &RELEASES[1..2]);
+    write_product_file(dir);
+    let example = fs::read_to_string(dir.join("product.yaml")).unwrap();
     let bundle = |qualifying: &str| {
         let line = format!("\nqualifying: [{qualifying}]\nreleases:");
-        fs::write(at.join("product.yaml"), example.replace("\nreleases:", &line)).unwrap();
-        crate::common::run(multibeam(at).arg("bundle"))
+        fs::write(dir.join("product.yaml"), example.replace("\nreleases:", &line)).unwrap();
+        crate::common::run(multibeam(dir).arg("bundle"))
     };
     let (code, text, _) = bundle("v1.97, v1.99");
     assert_eq!(code, 1);
@@ -252,22 +264,22 @@ fn the_product_file_says_which_releases_qualify_unless_it_is_outdated() {
 }
 
 #[test]
-fn a_run_is_verified_by_its_targets_and_nothing_beside_them() {
+fn verifying_a_run_checks_only_its_targets() {
     let home = tempfile::tempdir().unwrap();
-    let at = home.path();
-    let directory = results(at, &RELEASES[1..]);
+    let dir = home.path();
+    let directory = write_results(dir, &RELEASES[1..]);
     // An exported build has its log and its JUnit file in two directories.
-    let (code, exported, errors) = run(at, &["export", "--format", "testgrid"]);
+    let (code, exported, errors) = run(dir, &["export", "--format", "testgrid"]);
     assert_eq!((code, exported.lines().count()), (0, 2), "{errors}");
-    let matrix = at.join(&directory).join("junit_matrix.xml");
-    fs::copy(at.join(&directory).join("v1.37/junit_01.xml"), matrix).unwrap();
-    let (code, text, errors) = run(at, &["verify", &directory]);
+    let matrix = dir.join(&directory).join("junit_matrix.xml");
+    fs::copy(dir.join(&directory).join("v1.37/junit_01.xml"), matrix).unwrap();
+    let (code, text, errors) = run(dir, &["verify", &directory]);
     assert_eq!((code, errors.as_str()), (0, ""), "{text}");
     assert!(text.contains(&format!("{directory}/v1.36  verified")), "{text}");
     assert!(text.ends_with("\n2 verified\n"), "{text}");
     // If the results of a target are missing, there is no verdict, even if all others are good.
-    fs::remove_dir_all(at.join(&directory).join("v1.36")).unwrap();
-    let (code, text, errors) = run(at, &["verify", &directory]);
+    fs::remove_dir_all(dir.join(&directory).join("v1.36")).unwrap();
+    let (code, text, errors) = run(dir, &["verify", &directory]);
     assert_eq!(code, 2, "{text}");
     assert!(errors.starts_with("note: target v1.36 of run "), "{errors}");
 }
@@ -275,58 +287,58 @@ fn a_run_is_verified_by_its_targets_and_nothing_beside_them() {
 #[test]
 fn invalid_input_is_reported_before_anything_is_written() {
     let home = tempfile::tempdir().unwrap();
-    let at = home.path();
-    let directory = results(at, &RELEASES[2..]);
+    let dir = home.path();
+    let directory = write_results(dir, &RELEASES[2..]);
     let refused = |args: &[&str], expected: &str| {
-        let (code, _, errors) = run(at, &[&["bundle"], args].concat());
+        let (code, _, errors) = run(dir, &[&["bundle"], args].concat());
         assert_eq!(code, 3, "{args:?}: {errors}");
         assert!(errors.contains(expected), "{expected:?} in {errors}");
-        assert!(!at.join("bundle/v1.37").exists());
+        assert!(!dir.join("bundle/v1.37").exists());
     };
     // Without a terminal, no questions are asked.
     refused(&[], "multibeam init --example product > product.yaml");
-    product(at);
+    write_product_file(dir);
     refused(&["RUN"], "no run RUN in results");
     refused(&["--target", "x"], "expected one of the targets of the runs, got \"x\"");
     refused(&["--product", "other.yaml"], "cannot read the product file other.yaml");
-    let text = fs::read_to_string(at.join("product.yaml")).unwrap();
+    let text = fs::read_to_string(dir.join("product.yaml")).unwrap();
     let wrong =
         text.replacen("vendor:", "vendro:", 1).replacen("version: v1.7.4", "version: 1.30", 1);
-    fs::write(at.join("wrong.yaml"), wrong).unwrap();
-    let (code, _, errors) = run(at, &["check", "-f", "wrong.yaml"]);
+    fs::write(dir.join("wrong.yaml"), wrong).unwrap();
+    let (code, _, errors) = run(dir, &["check", "-f", "wrong.yaml"]);
     assert_eq!(code, 3, "{errors}");
     assert!(errors.contains("(hint: did you mean \"vendor\"?)"), "{errors}");
     refused(&["--product", "wrong.yaml"], "(hint: did you mean \"vendor\"?)");
     refused(&["--product", "wrong.yaml"], "(hint: put it in quotes)");
     // A directory with other files is not replaced.
-    fs::create_dir_all(at.join("other/v1.37/turbo")).unwrap();
-    fs::write(at.join("other/v1.37/turbo/notes.txt"), "mine").unwrap();
+    fs::create_dir_all(dir.join("other/v1.37/turbo")).unwrap();
+    fs::write(dir.join("other/v1.37/turbo/notes.txt"), "mine").unwrap();
     refused(&["--to", "other"], "contains notes.txt, which is not part of a submission");
-    assert_eq!(files(&at.join("other")).len(), 1);
-    fs::remove_file(at.join(&directory).join("v1.37/e2e.log")).unwrap();
+    assert_eq!(files(&dir.join("other")).len(), 1);
+    fs::remove_file(dir.join(&directory).join("v1.37/e2e.log")).unwrap();
     refused(&[], "cannot read results/20260101-000000-aaaa/v1.37/e2e.log");
     let mut ipvs = target("v1.36", "v1.36.0");
     ipvs["suite"]["version"] = json!("v1.37.0");
-    write_run(at, &directory, vec![target("v1.37", "v1.37.0"), ipvs]);
+    write_run(dir, &directory, vec![target("v1.37", "v1.37.0"), ipvs]);
     refused(&[], "two targets for v1.37/turbo");
-    write_run(at, &directory, vec![target("v1.37", "v1.37.0"), target("v1.36", "v1.36.0")]);
+    write_run(dir, &directory, vec![target("v1.37", "v1.37.0"), target("v1.36", "v1.36.0")]);
     refused(&["--required", "x.yaml"], "expected only one release with --suite or --required");
 }
 
 #[test]
 fn a_release_that_ran_again_replaces_its_earlier_results() {
     let home = tempfile::tempdir().unwrap();
-    let at = home.path();
-    fs::rename(at.join(results(at, &RELEASES[2..])), at.join("second")).unwrap();
+    let dir = home.path();
+    fs::rename(dir.join(write_results(dir, &RELEASES[2..])), dir.join("second")).unwrap();
     let mut second = run_json();
     (second["run"], second["started"]) = (json!("second"), json!("2026-12-01T00:00:00Z"));
     second["targets"] = json!([target("v1.37", "v1.37.0")]);
-    fs::write(at.join("second/run.json"), second.to_string()).unwrap();
-    let first = results(at, &RELEASES);
-    fs::write(at.join(&first).join("v1.37/junit_01.xml"), "<testsuites/>").unwrap();
-    product(at);
+    fs::write(dir.join("second/run.json"), second.to_string()).unwrap();
+    let first = write_results(dir, &RELEASES);
+    fs::write(dir.join(&first).join("v1.37/junit_01.xml"), "<testsuites/>").unwrap();
+    write_product_file(dir);
     for [a, b] in [[&first, "second"], ["second", &first]] {
-        let (code, text, errors) = run(at, &["bundle", a, b]);
+        let (code, text, errors) = run(dir, &["bundle", a, b]);
         assert_eq!((code, text.matches("wrote bundle/").count()), (0, 3), "{text}{errors}");
         assert!(errors.contains("v1.37: the results of run second replace"), "{errors}");
     }
@@ -335,22 +347,23 @@ fn a_release_that_ran_again_replaces_its_earlier_results() {
 #[test]
 fn product_files_are_checked_by_themselves() {
     let home = tempfile::tempdir().unwrap();
-    let at = home.path();
-    product(at);
-    let (code, text, errors) = run(at, &["check", "-f", "product.yaml"]);
+    let dir = home.path();
+    write_product_file(dir);
+    let (code, text, errors) = run(dir, &["check", "-f", "product.yaml"]);
     assert_eq!((code, text.as_str()), (0, "product.yaml: valid\n"));
     assert!(errors.starts_with("note: the product file still has example values"), "{errors}");
     // A pipe can be read only once.
-    let piped = fs::File::open(at.join("product.yaml")).unwrap();
-    let (code, text, _) = crate::common::run(multibeam(at).args(["check", "-f", "-"]).stdin(piped));
+    let piped = fs::File::open(dir.join("product.yaml")).unwrap();
+    let (code, text, _) =
+        crate::common::run(multibeam(dir).args(["check", "-f", "-"]).stdin(piped));
     assert_eq!((code, text.as_str()), (0, "-: valid\n"));
-    let text = fs::read_to_string(at.join("product.yaml")).unwrap();
-    fs::write(at.join("product.yaml"), text.replacen("directory: turbo", "directory: a/b", 1))
+    let text = fs::read_to_string(dir.join("product.yaml")).unwrap();
+    fs::write(dir.join("product.yaml"), text.replacen("directory: turbo", "directory: a/b", 1))
         .unwrap();
-    let (code, text, _) = run(at, &["check", "-f", "product.yaml", "--json"]);
-    let told: Value = serde_json::from_str(&text).unwrap();
-    assert_eq!((code, &told["items"][0]["severity"]), (3, &json!("error")), "{text}");
-    let (code, text, _) = run(at, &["check", "--schema=product"]);
+    let (code, text, _) = run(dir, &["check", "-f", "product.yaml", "--json"]);
+    let parsed: Value = serde_json::from_str(&text).unwrap();
+    assert_eq!((code, &parsed["items"][0]["severity"]), (3, &json!("error")), "{text}");
+    let (code, text, _) = run(dir, &["check", "--schema=product"]);
     let schema: Value = serde_json::from_str(&text).unwrap();
     assert_eq!((code, &schema["title"]), (0, &json!("Multibeam product file")), "{text}");
 }
@@ -358,7 +371,7 @@ fn product_files_are_checked_by_themselves() {
 #[test]
 fn a_run_can_be_named_by_a_relative_path() {
     let home = tempfile::tempdir().unwrap();
-    let directory = results(home.path(), &RELEASES);
+    let directory = write_results(home.path(), &RELEASES);
     let (code, text, errors) = run(home.path(), &["results", &format!("./{directory}/")]);
     assert!(code == 0 && text.contains("v1.36"), "{code}: {text}{errors}");
 }

@@ -1,4 +1,4 @@
-//! `verify` and `conformance`, as a user calls them.
+//! Tests `multibeam verify` and `multibeam conformance`.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,13 +9,13 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc;
 
 use multibeam_conformance::catalog::Catalog;
-use multibeam_conformance::{Minor, qualifying_with};
+use multibeam_conformance::{MinorRelease, certifiable_releases};
 use multibeam_fixtures::submission::Submission;
 use serde_json::Value;
 
 use crate::common::{multibeam, suite};
 
-/// Runs the program in a directory; gives exit status, standard output, and standard error.
+/// Runs `multibeam` in `directory`, and returns the exit status, stdout, and stderr.
 fn run(directory: &Path, args: &[&str]) -> (i32, String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_multibeam"));
     command.args(args).current_dir(directory).env_remove("MULTIBEAM_LOG").stdin(Stdio::null());
@@ -53,30 +53,30 @@ fn results() -> tempfile::TempDir {
 #[test]
 fn the_exit_status_tells_the_verdicts_apart() {
     let directory = results();
-    let at = directory.path();
-    let (status, stdout, stderr) = run(at, &["verify", ".", "--required", "required.yaml"]);
+    let dir = directory.path();
+    let (status, stdout, stderr) = run(dir, &["verify", ".", "--required", "required.yaml"]);
     assert_eq!((status, stderr.as_str()), (0, ""), "{stdout}");
     assert!(stdout.contains(".  verified") && !stdout.contains('\x1b'), "{stdout}");
     assert!(stdout.contains("v1.36 (from its log): 1 of 1 required tests passed"), "{stdout}");
 
     let pair = ["verify", "e2e.log", "junit_01.xml"];
-    let (status, stdout, _) = run(at, &pair);
+    let (status, stdout, _) = run(dir, &pair);
     assert_eq!(status, 1, "{stdout}");
     assert!(
         stdout.contains("error[tests-required]") && stdout.contains("… and 433 more"),
         "{stdout}"
     );
 
-    let (status, stdout, _) = run(at, &["verify", ".", "--release", "v1.99", "--json"]);
+    let (status, stdout, _) = run(dir, &["verify", ".", "--release", "v1.99", "--json"]);
     let parsed: Value = serde_json::from_str(&stdout).unwrap();
     // A release other than that in the log is an error, whatever tests it requires.
     assert_eq!((status, &parsed["verdict"]), (1, &"not-verified".into()), "{stdout}");
     fs::write(
-        at.join("e2e.log"),
-        fs::read_to_string(at.join("e2e.log")).unwrap().replace("v1.36", "v1.99"),
+        dir.join("e2e.log"),
+        fs::read_to_string(dir.join("e2e.log")).unwrap().replace("v1.36", "v1.99"),
     )
     .unwrap();
-    let (status, stdout, _) = run(at, &["verify", "."]);
+    let (status, stdout, _) = run(dir, &["verify", "."]);
     assert_eq!(status, 2, "{stdout}");
     assert!(stdout.contains("could not tell[tests-required]"), "{stdout}");
 
@@ -89,47 +89,47 @@ fn the_exit_status_tells_the_verdicts_apart() {
         (&["conformance", "list", "v1.35", "v1.36"], "expected 1 list, got 2"),
         (&["conformance", "list", "v1.99"], "the list of v1.99 is not built in"),
     ] {
-        let (status, _, stderr) = run(at, args);
+        let (status, _, stderr) = run(dir, args);
         assert_eq!(status, 3, "{args:?}: {stderr}");
         assert!(stderr.contains(expected), "{args:?}: {stderr}");
     }
 }
 
 #[test]
-fn results_of_other_tests_are_passed_over_where_there_are_better_ones() {
+fn non_conformance_results_are_skipped_if_conformance_results_exist() {
     let directory = results();
-    let at = directory.path();
-    fs::create_dir(at.join("other")).unwrap();
+    let dir = directory.path();
+    fs::create_dir(dir.join("other")).unwrap();
     let other = "<testsuites><testsuite><testcase name=\"1.1\"/></testsuite></testsuites>";
-    fs::write(at.join("other/junit.xml"), other).unwrap();
-    let (status, stdout, stderr) = run(at, &["verify", ".", "--required", "required.yaml"]);
+    fs::write(dir.join("other/junit.xml"), other).unwrap();
+    let (status, stdout, stderr) = run(dir, &["verify", ".", "--required", "required.yaml"]);
     assert_eq!(status, 0, "{stdout}");
     assert_eq!(stderr, "note: ./other contains no conformance tests, so it is not verified\n");
-    let (status, stdout, _) = run(at, &["verify", "other"]);
+    let (status, stdout, _) = run(dir, &["verify", "other"]);
     assert_eq!(status, 1, "{stdout}");
 }
 
 #[test]
 fn control_characters_in_archive_entries_are_escaped() {
     let directory = results();
-    let at = directory.path();
-    let hostile = at.join("\u{1b}[2J");
+    let dir = directory.path();
+    let hostile = dir.join("\u{1b}[2J");
     fs::create_dir(&hostile).unwrap();
-    fs::copy(at.join("junit_01.xml"), hostile.join("junit.xml")).unwrap();
+    fs::copy(dir.join("junit_01.xml"), hostile.join("junit.xml")).unwrap();
     let packed = |names: &[&str]| {
         let mut tar = Command::new("tar");
-        let status = tar.args(["cf", "a.tar"]).args(names).current_dir(at).status();
+        let status = tar.args(["cf", "a.tar"]).args(names).current_dir(dir).status();
         assert!(status.unwrap().success());
     };
     // An archive with the same file twice is refused, and the message names the file.
     packed(&["--hard-dereference", "\u{1b}[2J/junit.xml", "\u{1b}[2J/junit.xml"]);
-    let (status, stdout, stderr) = run(at, &["verify", "a.tar"]);
+    let (status, stdout, stderr) = run(dir, &["verify", "a.tar"]);
     assert!(!stderr.contains('\u{1b}') && stderr.contains("\\u{1b}[2J/junit.xml"), "{stderr}");
     assert_eq!((status, stdout.as_str()), (3, ""));
     let other = "<testsuites><testsuite><testcase name=\"1.1\"/></testsuite></testsuites>";
     fs::write(hostile.join("junit.xml"), other).unwrap();
     packed(&["\u{1b}[2J", "e2e.log", "junit_01.xml"]);
-    let (_, stdout, stderr) = run(at, &["verify", "a.tar"]);
+    let (_, stdout, stderr) = run(dir, &["verify", "a.tar"]);
     assert!(!stderr.contains('\u{1b}') && stderr.contains("\\u{1b}[2J contains no"), "{stderr}");
     assert!(!stdout.contains('\u{1b}'), "{stdout}");
 }
@@ -153,41 +153,46 @@ fn findings_are_printed_in_every_format() {
 }
 
 /// Releases such as v1.37 or 1.37 that a text names.
-fn releases(text: &str) -> BTreeSet<Minor> {
-    let begins = text.match_indices("1.").map(|(at, _)| at);
-    let apart =
-        begins.filter(|at| !text[..*at].ends_with(|c: char| c.is_ascii_digit() || c == '.'));
-    let word = |at: usize| text[at..].split(|c: char| !c.is_ascii_digit() && c != '.').next();
-    let words = apart.filter_map(word).map(|word| word.trim_end_matches('.'));
-    words.filter(|word| word.len() == "1.37".len()).filter_map(Minor::parse).collect()
+fn releases(text: &str) -> BTreeSet<MinorRelease> {
+    let starts = text.match_indices("1.").map(|(offset, _)| offset);
+    let word_starts = starts
+        .filter(|offset| !text[..*offset].ends_with(|c: char| c.is_ascii_digit() || c == '.'));
+    let word =
+        |offset: usize| text[offset..].split(|c: char| !c.is_ascii_digit() && c != '.').next();
+    let words = word_starts.filter_map(word).map(|word| word.trim_end_matches('.'));
+    words.filter(|word| word.len() == "1.37".len()).filter_map(MinorRelease::parse).collect()
 }
 
 /// When the list of a new release is added, this test finds the texts that have to be updated.
 #[test]
 fn certification_guidance_names_the_qualifying_releases() {
     let directory = tempfile::tempdir().unwrap();
-    let at = directory.path();
-    let (status, lines, _) = run(at, &["conformance", "releases"]);
-    let qualifying: BTreeSet<Minor> = lines.lines().map(|line| line.parse().unwrap()).collect();
+    let dir = directory.path();
+    let (status, lines, _) = run(dir, &["conformance", "releases"]);
+    let qualifying: BTreeSet<MinorRelease> =
+        lines.lines().map(|line| line.parse().unwrap()).collect();
     let newest = *Catalog::built_in_minors().last().unwrap();
-    let known = multibeam_conformance::catalog::Lists::default().newest();
-    assert_eq!((status, &qualifying), (0, &qualifying_with(known)));
-    let (_, json, _) = run(at, &["conformance", "releases", "--json", "--latest", "v1.30"]);
+    let newest_known = multibeam_conformance::catalog::KnownCatalogs::default().newest_release();
+    assert_eq!((status, &qualifying), (0, &certifiable_releases(newest_known)));
+    let (_, json, _) = run(dir, &["conformance", "releases", "--json", "--latest", "v1.30"]);
     let json: Value = serde_json::from_str(&json).unwrap();
     assert_eq!(json["qualifying"], serde_json::json!(["v1.28", "v1.29", "v1.30"]));
 
     let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/certification.md");
     let page = fs::read_to_string(page).unwrap();
-    let way = page.split("\n## ").find(|part| part.starts_with("From zero")).unwrap();
-    assert_eq!(releases(way), qualifying, "docs/certification.md");
-    let example = |name: &str| run(at, &["init", "--example", name]).1;
+    let walkthrough = page.split("\n## ").find(|part| part.starts_with("From zero")).unwrap();
+    assert_eq!(releases(walkthrough), qualifying, "docs/certification.md");
+    let example = |name: &str| run(dir, &["init", "--example", name]).1;
     let file = example("certification");
     assert_eq!(releases(&file), qualifying, "the example certification");
     for release in &qualifying {
-        assert!(way.contains(&format!("--kubeconfig {release}.yaml")), "no cluster of {release}");
+        assert!(
+            walkthrough.contains(&format!("--kubeconfig {release}.yaml")),
+            "no cluster of {release}"
+        );
     }
-    fs::write(at.join("run.yaml"), file).unwrap();
-    let (_, text, errors) = run(at, &["check", "--file-only", "-f", "run.yaml"]);
+    fs::write(dir.join("run.yaml"), file).unwrap();
+    let (_, text, errors) = run(dir, &["check", "--file-only", "-f", "run.yaml"]);
     assert_eq!(
         (text.as_str(), errors.as_str()),
         ("run.yaml: valid, 3 targets on 3 clusters\n", "")
@@ -202,25 +207,25 @@ fn certification_guidance_names_the_qualifying_releases() {
 #[test]
 fn lists_come_from_releases_files_and_suites() {
     let directory = results();
-    let at = directory.path();
+    let dir = directory.path();
     // A checkout of submissions has directories that are called like releases.
-    fs::create_dir(at.join("v1.30")).unwrap();
-    let (status, stdout, _) = run(at, &["conformance", "list", "v1.30"]);
+    fs::create_dir(dir.join("v1.30")).unwrap();
+    let (status, stdout, _) = run(dir, &["conformance", "list", "v1.30"]);
     assert_eq!((status, stdout.lines().count()), (0, 402));
-    let (_, stdout, _) = run(at, &["conformance", "list", "--from", "required.yaml"]);
+    let (_, stdout, _) = run(dir, &["conformance", "list", "--from", "required.yaml"]);
     assert_eq!(stdout, format!("v1.30   {TEST}\n"));
-    let (_, stdout, _) = run(at, &["conformance", "diff", "v1.28", "v1.29"]);
+    let (_, stdout, _) = run(dir, &["conformance", "diff", "v1.28", "v1.29"]);
     assert!(stdout.contains("8 added, 0 removed, 39 renamed, 341 unchanged"), "{stdout}");
-    let (_, stdout, _) = run(at, &["conformance", "diff", "v1.35", "v1.36", "--json"]);
+    let (_, stdout, _) = run(dir, &["conformance", "diff", "v1.35", "v1.36", "--json"]);
     let diff: Value = serde_json::from_str(&stdout).unwrap();
     assert_eq!(diff["added"].as_array().unwrap().len(), 5);
-    let (_, stdout, _) = run(at, &["conformance", "stats", "v1.30", "--json"]);
+    let (_, stdout, _) = run(dir, &["conformance", "stats", "v1.30", "--json"]);
     let stats: Value = serde_json::from_str(&stdout).unwrap();
     assert_eq!(stats["all"]["serial"], 25);
     assert!(stats["all"]["seconds"].as_u64().unwrap().abs_diff(6263) <= 1, "{stats}");
 
     let suite = suite("shaped.test");
-    let (status, stdout, stderr) = run(at, &["conformance", "stats", suite.to_str().unwrap()]);
+    let (status, stdout, stderr) = run(dir, &["conformance", "stats", suite.to_str().unwrap()]);
     assert_eq!(status, 0, "{stderr}");
     assert!(
         stdout.contains("sig-api-machinery") && stdout.contains("the list of the suite"),
@@ -250,26 +255,26 @@ fn a_release_that_is_not_built_in_gets_its_list_from_its_suite() {
         &["verify", "e2e.log", "junit_01.xml", "--online", "--latest", "v1.80"],
     ] {
         let directory = results();
-        let at = directory.path();
-        let log = fs::read_to_string(at.join("e2e.log")).unwrap().replace("v1.36", "v1.80");
-        fs::write(at.join("e2e.log"), log).unwrap();
-        let (status, _, stderr) = run(at, &["conformance", "list", "v1.80.2"]);
+        let dir = directory.path();
+        let log = fs::read_to_string(dir.join("e2e.log")).unwrap().replace("v1.36", "v1.80");
+        fs::write(dir.join("e2e.log"), log).unwrap();
+        let (status, _, stderr) = run(dir, &["conformance", "list", "v1.80.2"]);
         assert!(status == 3 && stderr.contains(", as of 20"), "{stderr}");
 
-        publish(at, "v1.80.2");
+        publish(dir, "v1.80.2");
         let verify = ["verify", "e2e.log", "junit_01.xml"];
-        assert_eq!(run(at, &verify).0, 2, "without --online, nothing is fetched");
-        let (status, _, stderr) = run(at, first);
+        assert_eq!(run(dir, &verify).0, 2, "without --online, nothing is fetched");
+        let (status, _, stderr) = run(dir, first);
         assert_eq!(status, 0, "{first:?}: {stderr}");
 
-        fs::remove_dir_all(at.join("suite")).unwrap();
-        let (status, stdout, _) = run(at, &verify);
+        fs::remove_dir_all(dir.join("suite")).unwrap();
+        let (status, stdout, _) = run(dir, &verify);
         assert!(status == 0 && stdout.contains("the list of the suite v1.80.2"), "{stdout}");
-        assert_eq!(run(at, &["conformance", "list"]).1, format!("v1.30   {TEST}\n"));
-        let (_, stdout, stderr) = run(at, &["conformance", "releases"]);
+        assert_eq!(run(dir, &["conformance", "list"]).1, format!("v1.30   {TEST}\n"));
+        let (_, stdout, stderr) = run(dir, &["conformance", "releases"]);
         assert_eq!(stdout, "v1.78\nv1.79\nv1.80\n");
         assert!(stderr.contains("required-tests/v1.80.2.yaml"), "{stderr}");
-        let (status, _, stderr) = run(at, &["conformance", "list", "v1.80.3"]);
+        let (status, _, stderr) = run(dir, &["conformance", "list", "v1.80.3"]);
         assert!(status == 0 && stderr.contains("using the list of the suite v1.80.2"), "{stderr}");
     }
 }
@@ -277,19 +282,19 @@ fn a_release_that_is_not_built_in_gets_its_list_from_its_suite() {
 #[test]
 fn a_suite_of_another_version_does_not_define_a_release() {
     let directory = results();
-    let at = directory.path();
-    publish(at, "v1.80.2+vendor");
-    assert_eq!(run(at, &["images", "list", "--release", "v1.80.2"]).0, 0);
-    let (status, _, stderr) = run(at, &["conformance", "list", "v1.81"]);
+    let dir = directory.path();
+    publish(dir, "v1.80.2+vendor");
+    assert_eq!(run(dir, &["images", "list", "--release", "v1.80.2"]).0, 0);
+    let (status, _, stderr) = run(dir, &["conformance", "list", "v1.81"]);
     assert!(status == 3 && stderr.contains("is that of v1.80.2"), "{stderr}");
-    let (_, stdout, stderr) = run(at, &["conformance", "releases"]);
+    let (_, stdout, stderr) = run(dir, &["conformance", "releases"]);
     assert!(!stdout.contains("v1.80"), "{stdout}");
-    // The age of the answer is told, whatever day it is.
+    // The date of the built-in data is printed, whatever today's date is.
     assert!(stderr.contains("as of 20") || stderr.contains("made on 20"), "{stderr}");
 }
 
 #[test]
-fn urls_are_asked_through_the_proxy_of_the_environment() {
+fn urls_are_checked_through_the_proxy_of_the_environment() {
     let home = tempfile::tempdir().unwrap();
     let mut submission = Submission::good();
     let product = submission.text("PRODUCT.yaml").replace("yoyo.dyne/", "yoyo.invalid/");
@@ -308,9 +313,9 @@ fn urls_are_asked_through_the_proxy_of_the_environment() {
         }
     });
     let output = verify.output().unwrap();
-    let asked = Vec::from_iter(received.try_iter());
+    let request_lines = Vec::from_iter(received.try_iter());
     assert!(
-        asked.contains(&"CONNECT yoyo.invalid:443 HTTP/1.1".to_owned()),
-        "{asked:?}: {output:?}"
+        request_lines.contains(&"CONNECT yoyo.invalid:443 HTTP/1.1".to_owned()),
+        "{request_lines:?}: {output:?}"
     );
 }

@@ -6,20 +6,20 @@ use multibeam_apiserver::{FakeApiServer, Objects, Reply};
 use serde_json::{Value, json};
 
 use crate::common::{multibeam, run};
-use crate::images::e2e_test;
+use crate::images::write_fake_e2e_test;
 
 const OLD: &str = "2026-01-01T00:00:00Z";
 
-/// Runs the program while the stand-in answers.
-async fn ask(home: &Path, args: &[&str]) -> (i32, String, String) {
+/// Runs `multibeam` on a blocking thread, so that the fake API server can respond.
+async fn run_cli(home: &Path, args: &[&str]) -> (i32, String, String) {
     let mut command = multibeam(home);
     command.args(args).env_remove("KUBECONFIG").env("HOME", home);
-    let ended = tokio::task::spawn_blocking(move || run(&mut command)).await.unwrap();
-    println!("{args:?}: {ended:#?}");
-    ended
+    let outcome = tokio::task::spawn_blocking(move || run(&mut command)).await.unwrap();
+    println!("{args:?}: {outcome:#?}");
+    outcome
 }
 
-fn node(objects: &mut Objects, name: &str) {
+fn add_node(objects: &mut Objects, name: &str) {
     let labels = json!({"kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"});
     let status = json!({"conditions": [{"type": "Ready", "status": "True"}]});
     objects.put(
@@ -28,14 +28,14 @@ fn node(objects: &mut Objects, name: &str) {
     );
 }
 
-fn leftover(objects: &mut Objects) {
+fn add_leftover(objects: &mut Objects) {
     let metadata = json!({"creationTimestamp": OLD, "labels": {"e2e-run": "0b9c6a3e-5f1d-4c7a-9e2b-7d8f1a2b3c4d", "e2e-framework": "pods"}});
     objects.put("/api/v1/namespaces/pods-1", json!({"metadata": metadata}));
 }
 
 async fn cluster(nodes: &[&str]) -> (FakeApiServer, String) {
     let server = FakeApiServer::start().await;
-    server.objects(|objects| nodes.iter().for_each(|name| node(objects, name)));
+    server.objects(|objects| nodes.iter().for_each(|name| add_node(objects, name)));
     let kubeconfig = server.kubeconfig("{token: sesame-open}").display().to_string();
     (server, kubeconfig)
 }
@@ -46,11 +46,11 @@ async fn the_doctor_says_whether_clusters_are_ready() {
     let (_good, good) = cluster(&["a", "b"]).await;
     let (_small, small) = cluster(&["a"]).await;
 
-    let (status, out, _) = ask(home.path(), &["doctor", "--kubeconfig", &good]).await;
+    let (status, out, _) = run_cli(home.path(), &["doctor", "--kubeconfig", &good]).await;
     assert_eq!((status, out.as_str()), (0, "lab  v1.36.2, 2 nodes  ready\n"));
 
     let both = ["doctor", "--kubeconfig", &good, "--kubeconfig", &small, "--json"];
-    let (status, out, _) = ask(home.path(), &both).await;
+    let (status, out, _) = run_cli(home.path(), &both).await;
     let parsed: Value = serde_json::from_str(&out).unwrap();
     assert_eq!((status, &parsed["format"]), (1, &json!(1)));
     let clusters = parsed["clusters"].as_array().unwrap();
@@ -59,7 +59,7 @@ async fn the_doctor_says_whether_clusters_are_ready() {
     assert_eq!(clusters[1]["findings"][0]["check"], "nodes");
 
     let other = ["doctor", "--kubeconfig", &good, "--release", "v1.35.1"];
-    let (status, out, _) = ask(home.path(), &other).await;
+    let (status, out, _) = run_cli(home.path(), &other).await;
     assert!(status == 1 && out.contains("the cluster runs v1.36.2, but the suite is v1.35.1"));
 }
 
@@ -72,10 +72,10 @@ async fn a_cluster_of_a_run_file_that_does_not_answer_is_named() {
          targets: [{{name: t, clusters: [{{name: east, kubeconfig: '{kubeconfig}'}}]}}]\n"
     );
     std::fs::write(home.path().join("run.yaml"), file).unwrap();
-    let (status, out, _) = ask(home.path(), &["doctor", "-f", "run.yaml"]).await;
+    let (status, out, _) = run_cli(home.path(), &["doctor", "-f", "run.yaml"]).await;
     assert_eq!((status, out.as_str()), (0, "east  v1.36.2, 2 nodes  ready\n"));
     server.die().await;
-    let (status, out, _) = ask(home.path(), &["doctor", "-f", "run.yaml"]).await;
+    let (status, out, _) = run_cli(home.path(), &["doctor", "-f", "run.yaml"]).await;
     assert!(status == 4 && out.contains("connection refused"), "{out}");
     assert!(!out.contains("cluster `east`"), "the name is there already: {out}");
 }
@@ -84,26 +84,27 @@ async fn a_cluster_of_a_run_file_that_does_not_answer_is_named() {
 async fn invalid_input_is_reported_before_any_request() {
     let home = tempfile::tempdir().unwrap();
     let (server, kubeconfig) = cluster(&["a", "b"]).await;
-    let (status, _, said) = ask(home.path(), &["doctor"]).await;
-    assert!(status == 3 && said.contains("no kubeconfig found"), "{said}");
+    let (status, _, stderr) = run_cli(home.path(), &["doctor"]).await;
+    assert!(status == 3 && stderr.contains("no kubeconfig found"), "{stderr}");
     let pull = ["doctor", "--kubeconfig", &kubeconfig, "--pull"];
     let empty = [&pull[..], &["--images", "/dev/null"]].concat();
-    let (status, _, said) = ask(home.path(), &empty).await;
-    assert!(status == 3 && said.contains("expected images to pull"), "{said}");
+    let (status, _, stderr) = run_cli(home.path(), &empty).await;
+    assert!(status == 3 && stderr.contains("expected images to pull"), "{stderr}");
     let suite = [&pull[..], &["--suite", "/bin/true"]].concat();
-    let (status, _, said) = ask(home.path(), &suite).await;
-    assert!(status == 3 && said.contains("does not list images"), "{said}");
+    let (status, _, stderr) = run_cli(home.path(), &suite).await;
+    assert!(status == 3 && stderr.contains("does not list images"), "{stderr}");
     assert!(server.log().is_empty());
 }
 
-async fn cluster_that_gets_no_image() -> (FakeApiServer, String) {
+async fn cluster_with_failing_pulls() -> (FakeApiServer, String) {
     let (server, kubeconfig) = cluster(&["a", "b"]).await;
-    server.on(|asked, objects| {
-        if asked.method != "POST" || !asked.path.ends_with("/pods") {
+    server.on(|request, objects| {
+        if request.method != "POST" || !request.path.ends_with("/pods") {
             return None;
         }
-        let reply = objects.answer(asked);
-        let path = format!("{}/{}", asked.path, asked.body["metadata"]["name"].as_str().unwrap());
+        let reply = objects.answer(request);
+        let path =
+            format!("{}/{}", request.path, request.body["metadata"]["name"].as_str().unwrap());
         let mut pod = objects.all[&path].clone();
         let waiting = json!({"waiting": {"reason": "InvalidImageName", "message": "no such name"}});
         let container = json!({"name": "image", "image": "x", "imageID": "", "ready": false,
@@ -121,17 +122,17 @@ fn created(server: &FakeApiServer, kind: &str) -> Vec<Value> {
         .log()
         .into_iter()
         .filter(|request| request.method == "POST" && request.path.ends_with(kind));
-    posts.map(|asked| asked.body).collect()
+    posts.map(|post| post.body).collect()
 }
 
 #[tokio::test]
 async fn a_kubeconfig_is_enough_to_know_the_images() {
     let home = tempfile::tempdir().unwrap();
-    e2e_test(home.path());
-    let (server, kubeconfig) = cluster_that_gets_no_image().await;
-    let here = home.path().to_str().unwrap();
-    let pull = ["doctor", "--kubeconfig", &kubeconfig, "--pull", "--registry", here];
-    let (status, out, _) = ask(home.path(), &pull).await;
+    write_fake_e2e_test(home.path());
+    let (server, kubeconfig) = cluster_with_failing_pulls().await;
+    let home_path = home.path().to_str().unwrap();
+    let pull = ["doctor", "--kubeconfig", &kubeconfig, "--pull", "--registry", home_path];
+    let (status, out, _) = run_cli(home.path(), &pull).await;
     assert!(status == 1 && out.contains("e2e-test-images/agnhost:2.55"), "{out}");
     assert_eq!(created(&server, "/pods").len(), 4, "two images on two nodes");
 }
@@ -139,8 +140,8 @@ async fn a_kubeconfig_is_enough_to_know_the_images() {
 #[tokio::test]
 async fn a_run_file_gives_the_release_the_mirror_and_its_logins() {
     let home = tempfile::tempdir().unwrap();
-    e2e_test(home.path());
-    let (server, kubeconfig) = cluster_that_gets_no_image().await;
+    write_fake_e2e_test(home.path());
+    let (server, kubeconfig) = cluster_with_failing_pulls().await;
     server.objects(|objects| objects.git_version = "v1.35.1".to_owned());
     let file = json!({"apiVersion": "multibeam.dev/v1", "kind": "Run", "suite": {"binary": "./e2e.test"},
         "images": {"mirror": "mirror.test/k8s", "dockerConfig": "./logins.json"},
@@ -148,7 +149,7 @@ async fn a_run_file_gives_the_release_the_mirror_and_its_logins() {
     std::fs::write(home.path().join("run.yaml"), file.to_string()).unwrap();
     std::fs::write(home.path().join("logins.json"), r#"{"auths": {"m": {}}, "proxies": {}}"#)
         .unwrap();
-    let (_, out, _) = ask(home.path(), &["doctor", "-f", "run.yaml", "--pull"]).await;
+    let (_, out, _) = run_cli(home.path(), &["doctor", "-f", "run.yaml", "--pull"]).await;
     assert!(out.contains("the cluster runs v1.35.1, but the suite is v1.36.2"), "{out}");
     assert!(out.contains("mirror.test/k8s/pause:3.10"), "{out}");
     let (secret, pod) = (&created(&server, "/secrets")[0], &created(&server, "/pods")[0]);
@@ -162,20 +163,23 @@ async fn a_list_from_windows_has_the_same_images() {
     let text = "\u{feff}x\r\n\r\n";
     let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
     for bytes in [text.as_bytes(), &utf16] {
-        let (server, kubeconfig) = cluster_that_gets_no_image().await;
+        let (server, kubeconfig) = cluster_with_failing_pulls().await;
         std::fs::write(home.path().join("list"), bytes).unwrap();
-        ask(home.path(), &["doctor", "--kubeconfig", &kubeconfig, "--pull", "--images", "list"])
-            .await;
+        run_cli(
+            home.path(),
+            &["doctor", "--kubeconfig", &kubeconfig, "--pull", "--images", "list"],
+        )
+        .await;
         assert_eq!(created(&server, "/pods")[0]["spec"]["containers"][0]["image"], "x");
     }
 }
 
 #[tokio::test]
-async fn an_image_that_no_node_gets_is_an_error() {
+async fn an_image_that_no_node_can_pull_is_an_error() {
     let home = tempfile::tempdir().unwrap();
-    let (_server, kubeconfig) = cluster_that_gets_no_image().await;
+    let (_server, kubeconfig) = cluster_with_failing_pulls().await;
     let pull = ["doctor", "--kubeconfig", &kubeconfig, "--pull", "--image", "x"];
-    let (status, out, _) = ask(home.path(), &pull).await;
+    let (status, out, _) = run_cli(home.path(), &pull).await;
     assert!(status == 1 && out.contains("a, b cannot pull x"), "{out}");
     assert!(out.contains("no such name"), "{out}");
 }
@@ -183,22 +187,22 @@ async fn an_image_that_no_node_gets_is_an_error() {
 #[tokio::test]
 async fn only_the_probe_tests_networking_and_it_reports_forbidden_checks() {
     let home = tempfile::tempdir().unwrap();
-    e2e_test(home.path());
+    write_fake_e2e_test(home.path());
     let (server, kubeconfig) = cluster(&["a", "b"]).await;
     let doctor = ["doctor", "--kubeconfig", &kubeconfig];
-    let (_, _, said) = ask(home.path(), &doctor).await;
-    assert!(said.contains("networking was not tested"), "{said}");
-    let (status, _, said) =
-        ask(home.path(), &[&doctor[..], &["--probe", "--image=x"]].concat()).await;
-    assert!(status == 3 && said.contains("expected agnhost"), "{said}");
+    let (_, _, stderr) = run_cli(home.path(), &doctor).await;
+    assert!(stderr.contains("networking was not tested"), "{stderr}");
+    let (status, _, stderr) =
+        run_cli(home.path(), &[&doctor[..], &["--probe", "--image=x"]].concat()).await;
+    assert!(status == 3 && stderr.contains("expected agnhost"), "{stderr}");
     assert!(created(&server, "/namespaces").is_empty());
 
-    server.on(|asked, _| {
-        let is_refused = asked.method == "POST" && asked.path.ends_with("/namespaces");
+    server.on(|request, _| {
+        let is_refused = request.method == "POST" && request.path.ends_with("/namespaces");
         is_refused.then(|| Reply::failure(403, "Forbidden", "not for you"))
     });
     let probe = ["--probe", "--json", "--registry", home.path().to_str().unwrap()];
-    let (status, out, _) = ask(home.path(), &[&doctor[..], &probe].concat()).await;
+    let (status, out, _) = run_cli(home.path(), &[&doctor[..], &probe].concat()).await;
     let parsed = &serde_json::from_str::<Value>(&out).unwrap()["clusters"][0];
     assert_eq!((status, &parsed["findings"][0]["check"]), (0, &json!("unprobed")));
     assert_eq!(parsed["probe"]["faults"], json!([]));
@@ -206,32 +210,36 @@ async fn only_the_probe_tests_networking_and_it_reports_forbidden_checks() {
 }
 
 #[tokio::test]
-async fn leftovers_are_shown_and_go_only_when_confirmed() {
+async fn leftovers_are_listed_and_deleted_only_when_confirmed() {
     let home = tempfile::tempdir().unwrap();
     let (server, kubeconfig) = cluster(&["a", "b"]).await;
-    server.objects(leftover);
-    let there = || server.objects(|objects| objects.has("/api/v1/namespaces/pods-1"));
-    let with = |more: &[&'static str]| [&["clean", "--kubeconfig", &kubeconfig], more].concat();
+    server.objects(add_leftover);
+    let leftover_exists = || server.objects(|objects| objects.has("/api/v1/namespaces/pods-1"));
+    let clean_args =
+        |more: &[&'static str]| [&["clean", "--kubeconfig", &kubeconfig], more].concat();
 
-    let (status, out, _) = ask(home.path(), &with(&["--dry-run"])).await;
+    let (status, out, _) = run_cli(home.path(), &clean_args(&["--dry-run"])).await;
     assert!(status == 0 && out.starts_with("lab: 1 object left\n"), "{out}");
     assert!(out.contains("pods-1") && out.contains("labelled e2e-run=0b9c"), "{out}");
-    let (status, _, said) = ask(home.path(), &with(&[])).await;
-    assert!(status == 1 && said.contains("hint: use --yes") && there(), "{said}");
+    let (status, _, stderr) = run_cli(home.path(), &clean_args(&[])).await;
+    assert!(status == 1 && stderr.contains("hint: use --yes") && leftover_exists(), "{stderr}");
 
-    let (status, out, _) = ask(home.path(), &with(&["--yes", "--json"])).await;
+    let (status, out, _) = run_cli(home.path(), &clean_args(&["--yes", "--json"])).await;
     let report: Value = serde_json::from_str(&out).unwrap();
     let cluster = &report["clusters"][0];
     assert_eq!((status, &cluster["removed"][0]["name"]), (0, &json!("pods-1")));
-    assert_eq!((&cluster["leftovers"][0]["made"], there()), (&json!(OLD), false));
-    let (status, out, _) = ask(home.path(), &with(&["--yes"])).await;
+    assert_eq!((&cluster["leftovers"][0]["made"], leftover_exists()), (&json!(OLD), false));
+    let (status, out, _) = run_cli(home.path(), &clean_args(&["--yes"])).await;
     assert_eq!((status, out.as_str()), (0, "lab: no leftovers from earlier runs\n"));
 
-    server.objects(leftover);
-    server.on(|asked, _| {
-        (asked.method == "DELETE" && asked.path.contains("pods-1"))
+    server.objects(add_leftover);
+    server.on(|request, _| {
+        (request.method == "DELETE" && request.path.contains("pods-1"))
             .then(|| Reply::failure(403, "Forbidden", "not you"))
     });
-    let (status, out, _) = ask(home.path(), &with(&["--yes"])).await;
-    assert!(status == 1 && out.contains("not removed: namespace pods-1") && there(), "{out}");
+    let (status, out, _) = run_cli(home.path(), &clean_args(&["--yes"])).await;
+    assert!(
+        status == 1 && out.contains("not removed: namespace pods-1") && leftover_exists(),
+        "{out}"
+    );
 }

@@ -5,7 +5,7 @@ use std::process::{Command, Output, Stdio};
 
 use multibeam_fixtures::suites;
 
-/// The program, with its own cache.
+/// A `multibeam` command that runs in `home`, with its own cache.
 pub(crate) fn multibeam(home: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_multibeam"));
     command.env("XDG_CACHE_HOME", home.join("cache")).current_dir(home);

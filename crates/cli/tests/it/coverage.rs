@@ -1,4 +1,4 @@
-//! `coverage`, as a user calls it.
+//! Tests `multibeam coverage`.
 
 use std::fs;
 
@@ -20,15 +20,15 @@ fn event(id: u32, verb: &str, uri: &str) -> String {
 #[test]
 fn an_added_audit_log_can_be_queried() {
     let home = tempfile::tempdir().unwrap();
-    let at = home.path();
-    let coverage = |args: &[&str]| run(multibeam(at).arg("coverage").args(args));
+    let dir = home.path();
+    let coverage = |args: &[&str]| run(multibeam(dir).arg("coverage").args(args));
     let (status, _, stderr) = coverage(&["summary"]);
     assert_eq!(status, 3);
     assert!(stderr.contains("results/coverage.db does not exist (hint: "), "{stderr}");
 
     let pods = "/api/v1/namespaces/a/pods";
     let log = format!("{}noise\n{}", event(1, "create", pods), event(2, "get", "/healthz"));
-    fs::write(at.join("audit.log"), log).unwrap();
+    fs::write(dir.join("audit.log"), log).unwrap();
     let (status, stdout, stderr) = coverage(&["add", "audit.log"]);
     assert_eq!((status, stderr.as_str()), (0, "warning: audit.log: line 2: expected JSON\n"));
     assert_eq!(stdout, "2 new requests of v1.36 as audit, from 2 events in 1 file\n");
@@ -78,7 +78,7 @@ fn an_added_audit_log_can_be_queried() {
     assert!(gained.contains("gained") && note.contains("no log of v1.35"), "{gained}{note}");
     assert_eq!(coverage(&["html", "page.html"]), (0, String::new(), String::new()));
     assert!(
-        fs::read_to_string(at.join("page.html")).unwrap().contains("createCoreV1NamespacedPod")
+        fs::read_to_string(dir.join("page.html")).unwrap().contains("createCoreV1NamespacedPod")
     );
 
     let query = "select test, 1 as one from audit_event where endpoint is not null";
@@ -94,38 +94,38 @@ fn an_added_audit_log_can_be_queried() {
 }
 
 #[test]
-fn a_new_test_is_watched() {
+fn watch_reports_the_operations_that_a_new_test_covers() {
     let home = tempfile::tempdir().unwrap();
-    let at = home.path();
-    fs::write(at.join("audit.log"), event(1, "list", "/api/v1/pods")).unwrap();
-    assert_eq!(run(multibeam(at).args(["coverage", "add", "audit.log"])).0, 0);
+    let dir = home.path();
+    fs::write(dir.join("audit.log"), event(1, "list", "/api/v1/pods")).unwrap();
+    assert_eq!(run(multibeam(dir).args(["coverage", "add", "audit.log"])).0, 0);
     let more = [event(2, "list", "/api/v1/pods"), event(3, "get", "/api/v1/nodes/a")].concat();
-    fs::write(at.join("new.log"), more).unwrap();
-    let mut watch = multibeam(at);
+    fs::write(dir.join("new.log"), more).unwrap();
+    let mut watch = multibeam(dir);
     watch.args(["coverage", "watch", "--user-agent", "submitted"]);
-    watch.stdin(fs::File::open(at.join("new.log")).unwrap());
+    watch.stdin(fs::File::open(dir.join("new.log")).unwrap());
     let expected = "listCoreV1PodForAllNamespaces  used by 1 test before\n\
                     readCoreV1Node  NEW: no test used it before; tests now use 2 of 664 stable operations\n\
                     tested stable operations: 1 before, 2 with this test, of 664\n";
     assert_eq!(run(&mut watch), (0, expected.to_owned(), String::new()));
 
     let watch = |file: &str| {
-        let input = fs::File::open(at.join(file)).unwrap();
-        run(multibeam(at).args(["coverage", "watch", "--user-agent", "nobody"]).stdin(input))
+        let input = fs::File::open(dir.join(file)).unwrap();
+        run(multibeam(dir).args(["coverage", "watch", "--user-agent", "nobody"]).stdin(input))
     };
     assert!(watch("new.log").2.contains("no user agent in 2 events contains \"nobody\""));
     assert_eq!(watch("results/coverage.db").0, 3);
 }
 
 #[test]
-fn runs_are_judged_alone_and_can_be_removed() {
+fn runs_can_be_gated_individually_and_removed() {
     let home = tempfile::tempdir().unwrap();
-    let at = home.path();
-    let coverage = |args: &[&str]| run(multibeam(at).arg("coverage").args(args));
+    let dir = home.path();
+    let coverage = |args: &[&str]| run(multibeam(dir).arg("coverage").args(args));
     let json = |args: &[&str]| serde_json::from_str::<Value>(&coverage(args).1).unwrap();
     let new = "/apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicies";
-    fs::write(at.join("old.log"), event(1, "list", new)).unwrap();
-    fs::write(at.join("new.log"), event(2, "list", "/api/v1/pods")).unwrap();
+    fs::write(dir.join("old.log"), event(1, "list", new)).unwrap();
+    fs::write(dir.join("new.log"), event(2, "list", "/api/v1/pods")).unwrap();
     assert_eq!((coverage(&["add", "old.log"]).0, coverage(&["add", "new.log"]).0), (0, 0));
     let missing = |args: &[&str]| json(args)["missing"].as_array().unwrap().len();
     assert_eq!(missing(&["gate", "--json", "--run", "new"]), missing(&["gate", "--json"]) + 1);
@@ -142,9 +142,9 @@ fn runs_are_judged_alone_and_can_be_removed() {
 #[test]
 fn the_gate_fails_for_new_operations_without_a_test() {
     let home = tempfile::tempdir().unwrap();
-    let at = home.path();
-    let coverage = |args: &[&str]| run(multibeam(at).arg("coverage").args(args));
-    fs::write(at.join("audit.log"), event(1, "list", "/api/v1/pods")).unwrap();
+    let dir = home.path();
+    let coverage = |args: &[&str]| run(multibeam(dir).arg("coverage").args(args));
+    fs::write(dir.join("audit.log"), event(1, "list", "/api/v1/pods")).unwrap();
     assert_eq!(coverage(&["add", "audit.log"]).0, 0);
     let (status, stdout, _) = coverage(&["gate", "--json"]);
     let parsed: Value = serde_json::from_str(&stdout).unwrap();
@@ -156,7 +156,7 @@ fn the_gate_fails_for_new_operations_without_a_test() {
     let names = missing.iter().map(|entry| {
         format!("- endpoint: {}\n  reason: x\n", entry["operation"].as_str().unwrap())
     });
-    fs::write(at.join("list.yaml"), names.collect::<String>()).unwrap();
+    fs::write(dir.join("list.yaml"), names.collect::<String>()).unwrap();
     let (status, stdout, _) = coverage(&["gate", "--pending", "list.yaml"]);
     assert_eq!(status, 0, "{stdout}");
     assert!(
@@ -168,7 +168,7 @@ fn the_gate_fails_for_new_operations_without_a_test() {
 }
 
 #[test]
-fn answers_about_an_unknown_release_say_how_old_they_are() {
+fn an_unknown_release_falls_back_to_older_operations_with_a_warning() {
     let home = tempfile::tempdir().unwrap();
     let coverage = |args: &[&str]| run(multibeam(home.path()).arg("coverage").args(args));
     let log = event(1, "list", "/api/v1/pods").replace("v1.36", "v1.99");

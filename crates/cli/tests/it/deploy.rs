@@ -14,7 +14,7 @@ fn deploy() -> PathBuf {
 fn files(directory: &str, extension: &str) -> Vec<PathBuf> {
     let entries = fs::read_dir(deploy().join(directory)).unwrap();
     let mut files: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
-    files.retain(|path| path.extension().is_some_and(|command_lines| command_lines == extension));
+    files.retain(|path| path.extension().is_some_and(|actual| actual == extension));
     files.sort();
     files
 }
@@ -74,14 +74,14 @@ fn the_operator_docs_have_every_flag_of_a_service() {
         let service = cli.find_subcommand(role).unwrap();
         for flag in service.get_arguments().filter_map(|arg| arg.get_long()) {
             // Services are not operated without TLS.
-            let known = flag == "plaintext" || page.contains(&format!("`--{flag}"));
-            assert!(known, "docs/operations.md: no --{flag} of {role}");
+            let is_documented = flag == "plaintext" || page.contains(&format!("`--{flag}"));
+            assert!(is_documented, "docs/operations.md: no --{flag} of {role}");
         }
     }
 }
 
-/// `multibeam_rt::background` needs these system calls. If they were refused, work that can wait would keep all
-/// processors of a host busy.
+/// `multibeam_rt::background` needs these system calls. Without them, background work would keep all of a host's CPUs
+/// busy.
 #[test]
 fn services_may_lower_the_priority_of_their_own_threads() {
     for path in files("systemd", "service") {

@@ -1,7 +1,7 @@
 //! `multibeam grid` on the results of different tools.
 
 mod agreement;
-mod answers;
+mod edge_cases;
 mod imported;
 
 use std::fs;
@@ -12,15 +12,15 @@ use serde_json::Value;
 use crate::common::multibeam;
 use crate::results::results;
 
-/// The results are from January 2026, whatever the date is.
+/// Disables the staleness check, because the fixtures are dated January 2026.
 const ANY_AGE: [&str; 2] = ["--stale-after", "4000000000"];
 
 fn run(home: &Path, args: &[&str]) -> (i32, String, String) {
     crate::common::run(multibeam(home).args(["grid"]).args(args).args(ANY_AGE))
 }
 
-/// Five nights with three targets. `serves` fails with IPVS since the third one.
-fn nights(home: &Path) {
+/// Writes five nightly runs with three targets. `serves` fails with IPVS from the third run on.
+fn write_nightly_runs(home: &Path) {
     for night in 1..=5 {
         let fails: &[_] = if night > 2 { &[("serves", "ipvs")] } else { &[] };
         results(home, &format!("2026010{night}-000000-aaaa"), night, fails);
@@ -30,7 +30,7 @@ fn nights(home: &Path) {
 #[test]
 fn a_gate_fails_for_new_consistent_failures_in_every_output_format() {
     let home = tempfile::tempdir().unwrap();
-    nights(home.path());
+    write_nightly_runs(home.path());
     let (code, text, errors) = run(home.path(), &["--gate"]);
     assert_eq!((code, errors.as_str()), (1, ""), "{text}");
     for expected in [
@@ -56,7 +56,7 @@ fn a_gate_fails_for_new_consistent_failures_in_every_output_format() {
     assert!(read("summary.md").starts_with("## 1 test has started failing consistently\n"));
     assert_eq!(read("gate.xml").matches("<failure").count(), 1);
     assert!(read("badge.svg").contains("3 targets: 1 failing"));
-    // A failure links to the page of its run, where there is one.
+    // A failure links to its run's HTML report, if there is one.
     fs::write(home.path().join("results/20260104-000000-aaaa/index.html"), "").unwrap();
     assert_eq!(run(home.path(), &["--html", "grid.html"]).0, 0);
     let page = read("grid.html");
@@ -64,15 +64,15 @@ fn a_gate_fails_for_new_consistent_failures_in_every_output_format() {
     let link = "href=\"results/20260104-000000-aaaa/index.html?find=serves#failures\"";
     assert!(page.contains(link), "{page}");
     let (code, text, _) = run(home.path(), &["--gate", "--json"]);
-    let news: Value = serde_json::from_str(&text).unwrap();
-    assert_eq!((code, &news["verdict"]), (1, &"failed".into()));
-    assert_eq!(news["targets"][1]["lastGood"], "20260102-000000-aaaa");
-    // Known failures, and fewer of them, do not fail it. Without --gate nothing does.
+    let gate: Value = serde_json::from_str(&text).unwrap();
+    assert_eq!((code, &gate["verdict"]), (1, &"failed".into()));
+    assert_eq!(gate["targets"][1]["lastGood"], "20260102-000000-aaaa");
+    // The gate passes for known failures and below the `--failures` threshold. Without `--gate`, the command succeeds.
     fs::write(home.path().join("notes.txt"), "known kube-proxy=ipvs serves\n").unwrap();
     assert_eq!(run(home.path(), &["--gate", "--notes", "notes.txt"]).0, 0);
     assert_eq!(run(home.path(), &["--gate", "--failures", "4"]).0, 0);
     assert_eq!(run(home.path(), &[]).0, 0);
-    // Old results tell nothing.
+    // Stale results are inconclusive.
     let old = ["grid", "--gate", "--stale-after", "0"];
     let (code, text, _) = crate::common::run(multibeam(home.path()).args(old));
     assert!(code == 2 && text.contains("there is no newer run"), "{text}");
@@ -81,7 +81,7 @@ fn a_gate_fails_for_new_consistent_failures_in_every_output_format() {
 #[test]
 fn exported_results_have_the_same_history() {
     let home = tempfile::tempdir().unwrap();
-    nights(home.path());
+    write_nightly_runs(home.path());
     for night in 1..=5 {
         let run = format!("2026010{night}-000000-aaaa");
         for target in ["iptables", "ipvs", "nftables"] {
@@ -111,32 +111,35 @@ fn exported_results_have_the_same_history() {
         });
         targets.collect::<Vec<_>>()
     };
-    let own = history(&[]);
-    assert_eq!(own[1].3[1], ("serves".into(), "FFFPP".into()));
-    assert_eq!(history(&["logs"]), own);
-    assert_eq!(history(&["results", "logs"]), own, "the same results count once");
+    let original = history(&[]);
+    assert_eq!(original[1].3[1], ("serves".into(), "FFFPP".into()));
+    assert_eq!(history(&["logs"]), original);
+    assert_eq!(history(&["results", "logs"]), original, "the same results count once");
 }
 
 #[test]
 fn unreadable_input_is_reported() {
     let home = tempfile::tempdir().unwrap();
     fs::create_dir(home.path().join("empty")).unwrap();
-    let of = |args: &[&str], expected: &str| {
+    let assert_rejected = |args: &[&str], expected: &str| {
         let (code, _, errors) = run(home.path(), args);
         assert!(code == 3 && errors.contains(expected), "{expected:?} in {errors}");
     };
-    of(&[], "cannot read results");
-    of(&["empty"], "no results of runs in empty");
-    nights(home.path());
-    of(&["--target", "x"], "the targets are iptables, ipvs, nftables");
-    of(&["--label", "cni=x"], "their labels: kube-proxy=iptables, kube-proxy=ipvs");
-    of(&["--gate", "--spec", "nope"], "expected a part of the name of a test, got \"nope\"");
+    assert_rejected(&[], "cannot read results");
+    assert_rejected(&["empty"], "no results of runs in empty");
+    write_nightly_runs(home.path());
+    assert_rejected(&["--target", "x"], "the targets are iptables, ipvs, nftables");
+    assert_rejected(&["--label", "cni=x"], "their labels: kube-proxy=iptables, kube-proxy=ipvs");
+    assert_rejected(
+        &["--gate", "--spec", "nope"],
+        "expected a part of the name of a test, got \"nope\"",
+    );
     fs::write(home.path().join("notes.txt"), "fixed 2262-01-01 serves\n").unwrap();
-    of(&["--gate", "--notes", "notes.txt"], "not after tomorrow");
-    of(&["--failures", "0"], "expected 1 or more");
+    assert_rejected(&["--gate", "--notes", "notes.txt"], "not after tomorrow");
+    assert_rejected(&["--failures", "0"], "expected 1 or more");
     fs::write(home.path().join("notes.txt"), "\nserves\n").unwrap();
-    of(&["--notes", "notes.txt"], "line 2: expected `known TEST`");
-    // A target that cannot be read is broken, and a gate does not take the run before it for the newest.
+    assert_rejected(&["--notes", "notes.txt"], "line 2: expected `known TEST`");
+    // An unreadable target is broken: the gate does not fall back to the previous run.
     let report = home.path().join("results/20260105-000000-aaaa/iptables/report.json");
     fs::write(report, "[{").unwrap();
     let (code, text, errors) = run(home.path(), &["--gate", "--target", "iptables"]);
@@ -144,7 +147,7 @@ fn unreadable_input_is_reported() {
     assert!(errors.starts_with("warning: 20260105-000000-aaaa/iptables: "), "{errors}");
 }
 
-/// Changes the run.json of a night.
+/// Edits the run.json of one nightly run.
 fn change(home: &Path, night: u32, change: impl FnOnce(&mut Value)) {
     let path = home.join(format!("results/2026010{night}-000000-aaaa/run.json"));
     let mut summary: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
@@ -153,9 +156,9 @@ fn change(home: &Path, night: u32, change: impl FnOnce(&mut Value)) {
 }
 
 #[test]
-fn repetitions_of_failures_are_not_runs() {
+fn reruns_of_failures_do_not_count_as_runs() {
     let home = tempfile::tempdir().unwrap();
-    nights(home.path());
+    write_nightly_runs(home.path());
     for night in [4, 5] {
         change(home.path(), night, |run| run["rerunOf"] = "20260103-000000-aaaa".into());
     }
@@ -164,9 +167,9 @@ fn repetitions_of_failures_are_not_runs() {
 }
 
 #[test]
-fn only_arguments_that_differ_have_changed() {
+fn only_differing_suite_arguments_are_reported_as_changed() {
     let home = tempfile::tempdir().unwrap();
-    nights(home.path());
+    write_nightly_runs(home.path());
     for (night, nodes) in [(2, "2"), (5, "3")] {
         let seed = format!("--ginkgo.seed={night}");
         let arguments = serde_json::json!([seed, "--provider=skeleton", "--nodes", nodes]);
@@ -179,7 +182,7 @@ fn only_arguments_that_differ_have_changed() {
 #[test]
 fn a_summary_may_have_any_encoding_and_a_damaged_one_is_a_broken_run() {
     let home = tempfile::tempdir().unwrap();
-    nights(home.path());
+    write_nightly_runs(home.path());
     let path = |night| home.path().join(format!("results/2026010{night}-000000-aaaa/run.json"));
     let marked = |night| format!("\u{feff}{}", fs::read_to_string(path(night)).unwrap());
     fs::write(path(1), marked(1)).unwrap();

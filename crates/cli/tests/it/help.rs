@@ -22,7 +22,7 @@ fn examples_and_tables_are_not_wrapped() {
 }
 
 #[test]
-fn printed_commands_are_read_with_their_names_as_they_are() {
+fn printed_commands_parse_back_with_spec_names_unchanged() {
     for name in ["[sig-a] it's \"$HOME\" `x`", "--force -x", "-", "--", "--spec", "a ##[b]"] {
         let text =
             format_command(&["logs", "r", "--spec", name], RunAt::Here(Path::new("-results")));

@@ -1,4 +1,4 @@
-//! `multibeam images`, as users call it.
+//! Tests `multibeam images`.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -15,9 +15,9 @@ use crate::common::{multibeam, run, suite};
 
 const PAUSE: &str = "registry.k8s.io/pause:3.10";
 
-/// A suite that answers like e2e.test. With a mirror in its environment it would name that.
-pub(crate) fn e2e_test(folder: &Path) {
-    let suite = folder.join("e2e.test");
+/// Writes a fake `e2e.test`. If `KUBE_TEST_REPO_LIST` is set, its value appears in the image list.
+pub(crate) fn write_fake_e2e_test(dir: &Path) {
+    let suite = dir.join("e2e.test");
     let text = r#"#!/bin/sh
 case "$1" in
   --version) echo v1.36.2 ;;
@@ -34,8 +34,8 @@ esac
 }
 
 /// An OCI layout with one image.
-fn layout(folder: &Path, name: &str) {
-    let blobs = folder.join("blobs/sha256");
+fn layout(dir: &Path, name: &str) {
+    let blobs = dir.join("blobs/sha256");
     fs::create_dir_all(&blobs).unwrap();
     let write = |kind: &str, content: &str| -> Value {
         let hash = Sha256::digest(content);
@@ -48,23 +48,23 @@ fn layout(folder: &Path, name: &str) {
     let mut image = write("application/vnd.oci.image.manifest.v1+json", &manifest);
     image["annotations"] = json!({"org.opencontainers.image.ref.name": name});
     let index = json!({"schemaVersion": 2, "manifests": [image]}).to_string();
-    fs::write(folder.join("index.json"), index).unwrap();
+    fs::write(dir.join("index.json"), index).unwrap();
 }
 
 fn images(home: &Path, args: &[&str]) -> Command {
     let mut command = multibeam(home);
     command.arg("images").args(args).env("DOCKER_CONFIG", home.join("docker"));
-    // A registry on this machine is reached without it.
+    // A local registry must be reached without this proxy.
     command.env("HTTP_PROXY", "http://localhost:0").env_remove("NO_PROXY");
     command
 }
 
 #[test]
-fn a_suite_tells_its_images() {
+fn the_images_of_a_suite_are_listed() {
     let home = tempfile::tempdir().unwrap();
-    e2e_test(home.path());
-    let here = home.path().to_str().unwrap();
-    for args in [&["--suite", "e2e.test"][..], &["--release", "v1.36.2", "--registry", here]] {
+    write_fake_e2e_test(home.path());
+    let home_path = home.path().to_str().unwrap();
+    for args in [&["--suite", "e2e.test"][..], &["--release", "v1.36.2", "--registry", home_path]] {
         let mut list = images(home.path(), &["list", "--conformance"]);
         let (code, stdout, stderr) = run(list.args(args).env("KUBE_TEST_REPO_LIST", "mirror"));
         assert_eq!(code, 0, "{stderr}");
@@ -80,7 +80,7 @@ fn a_suite_tells_its_images() {
 #[test]
 fn a_dry_run_shows_where_the_images_go() {
     let home = tempfile::tempdir().unwrap();
-    e2e_test(home.path());
+    write_fake_e2e_test(home.path());
     let args = ["mirror", "localhost:5000/k8s", "--suite", "e2e.test", "--dry-run"];
     let (code, stdout, stderr) = run(&mut images(home.path(), &args));
     assert_eq!(code, 0, "{stderr}");
@@ -88,7 +88,7 @@ fn a_dry_run_shows_where_the_images_go() {
         "registry.k8s.io/e2e-test-images/agnhost:2.55 -> localhost:5000/k8s/e2e-test-images/agnhost:2.55",
         "registry.k8s.io/conformance:v1.36.2 -> localhost:5000/k8s/conformance:v1.36.2",
     ] {
-        assert!(stdout.lines().any(|found| found == line), "{stdout}");
+        assert!(stdout.lines().any(|printed| printed == line), "{stdout}");
     }
     assert!(!stdout.contains("invalid"), "{stdout}");
 }
@@ -147,7 +147,7 @@ fn a_list_of_registries_says_where_images_go() {
 }
 
 #[test]
-fn a_private_registry_wants_the_login_of_docker() {
+fn a_private_registry_uses_docker_credentials() {
     let home = tempfile::tempdir().unwrap();
     let Some(registry) = ImageRegistry::start_private(home.path()) else { return };
     layout(&home.path().join("layout"), PAUSE);
@@ -166,8 +166,8 @@ fn a_private_registry_wants_the_login_of_docker() {
     assert!(stderr.contains(&format!("{PAUSE}: copied")), "{stderr}");
 }
 
-/// A suite that notes what it is told of images, and then goes on as another one.
-fn noting(home: &Path) {
+/// Writes a wrapper that records its registry list and Docker config path, then runs a fixture suite.
+fn write_recording_suite(home: &Path) {
     let text = format!(
         r#"#!/bin/sh
 cd "{home}"
@@ -192,7 +192,7 @@ exec "{suite}" "$@"
 #[test]
 fn a_run_tells_its_suite_about_the_mirror() {
     let home = tempfile::tempdir().unwrap();
-    noting(home.path());
+    write_recording_suite(home.path());
     let text = "apiVersion: multibeam.dev/v1
 kind: Run
 images: {mirror: localhost:5000/k8s, dockerConfig: ./docker.json}
@@ -221,7 +221,7 @@ targets: [{name: a, clusters: [{name: x, processes: 1}]}]
 }
 
 /// A server that gives every request the same answer. Its thread ends with the tests.
-fn answering(answer: &'static str) -> u16 {
+fn serve_fixed_response(answer: &'static str) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     std::thread::spawn(move || {
@@ -237,8 +237,9 @@ fn answering(answer: &'static str) -> u16 {
 #[test]
 fn every_command_tells_a_registry_without_tls_from_one_that_blocks() {
     let home = tempfile::tempdir().unwrap();
-    let port =
-        answering("HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
+    let port = serve_fixed_response(
+        "HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",
+    );
     // This is 127.0.0.1, but is taken for another machine.
     let host = format!("127.1:{port}");
     let file = json!({

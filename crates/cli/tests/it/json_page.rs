@@ -12,8 +12,8 @@ type Events = BTreeMap<String, BTreeSet<String>>;
 
 /// Events and fields as they are printed.
 fn printed() -> Events {
-    let fields = |what| {
-        let event = serde_json::to_value(Event { at: Timestamp(0), what }).unwrap();
+    let fields = |kind| {
+        let event = serde_json::to_value(Event { at: Timestamp(0), what: kind }).unwrap();
         let mut fields: BTreeSet<String> = event.as_object().unwrap().keys().cloned().collect();
         assert!(fields.remove("at") && fields.remove("event"), "{event}");
         (event["event"].as_str().unwrap().to_owned(), fields)
@@ -32,8 +32,8 @@ fn documented(page: &str) -> Events {
             let (names, _) = line.split_once(": ").expect("a field and what it means");
             names.split(", ").map(|name| name.trim_matches('`').to_owned()).collect::<Vec<_>>()
         });
-        let known = events.insert(name.trim_matches('`').to_owned(), fields.collect());
-        assert!(known.is_none(), "{name} is there twice");
+        let previous = events.insert(name.trim_matches('`').to_owned(), fields.collect());
+        assert!(previous.is_none(), "{name} is there twice");
     }
     events
 }
@@ -51,10 +51,10 @@ fn the_page_has_every_event_with_its_fields() {
 fn there_is_a_sample_of_every_event() {
     let error = serde_json::from_str::<EventKind>(r#"{"event":"no such event"}"#).unwrap_err();
     let error = error.to_string();
-    let (_, known) = error.split_once("expected one of ").unwrap();
-    let known: BTreeSet<&str> = known.split('`').skip(1).step_by(2).collect();
+    let (_, variants) = error.split_once("expected one of ").unwrap();
+    let variants: BTreeSet<&str> = variants.split('`').skip(1).step_by(2).collect();
     let printed = printed();
-    assert_eq!(printed.keys().map(String::as_str).collect::<BTreeSet<_>>(), known);
+    assert_eq!(printed.keys().map(String::as_str).collect::<BTreeSet<_>>(), variants);
 }
 
 /// The keys that the last release had are in tests/compatibility/surface.

@@ -1,4 +1,4 @@
-//! Commands that do not start a run, as a user calls them.
+//! Tests the commands that do not start a run.
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -10,8 +10,8 @@ use serde_json::Value;
 
 const HEAD: &str = "apiVersion: multibeam.dev/v1\nkind: Run\n";
 
-/// Writes a run file to a new directory, and gives both.
-fn file(text: &str) -> (tempfile::TempDir, PathBuf) {
+/// Writes a run file to a new directory, and returns the directory and the file's path.
+fn write_run_file(text: &str) -> (tempfile::TempDir, PathBuf) {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("run.yaml");
     std::fs::write(&path, format!("{HEAD}{text}")).unwrap();
@@ -35,30 +35,30 @@ fn what_init_writes_passes_the_check() {
 }
 
 #[test]
-fn a_certified_run_that_selects_nothing_is_a_warning_wherever_it_is_read() {
+fn every_command_warns_of_a_certified_run_without_a_filter() {
     let cluster = "targets: [{name: a, clusters: [{name: x}]}]\n";
-    let said = |more: &str, args: &[&str]| {
+    let stderr_of = |more: &str, args: &[&str]| {
         let (home, path) =
-            file(&format!("certified: true\nsuite: {{binary: ./a{more}}}\n{cluster}"));
+            write_run_file(&format!("certified: true\nsuite: {{binary: ./a{more}}}\n{cluster}"));
         run(multibeam(home.path()).args(args).arg("-f").arg(path)).2
     };
     let warning = "run.yaml:3:12: warning: without suite.focus or suite.labelFilter a certified run runs every spec";
     for args in [&["check"][..], &["check", "--file-only"], &["plan"], &["run"]] {
-        let stderr = said("", args);
+        let stderr = stderr_of("", args);
         assert!(stderr.contains(warning), "{args:?}: {stderr}");
         assert!(stderr.contains("or --mode certified-conformance)"), "{stderr}");
     }
     for more in [r", focus: ['\[Conformance\]']", ", labelFilter: x"] {
-        assert_eq!(said(more, &["check", "--file-only"]), "", "{more}");
+        assert_eq!(stderr_of(more, &["check", "--file-only"]), "", "{more}");
     }
-    let by_mode = said("", &["plan", "--mode", "certified-conformance"]);
+    let by_mode = stderr_of("", &["plan", "--mode", "certified-conformance"]);
     assert!(!by_mode.contains("warning"), "{by_mode}");
 }
 
 #[test]
 fn every_mistake_is_shown_and_nothing_else() {
     let text = "suite: {binary: ./a, focsu: x}\ntargets: [{name: a, clusters: [{name: x, processes: many}]}]\n";
-    let (home, path) = file(text);
+    let (home, path) = write_run_file(text);
     let (code, stdout, stderr) = run(multibeam(home.path()).arg("check").arg("-f").arg(&path));
     assert_eq!((code, stdout.as_str()), (3, ""));
     assert!(stderr.contains("run.yaml:3:22: error: unknown key \"focsu\""), "{stderr}");
@@ -85,9 +85,9 @@ fn every_mistake_is_shown_and_nothing_else() {
 }
 
 #[test]
-fn one_name_for_two_clusters_is_a_mistake_of_the_file() {
+fn duplicate_cluster_names_are_an_error() {
     let text = "suite: {binary: ./a}\ntargets:\n  - {name: a, clusters: [{name: x}]}\n  - {name: b, clusters: [{name: x, processes: 9}]}\n";
-    let (home, path) = file(text);
+    let (home, path) = write_run_file(text);
     let mut check = multibeam(home.path());
     let (code, stdout, _) = run(check.args(["check", "--file-only", "--json", "-f"]).arg(&path));
     assert_eq!(code, 3);
@@ -117,7 +117,7 @@ fn the_schema_is_json() {
 
 /// Two targets that share a suite and one that selects less of it.
 fn zoo() -> (tempfile::TempDir, PathBuf) {
-    let (home, path) = file(
+    let (home, path) = write_run_file(
         r"
 name: zoo
 suite: {binary: ./suites/zoo.test}
@@ -133,8 +133,8 @@ targets:
 }
 
 /// Checks that only the lines about reading suites were printed.
-fn assert_only_looks_into_suites(said: &str) {
-    assert!(said.lines().all(|line| line.starts_with("read")), "{said}");
+fn assert_only_discovery_messages(stderr: &str) {
+    assert!(stderr.lines().all(|line| line.starts_with("read")), "{stderr}");
 }
 
 #[test]
@@ -145,8 +145,8 @@ fn a_plan_is_made_without_a_cluster() {
         |args: &[&str]| run(multibeam(home.path()).arg("plan").arg("-f").arg(&path).args(args));
     let (code, text, _) = plan(&["--html", chart.to_str().unwrap()]);
     assert!(code == 0 && !text.contains('█'), "{text}");
-    for shown in [text, std::fs::read_to_string(&chart).unwrap()] {
-        assert_eq!(shown.matches("unknown: most durations are guesses").count(), 3, "{shown}");
+    for output in [text, std::fs::read_to_string(&chart).unwrap()] {
+        assert_eq!(output.matches("unknown: most durations are guesses").count(), 3, "{output}");
     }
 
     let (_, listed, _) = run(multibeam(home.path()).args(["list", "--json", "-f"]).arg(&path));
@@ -159,7 +159,7 @@ fn a_plan_is_made_without_a_cluster() {
     assert_eq!(run(multibeam(home.path()).args(["durations", "import", "old.csv"])).0, 0);
     let (code, stdout, stderr) = plan(&["--json", "--html", chart.to_str().unwrap()]);
     assert_eq!(code, 0, "{stderr}");
-    assert_only_looks_into_suites(&stderr);
+    assert_only_discovery_messages(&stderr);
     let parsed: Value = serde_json::from_str(&stdout).unwrap();
     assert_eq!(parsed["format"], 1);
     let targets = parsed["targets"].as_array().unwrap();
@@ -191,13 +191,13 @@ fn a_listing_holds_every_selected_spec_once() {
     let elsewhere = tempfile::tempdir().unwrap();
     let list = |args: &[&str]| {
         let mut command = multibeam(home.path());
-        // Relative paths begin at the run file, wherever the user is.
+        // Relative paths are resolved against the run file, not the working directory.
         command.current_dir(elsewhere.path()).arg("list").arg("-f").arg(&path).args(args);
         run(&mut command)
     };
     let (code, stdout, stderr) = list(&["--json"]);
     assert_eq!(code, 0, "{stderr}");
-    assert_only_looks_into_suites(&stderr);
+    assert_only_discovery_messages(&stderr);
     let parsed: Value = serde_json::from_str(&stdout).unwrap();
     assert_eq!(parsed["format"], 1);
     let suites = parsed["suites"].as_array().unwrap();
@@ -243,13 +243,13 @@ fn a_closed_output_pipe_is_not_an_error() {
     drop(child.stdout.take());
     let output = child.wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(0));
-    assert_only_looks_into_suites(&String::from_utf8_lossy(&output.stderr));
+    assert_only_discovery_messages(&String::from_utf8_lossy(&output.stderr));
 }
 
 #[test]
 fn every_suite_that_is_not_there_is_named() {
     let text = "targets:\n  - {name: a, suite: {binary: ./no}, clusters: [{name: x}]}\n  - {name: b, suite: {binary: /nor/this}, clusters: [{name: x}]}\n";
-    let (home, path) = file(text);
+    let (home, path) = write_run_file(text);
     let (code, stdout, stderr) = run(multibeam(home.path()).arg("list").arg("-f").arg(&path));
     assert_eq!((code, stdout.as_str()), (3, ""));
     assert!(stderr.contains("run.yaml:4:31: error: expected a suite binary at"), "{stderr}");
@@ -269,17 +269,17 @@ targets:
 
 #[test]
 fn a_kubeconfig_that_cannot_be_used_is_found_before_anything_starts() {
-    let (home, path) = file(KUBECONFIGS);
+    let (home, path) = write_run_file(KUBECONFIGS);
     std::fs::write(home.path().join("broken.kubeconfig"), "clusters: [").unwrap();
     let good = "current-context: one\ncontexts: [{name: one, context: {cluster: c}}]\n\
         clusters: [{name: c, cluster: {server: 'https://127.0.0.1:1'}}]\n";
     std::fs::write(home.path().join("good.kubeconfig"), good).unwrap();
-    let (code, _, said) = run(multibeam(home.path()).args(["run", "-f"]).arg(&path));
-    assert_eq!(code, 3, "{said}");
+    let (code, _, stderr) = run(multibeam(home.path()).args(["run", "-f"]).arg(&path));
+    assert_eq!(code, 3, "{stderr}");
     for part in
         ["run.yaml:7:27: error: cluster `x`", "run.yaml:8:55", "run.yaml:11:", "`other`", "(hint: "]
     {
-        assert!(said.contains(part), "{part} is not in {said}");
+        assert!(stderr.contains(part), "{part} is not in {stderr}");
     }
     let runs = Vec::from_iter(std::fs::read_dir(home.path().join("results")).unwrap());
     let [Ok(only)] = &runs[..] else { panic!("{runs:?}") };
@@ -289,15 +289,16 @@ fn a_kubeconfig_that_cannot_be_used_is_found_before_anything_starts() {
 }
 
 #[test]
-fn kubeconfigs_for_a_standing_coordinator_are_warned_of_once_for_each_place() {
-    let (home, path) = file(KUBECONFIGS);
+fn each_kubeconfig_entry_gets_one_warning_with_a_remote_coordinator() {
+    let (home, path) = write_run_file(KUBECONFIGS);
     let port = ClosedPort::new();
-    let nobody = format!("http://{}", port.address());
-    let nobody = ["--endpoint", &nobody, "--plaintext"];
-    let (code, _, said) = run(multibeam(home.path()).args(["run", "-f"]).arg(&path).args(nobody));
-    assert_eq!(code, 4, "{said}");
-    assert_eq!(said.matches("warning: a kubeconfig has no effect").count(), 3, "{said}");
+    let closed_endpoint = format!("http://{}", port.address());
+    let closed_endpoint = ["--endpoint", &closed_endpoint, "--plaintext"];
+    let (code, _, stderr) =
+        run(multibeam(home.path()).args(["run", "-f"]).arg(&path).args(closed_endpoint));
+    assert_eq!(code, 4, "{stderr}");
+    assert_eq!(stderr.matches("warning: a kubeconfig has no effect").count(), 3, "{stderr}");
     for part in ["run.yaml:7:27:", "run.yaml:11:", "multibeam worker --kubeconfig"] {
-        assert!(said.contains(part), "{part} is not in {said}");
+        assert!(stderr.contains(part), "{part} is not in {stderr}");
     }
 }

@@ -19,9 +19,12 @@ gh() {
 "#;
 
 /// Runs shell code, and gives whether it succeeded and what it printed.
-fn shell(at: &Path, code: &str) -> (bool, String) {
-    let output =
-        Command::new("bash").args(["-c", &format!("{GH}{code}")]).current_dir(at).output().unwrap();
+fn shell(dir: &Path, code: &str) -> (bool, String) {
+    let output = Command::new("bash")
+        .args(["-c", &format!("{GH}{code}")])
+        .current_dir(dir)
+        .output()
+        .unwrap();
     println!("{}", String::from_utf8_lossy(&output.stderr));
     (output.status.success(), String::from_utf8(output.stdout).unwrap())
 }
@@ -29,19 +32,19 @@ fn shell(at: &Path, code: &str) -> (bool, String) {
 #[test]
 fn each_pull_request_has_one_commit_of_one_product_however_often_it_runs() {
     let home = tempfile::tempdir().unwrap();
-    let at = home.path();
+    let dir = home.path();
     let script = PAGE.split_once("```bash\n").unwrap().1.split_once("```").unwrap().0;
     let user = "[user]\nname = Vendor\nemail = vendor@example.com\n";
-    let ignored = at.join("ignored");
+    let ignored = dir.join("ignored");
     fs::write(&ignored, "*.log\n").unwrap();
     let config = format!("{user}[core]\nexcludesFile = {}\n", ignored.display());
-    fs::write(at.join("gitconfig"), config).unwrap();
+    fs::write(dir.join("gitconfig"), config).unwrap();
     let repositories =
         "git init -qb master upstream && git -C upstream commit -qm first --allow-empty &&
         git clone -q --bare upstream fork && touch opened";
-    assert!(shell(at, repositories).0);
-    assert!(!shell(at, script).0, "there is no bundle");
-    assert!(!at.join("k8s-conformance").exists());
+    assert!(shell(dir, repositories).0);
+    assert!(!shell(dir, script).0, "there is no bundle");
+    assert!(!dir.join("k8s-conformance").exists());
 
     for version in ["1", "2"] {
         let bundle = format!(
@@ -50,11 +53,11 @@ fn each_pull_request_has_one_commit_of_one_product_however_often_it_runs() {
                mkdir -p bundle/$name $text && echo {version} | tee bundle/$name/e2e.log $text/title.txt
              done"
         );
-        assert!(shell(at, &bundle).0 && shell(at, script).0);
+        assert!(shell(dir, &bundle).0 && shell(dir, script).0);
         for release in ["v1.37", "v1.38"] {
             let log = format!("git -C fork log --format=%s --name-only master..{release}-a-b");
-            assert_eq!(shell(at, &log).1, format!("{version}\n\n{release}/a-b/e2e.log\n"));
+            assert_eq!(shell(dir, &log).1, format!("{version}\n\n{release}/a-b/e2e.log\n"));
         }
-        assert_eq!(fs::read_to_string(at.join("opened")).unwrap(), "v1.37-a-b\nv1.38-a-b\n");
+        assert_eq!(fs::read_to_string(dir.join("opened")).unwrap(), "v1.37-a-b\nv1.38-a-b\n");
     }
 }

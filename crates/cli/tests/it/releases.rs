@@ -23,8 +23,8 @@ const NAMES: [[&str; 3]; 2] = [
 /// Writes results of both releases. The last test fails in both.
 fn results(home: &Path) {
     for (release, names) in ["v1.36", "v1.37"].iter().zip(NAMES) {
-        let place = home.join(release).join("product");
-        fs::create_dir_all(&place).unwrap();
+        let dir = home.join(release).join("product");
+        fs::create_dir_all(&dir).unwrap();
         let case = |name: &str, inner: &str| {
             format!("<testcase name=\"[It] {name}\" status=\"\" time=\"77\">{inner}</testcase>\n")
         };
@@ -32,11 +32,11 @@ fn results(home: &Path) {
         let failure = "<failure message=\"no\"/>";
         let cases = [case(one, ""), case(two, ""), case(three, failure)].concat();
         let junit = format!("<testsuites><testsuite>\n{cases}</testsuite></testsuites>\n");
-        fs::write(place.join("junit_01.xml"), junit).unwrap();
+        fs::write(dir.join("junit_01.xml"), junit).unwrap();
     }
 }
 
-fn answer(home: &Path, args: &[&str]) -> Value {
+fn json_output(home: &Path, args: &[&str]) -> Value {
     let (code, text, errors) = crate::common::run(multibeam(home).args(args).arg("--json"));
     assert_eq!(code, 0, "{errors}");
     serde_json::from_str(&text).unwrap()
@@ -46,14 +46,14 @@ fn answer(home: &Path, args: &[&str]) -> Value {
 fn a_test_with_its_tags_in_another_order_is_compared_with_itself() {
     let home = tempfile::tempdir().unwrap();
     results(home.path());
-    let comparison = answer(home.path(), &["compare", "v1.36/product", "v1.37/product"]);
+    let comparison = json_output(home.path(), &["compare", "v1.36/product", "v1.37/product"]);
     assert_eq!((&comparison["specs"], &comparison["failingEverywhere"]), (&json!(3), &json!(1)));
     assert_eq!(comparison["uneven"], json!([]));
     let spec = &comparison["groups"][0]["specs"][0];
     assert_eq!((&spec["spec"], &spec["otherNames"]), (&json!(NAMES[1][2]), &json!([NAMES[0][2]])));
 
     let comparison =
-        answer(home.path(), &["compare", "v1.37/product", "--earlier", "v1.36/product/"]);
+        json_output(home.path(), &["compare", "v1.37/product", "--earlier", "v1.36/product/"]);
     let history = &comparison["groups"][0]["specs"][0]["history"][0];
     // Without its earlier result, it would be `unknown`.
     assert_eq!((&history["kind"], &history["passed"]), (&json!("new"), &json!(0)));
@@ -73,7 +73,7 @@ fn durations_of_another_release_count() {
     let (code, _, errors) =
         crate::common::run(multibeam(home.path()).args(["history", "import", "v1.37/product"]));
     assert_eq!((code, errors.as_str()), (0, "imported durations of 2 specs from 1 file\n"));
-    let planned = answer(home.path(), &["plan", "-f", "run.yaml"]);
+    let planned = json_output(home.path(), &["plan", "-f", "run.yaml"]);
     assert_eq!(planned["durations"], json!({"same-labels": 2}));
 
     let (_, text, _) =

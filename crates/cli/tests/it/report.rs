@@ -61,7 +61,7 @@ fn the_report_of_other_results_is_written_next_to_them() {
 }
 
 #[test]
-fn a_junit_file_of_kubernetes_has_the_message_the_place_and_the_log() {
+fn the_report_of_a_kubernetes_junit_file_has_the_message_location_and_log() {
     let home = tempfile::tempdir().unwrap();
     let failed = "[FAILED] no pod&#xA;In [It] at: test/e2e/a.go:15 @ 01/01/26 00:00:01&#xA;";
     let junit = format!(

@@ -1,4 +1,4 @@
-//! `compare`, `export`, and runs with a mode.
+//! Tests `multibeam compare`, `multibeam export`, and `multibeam run --mode`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -31,7 +31,7 @@ pub(crate) fn results(home: &Path, run: &str, minute: u32, fails: &[(&str, &str)
         fs::write(files.join("report.json"), report.to_string()).unwrap();
         fs::write(files.join("e2e.log"), "log\n").unwrap();
         fs::write(files.join("junit_01.xml"), "<testsuites/>\n").unwrap();
-        let failed = fails.iter().any(|(_, of)| *of == mode);
+        let failed = fails.iter().any(|(_, failing_mode)| *failing_mode == mode);
         targets.push(json!({
             "name": mode, "dir": mode, "labels": {"kube-proxy": mode}, "clusters": [mode],
             "verdict": if failed { "failed" } else { "passed" }, "cause": null,
@@ -86,8 +86,9 @@ fn all_output_formats_agree() {
     // By id and by directory.
     let earlier =
         ["--earlier", "20260101-000000-aaaa", "--earlier", "results/20260101-000100-bbbb"];
-    let of = |more: &[&str]| run(home.path(), &[&["compare"], more, &earlier[..]].concat());
-    let (code, text, errors) = of(&["--json", "--html", "night.html"]);
+    let compare_with =
+        |more: &[&str]| run(home.path(), &[&["compare"], more, &earlier[..]].concat());
+    let (code, text, errors) = compare_with(&["--json", "--html", "night.html"]);
     assert_eq!((code, errors.as_str()), (0, ""));
     let parsed: Value = serde_json::from_str(&text).unwrap();
     let group = &parsed["groups"][0];
@@ -98,7 +99,7 @@ fn all_output_formats_agree() {
     assert_eq!(group["specs"][0]["history"], history);
     let page = fs::read_to_string(home.path().join("night.html")).unwrap();
     assert!(page.contains("1. kube-proxy=ipvs") && page.contains("new: passed in 2 earlier runs"));
-    let (_, note, _) = of(&["--markdown"]);
+    let (_, note, _) = compare_with(&["--markdown"]);
     assert!(note.contains("### 1. `kube-proxy=ipvs`"), "{note}");
     // With two runs, the run itself can explain a difference.
     let runs = ["compare", "20260101-000200-cccc", "20260101-000100-bbbb", "--by", "run"];
@@ -108,7 +109,7 @@ fn all_output_formats_agree() {
 }
 
 #[test]
-fn what_other_tools_left_is_compared_as_well() {
+fn results_of_other_tools_are_compared() {
     let home = tempfile::tempdir().unwrap();
     let write = |name: &str, failure: &str| {
         let directory = home.path().join(name);
@@ -159,27 +160,33 @@ fn invalid_input_to_compare_is_reported() {
     let home = tempfile::tempdir().unwrap();
     results(home.path(), "20260101-000000-aaaa", 0, &[]);
     let directory = home.path().join("results/20260101-000000-aaaa");
-    let of = |args: &[&str], expected: &str| {
+    let assert_rejected = |args: &[&str], expected: &str| {
         let (code, _, errors) = run(home.path(), args);
         assert_eq!(code, 3, "{errors}");
         assert!(errors.contains(expected), "{expected:?} in {errors}");
     };
-    of(&["compare", "nothing"], "no run nothing in results");
-    of(&["compare", "--by", "cnl"], "no target has a label cnl (hint: use one of: kube-proxy)");
-    of(&["compare", "--earlier", "20260101-000000-aaaa"], "is given twice");
-    of(&["export", "--format", "testgrid", "--target", "x"], "expected one of the run's targets");
+    assert_rejected(&["compare", "nothing"], "no run nothing in results");
+    assert_rejected(
+        &["compare", "--by", "cnl"],
+        "no target has a label cnl (hint: use one of: kube-proxy)",
+    );
+    assert_rejected(&["compare", "--earlier", "20260101-000000-aaaa"], "is given twice");
+    assert_rejected(
+        &["export", "--format", "testgrid", "--target", "x"],
+        "expected one of the run's targets",
+    );
     fs::write(directory.join("ipvs/report.json"), "[{").unwrap();
-    of(&["compare"], "in the results of target ipvs");
+    assert_rejected(&["compare"], "in the results of target ipvs");
     fs::remove_file(directory.join("ipvs/report.json")).unwrap();
-    of(&["compare"], "cannot read");
+    assert_rejected(&["compare"], "cannot read");
     let summary = fs::read_to_string(directory.join("run.json")).unwrap();
     fs::write(directory.join("run.json"), summary.replace(r#""dir":"ipvs""#, r#""dir":"../x""#))
         .unwrap();
-    of(&["compare"], "is not a plain name");
-    of(&["export", "--format", "sonobuoy"], "is not a plain name");
+    assert_rejected(&["compare"], "is not a plain name");
+    assert_rejected(&["export", "--format", "sonobuoy"], "is not a plain name");
     fs::write(directory.join("run.json"), summary.replace(r#""format":1"#, r#""format":9"#))
         .unwrap();
-    of(&["compare"], "expected format 1, found 9");
+    assert_rejected(&["compare"], "expected format 1, found 9");
 }
 
 #[test]

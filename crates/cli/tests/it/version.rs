@@ -17,7 +17,7 @@ fn git(root: &Path, args: &[&str]) {
 }
 
 #[test]
-fn a_checkout_has_a_commit_and_a_folder_has_none() {
+fn a_checkout_has_a_revision_and_a_plain_directory_has_none() {
     let above = tempfile::tempdir().unwrap();
     git(above.path(), &["init", "-q"]);
     git(above.path(), &["commit", "-q", "--allow-empty", "-m", "somebody else's"]);

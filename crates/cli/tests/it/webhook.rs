@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::common::run;
 use crate::results::results;
 
-/// Takes one message, answers it with a status, and returns its text.
+/// A fake Slack server: accepts one message, responds with `status`, and returns the message's text.
 fn slack(listener: &TcpListener, status: u16) -> String {
     let mut stream = BufReader::new(listener.accept().unwrap().0);
     let lines = stream.by_ref().lines().map(|line| line.unwrap().to_lowercase());
@@ -28,8 +28,8 @@ fn slack(listener: &TcpListener, status: u16) -> String {
     serde_json::from_slice::<Value>(&body).unwrap()["text"].as_str().unwrap().to_owned()
 }
 
-/// The exit status of the recipe, and the message.
-fn follow(home: &Path, answer: u16) -> (i32, String) {
+/// Runs the recipe, and returns its exit status and the posted message.
+fn run_recipe(home: &Path, http_status: u16) -> (i32, String) {
     let page = fs::read_to_string(
         Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join("docs/grid.md"),
     )
@@ -43,9 +43,9 @@ fn follow(home: &Path, answer: u16) -> (i32, String) {
     shell.args(["-e", "-o", "pipefail", "-c", &format!("{program}\n{recipe}")]).current_dir(home);
     shell.env("PROGRAM", env!("CARGO_BIN_EXE_multibeam")).env("XDG_CACHE_HOME", home.join("cache"));
     shell.env("WEBHOOK_URL", format!("http://{}/services/a", listener.local_addr().unwrap()));
-    let server = thread::spawn(move || slack(&listener, answer));
+    let server = thread::spawn(move || slack(&listener, http_status));
     let (status, _, stderr) = run(shell.env("no_proxy", "*").env_remove("MULTIBEAM_RESULTS"));
-    assert!(answer != 200 || stderr.is_empty(), "{stderr}");
+    assert!(http_status != 200 || stderr.is_empty(), "{stderr}");
     (status, server.join().unwrap())
 }
 
@@ -55,22 +55,22 @@ fn the_recipe_posts_the_changes_and_exits_like_the_gate() {
         return skip("no jq or curl here", "MULTIBEAM_NETWORK_TESTS");
     }
     let home = tempfile::tempdir().unwrap();
-    let at = home.path();
-    let (status, text) = follow(at, 200);
+    let dir = home.path();
+    let (status, text) = run_recipe(dir, 200);
     assert!(status == 3 && text.contains("error: "), "{text}");
     for night in 1..=5 {
         let fails: &[_] = if night > 2 { &[("serves", "ipvs")] } else { &[] };
         let name = format!("2026010{night}-000000-aaaa");
-        results(at, &name, night, fails);
-        let report = at.join("results").join(name).join("ipvs/report.json");
+        results(dir, &name, night, fails);
+        let report = dir.join("results").join(name).join("ipvs/report.json");
         fs::write(&report, fs::read_to_string(&report).unwrap().replace("late", "<!channel>"))
             .unwrap();
         if night == 2 {
-            assert_eq!((follow(at, 200).0, follow(at, 500).0), (0, 0));
+            assert_eq!((run_recipe(dir, 200).0, run_recipe(dir, 500).0), (0, 0));
         }
     }
-    let (status, text) = follow(at, 200);
-    assert_eq!((status, follow(at, 500).0), (1, 1));
+    let (status, text) = run_recipe(dir, 200);
+    assert_eq!((status, run_recipe(dir, 500).0), (1, 1));
     assert!(
         text.contains("1 test has started failing consistently")
             && text.contains("&lt;!channel&gt;"),

@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::table::{OutcomeTable, Test};
-use super::{FailingSpec, Group, TargetHistory, UnstableSpec};
+use super::{FailingSpec, FailureGroup, TargetHistory, UnstableSpec};
 use crate::bits::TargetSet;
 use crate::explain::{Explainer, Explanation};
 use crate::history::FailureTrend;
-use crate::message::{cut, normalise, without_colours};
+use crate::message::{mask_variable_parts, truncate_to_bytes, without_colours};
 
 /// Longer messages are truncated. The test reports have the full text.
 const MAX_MESSAGE_BYTES: usize = 4 << 10;
@@ -17,12 +17,13 @@ const MAX_MESSAGE_BYTES: usize = 4 << 10;
 type GroupKey = (TargetSet, TargetSet, String);
 
 /// Returns the groups of failing specs, the number of specs that fail in only some targets, and the number that fail in
-/// all.
+/// all. Groups are sorted by how well target labels explain the failures: fully, partly, not at all, and last the specs
+/// that fail everywhere.
 pub(super) fn group_failing_specs(
     table: &OutcomeTable<'_>,
     labels: &[BTreeMap<String, String>],
     label_keys: &[String],
-) -> (Vec<Group>, usize, usize) {
+) -> (Vec<FailureGroup>, usize, usize) {
     let mut by_key: BTreeMap<GroupKey, (String, Vec<FailingSpec>)> = BTreeMap::new();
     let (mut differing, mut everywhere) = (0, 0);
     for test in table.tests.iter().filter(|test| !test.failing.is_empty()) {
@@ -35,19 +36,20 @@ pub(super) fn group_failing_specs(
     }
     let mut explainer = Explainer::new(labels.iter().collect(), label_keys);
     let groups = by_key.into_iter().map(|((failing, passing, _), (message, specs))| {
-        let decided = failing.union(&passing);
-        let undecided = TargetSet::from_fn(table.target_count(), |index| !decided.contains(index));
+        let with_result = failing.union(&passing);
+        let without_result =
+            TargetSet::from_fn(table.target_count(), |index| !with_result.contains(index));
         let explanation = explainer.explain(&failing, &passing);
-        Group {
+        FailureGroup {
             explanation: explanation.map(|index| table.target_ids[index].clone()),
             failing: table.ids_of_targets(&failing),
             passing: table.ids_of_targets(&passing),
-            undecided: table.ids_of_targets(&undecided),
+            undecided: table.ids_of_targets(&without_result),
             message,
             specs,
         }
     });
-    let mut groups: Vec<Group> = groups.collect();
+    let mut groups: Vec<FailureGroup> = groups.collect();
     groups.sort_by_cached_key(|group| {
         let rank = match group.explanation {
             Explanation::Separated { .. } => 0,
@@ -67,7 +69,7 @@ fn failing_spec(table: &OutcomeTable<'_>, test: &Test<'_>) -> (String, String, F
     let mut states = BTreeSet::new();
     for (state, message) in test.failures() {
         states.insert(state.to_string());
-        message_counts.entry(normalise(message)).or_insert((0, message)).0 += 1;
+        message_counts.entry(mask_variable_parts(message)).or_insert((0, message)).0 += 1;
     }
     let messages = message_counts.len();
     let most_frequent =
@@ -86,19 +88,19 @@ fn failing_spec(table: &OutcomeTable<'_>, test: &Test<'_>) -> (String, String, F
 }
 
 fn display_message(message: &str) -> String {
-    let start = cut(message, MAX_MESSAGE_BYTES);
+    let start = truncate_to_bytes(message, MAX_MESSAGE_BYTES);
     let ellipsis = if start.len() < message.len() { "…" } else { "" };
     format!("{}{ellipsis}", without_colours(start).trim_end())
 }
 
 /// Specs that pass now, but failed in an earlier run or needed retries.
 pub(super) fn unstable_specs(table: &OutcomeTable<'_>) -> Vec<UnstableSpec> {
-    let if_unstable = |test: &Test<'_>| {
+    let as_unstable_spec = |test: &Test<'_>| {
         let history = table.history(test, &test.passing).into_iter();
         let is_informative =
             |history: &TargetHistory| !matches!(history.steadiness, FailureTrend::Unknown);
         let history: Vec<TargetHistory> = history.filter(is_informative).collect();
         (!history.is_empty()).then(|| UnstableSpec { spec: test.name.to_owned(), history })
     };
-    table.tests.iter().filter_map(if_unstable).collect()
+    table.tests.iter().filter_map(as_unstable_spec).collect()
 }

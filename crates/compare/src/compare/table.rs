@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::SpecState;
-use multibeam_model::same_tests::same_tests;
+use multibeam_model::same_tests::newest_test_names;
 use multibeam_reader::order;
 use multibeam_reader::trend::TestObservation;
 
@@ -19,7 +19,7 @@ pub(super) struct OutcomeTable<'a> {
     /// Sorted by run and name.
     targets: Vec<(&'a Run, &'a Target)>,
     pub(super) target_ids: Vec<String>,
-    /// For each target, the same target in earlier runs, by its index in [`Test::earlier`].
+    /// For each compared target, its occurrences in earlier runs: the run, and an index into [`Test::earlier`].
     earlier_instances: Vec<Vec<(&'a Run, usize)>>,
     /// How many tests passed in each compared target (`[0]`), and in each target of the earlier runs (`[1]`).
     passed_counts: [Vec<usize>; 2],
@@ -39,7 +39,7 @@ pub(super) struct Test<'a> {
     pub(super) passing: TargetSet,
     outcomes: Vec<Option<&'a Outcome>>,
     earlier: Vec<Option<&'a Outcome>>,
-    /// True for a spec, and for a suite node that failed.
+    /// Whether the test belongs in the table: a spec that passed or failed, or a suite node that failed.
     is_counted: bool,
 }
 
@@ -69,14 +69,14 @@ impl<'a> OutcomeTable<'a> {
         };
         let ids = targets.iter().map(id).collect();
         let earlier_targets = targets_of(&earlier);
-        let past = targets.iter().map(|current| {
+        let earlier_instances = targets.iter().map(|current| {
             let same = earlier_targets
                 .iter()
                 .enumerate()
                 .filter(|(_, earlier)| is_same_target(current, earlier));
             same.map(|(index, (run, _))| (*run, index)).collect()
         });
-        let past = past.collect();
+        let earlier_instances = earlier_instances.collect();
         let tests = collect_tests(&targets, &earlier_targets);
         let passed = |(_, target): &(&Run, &Target)| {
             target.counted().filter(|outcome| outcome.failed() == Some(false)).count()
@@ -88,7 +88,7 @@ impl<'a> OutcomeTable<'a> {
             earlier_runs: earlier,
             targets,
             target_ids: ids,
-            earlier_instances: past,
+            earlier_instances,
             passed_counts: passed,
             tests,
         })
@@ -131,8 +131,8 @@ impl<'a> OutcomeTable<'a> {
                 passed: self.passed_counts[0][index],
             };
             let results: Vec<SpecRunResult<'_>> = earlier.chain([current]).collect();
-            let steadiness: FailureTrend = classify_trend(&results)?;
-            Some(TargetHistory { target: self.target_ids[index].clone(), steadiness })
+            let trend: FailureTrend = classify_trend(&results)?;
+            Some(TargetHistory { target: self.target_ids[index].clone(), steadiness: trend })
         };
         targets.members().into_iter().filter_map(history_of).collect()
     }
@@ -172,7 +172,7 @@ impl Test<'_> {
 
 fn oldest_first(runs: &[Run]) -> Vec<&Run> {
     let mut runs: Vec<&Run> = runs.iter().collect();
-    runs.sort_by_key(|run| order::key(run.started, &run.id));
+    runs.sort_by_key(|run| order::sort_key(run.started, &run.id));
     runs
 }
 
@@ -186,20 +186,22 @@ fn targets_of<'a>(runs: &[&'a Run]) -> Vec<(&'a Run, &'a Target)> {
     targets
 }
 
-/// Two targets are the same if they have the same name, or if each is the only target of another tool's results. Such a
-/// target is named after its run.
+/// Whether targets of two runs are the same configuration. Normally their names must be equal. But results from other
+/// tools may have one unnamed target, which gets its run's id as its name; all such targets are considered the same.
 fn is_same_target(left: &(&Run, &Target), right: &(&Run, &Target)) -> bool {
     let is_named_after_run = |(run, target): &(&Run, &Target)| run.id == target.name;
     left.1.name == right.1.name || is_named_after_run(left) && is_named_after_run(right)
 }
 
-/// The tests with a result in at least one target. Two specs of the same target are always two tests.
+/// The tests with a result in at least one target. A spec that was renamed between targets becomes one test, but two
+/// specs within one target are never merged.
 fn collect_tests<'a>(
     targets: &[(&'a Run, &'a Target)],
     earlier: &[(&'a Run, &'a Target)],
 ) -> Vec<Test<'a>> {
     let all_targets = earlier.iter().chain(targets);
-    let names = same_tests(all_targets.map(|(_, target)| target.specs.keys().map(String::as_str)));
+    let names =
+        newest_test_names(all_targets.map(|(_, target)| target.specs.keys().map(String::as_str)));
     let new_test = |name: &&'a str| {
         let empty = || TargetSet::empty(targets.len());
         let test = Test {
@@ -220,7 +222,7 @@ fn collect_tests<'a>(
             test.outcomes[index] = Some(outcome);
             let Some(failed) = outcome.failed() else { continue };
             (if failed { &mut test.failing } else { &mut test.passing }).insert(index);
-            test.is_counted |= target.counts(spec, outcome);
+            test.is_counted |= target.counts_toward_totals(spec, outcome);
             if spec != test.name {
                 test.other_names.insert(spec);
             }

@@ -11,8 +11,8 @@ fn failed(message: &str) -> Outcome {
     Outcome::Failed { state: SpecState::Failed, message: message.to_owned() }
 }
 
-/// A target with the specs `a`, `b`, and so on. Each letter of `outcomes` is the outcome of one: passed,
-/// failed, skipped, retried, or absent.
+/// A target with the specs `a`, `b`, and so on, one per letter of `outcomes`: `p` passed, `f` and `g` failed with
+/// different messages, `s` skipped, `r` passed on retry, `-` absent.
 fn target(name: &str, labels: &[(&str, &str)], outcomes: &str) -> Target {
     let labels = labels.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
     let mut target =
@@ -35,7 +35,7 @@ fn run(id: &str, started: i64, targets: Vec<Target>) -> Run {
     Run { id: id.to_owned(), started, targets }
 }
 
-fn specs(group: &Group) -> Vec<&str> {
+fn specs(group: &FailureGroup) -> Vec<&str> {
     group.specs.iter().map(|spec| spec.spec.as_str()).collect()
 }
 
@@ -49,7 +49,7 @@ fn a_spec_interrupted_by_a_cancel_has_not_failed() {
         }
         target
     };
-    let summary = |by: Option<&str>| {
+    let summary = |cancelled_by: Option<&str>| {
         let lost = serde_json::json!({
             "attempt": "t0g1#1", "specs": ["lost"], "process": "s1p1", "worker": "w", "cluster": "c",
             "cause": "its worker w was lost", "reported": [], "final": true,
@@ -62,23 +62,24 @@ fn a_spec_interrupted_by_a_cancel_has_not_failed() {
         serde_json::from_value(serde_json::json!({
             "format": 1, "run": "r", "name": "n", "rerunOf": null, "notCertifiable": [],
             "started": "2026-01-01T00:00:00Z", "ended": "2026-01-01T01:00:00Z",
-            "cancelledBy": by, "resumed": [],
+            "cancelledBy": cancelled_by, "resumed": [],
             "verdict": null, "seed": 1, "matrixJunit": false, "cleaned": [], "targets": [target],
         }))
         .unwrap()
     };
-    for (by, state, expected) in [
+    for (cancelled_by, state, expected) in [
         (Some("me"), SpecState::Interrupted, (1, 1)),
         (Some("me"), SpecState::Failed, (2, 0)),
         (None, SpecState::Interrupted, (2, 0)),
     ] {
         let comparison =
-            compare(&[Run::of(&summary(by), vec![outcomes(state)])], &[], None).unwrap();
+            compare(&[Run::of(&summary(cancelled_by), vec![outcomes(state)])], &[], None).unwrap();
         let target = &comparison.targets[0];
-        assert_eq!((target.failed, target.interrupted), expected, "{by:?} {state}");
+        assert_eq!((target.failed, target.interrupted), expected, "{cancelled_by:?} {state}");
         assert_eq!((target.passed, target.skipped), (2, 0));
-        let shown = text::lines(&comparison)[2].iter().any(|(_, text)| text.contains("cancelled"));
-        assert_eq!(shown, expected.1 > 0);
+        let mentions_cancel =
+            text::lines(&comparison)[2].iter().any(|(_, text)| text.contains("cancelled"));
+        assert_eq!(mentions_cancel, expected.1 > 0);
     }
 }
 
@@ -159,7 +160,7 @@ fn with_several_runs_the_run_can_be_the_explanation() {
 fn earlier_runs_distinguish_flaky_from_consistent_failures() {
     let night =
         |id: &str, started, outcomes: &str| run(id, started, vec![target("x", &[], outcomes)]);
-    // a: new; b: steady; c: flaky; d: mended; e: always good.
+    // a: newly failing; b: fails consistently; c: flaky; d: fixed; e: always passes.
     let earlier = [night("2", 2, "pfffp"), night("1", 1, "pfpfp"), night("0", 0, "pfpfp")];
     let comparison = compare(&[night("3", 3, "ffppp")], &earlier, None).unwrap();
     assert_eq!(comparison.earlier, ["0", "1", "2"]);
@@ -204,8 +205,8 @@ fn a_test_is_matched_across_releases_that_spell_its_name_differently() {
     assert_eq!(specs(&comparison.groups[0]), new_names);
     let other = comparison.groups[0].specs.iter().flat_map(|spec| &spec.other_names);
     assert_eq!(other.collect::<Vec<_>>(), old_names.iter().collect::<Vec<_>>());
-    for shown in [html::page(&comparison), markdown::write(&comparison)] {
-        assert!(shown.contains(new_names[0]) && !shown.contains(old_names[0]), "{shown}");
+    for rendered in [html::page(&comparison), markdown::write(&comparison)] {
+        assert!(rendered.contains(new_names[0]) && !rendered.contains(old_names[0]), "{rendered}");
     }
 
     let again = FailureTrend::New { passed: 0 };
@@ -228,16 +229,16 @@ fn tests_of_one_suite_that_differ_by_a_tag_stay_apart() {
 
 #[test]
 fn duplicates_and_missing_targets_or_labels_are_errors() {
-    let of = |runs: &[Run], earlier: &[Run], only: Option<&[String]>| {
+    let error_of = |runs: &[Run], earlier: &[Run], only: Option<&[String]>| {
         compare(runs, earlier, only).unwrap_err().to_string()
     };
-    let one = || run("r", 0, vec![target("x", &[("cni", "a")], "p")]);
-    assert!(of(&[], &[], None).contains("at least one target"));
-    assert!(of(&[run("r", 0, vec![])], &[], None).contains("at least one target"));
-    assert!(of(&[one()], &[one()], None).contains("run r is given twice"));
+    let valid_run = || run("r", 0, vec![target("x", &[("cni", "a")], "p")]);
+    assert!(error_of(&[], &[], None).contains("at least one target"));
+    assert!(error_of(&[run("r", 0, vec![])], &[], None).contains("at least one target"));
+    assert!(error_of(&[valid_run()], &[valid_run()], None).contains("run r is given twice"));
     let twice = run("r", 0, vec![target("x", &[], "p"), target("x", &[], "p")]);
-    assert!(of(&[twice], &[], None).contains("two targets named x"));
-    assert!(of(&[one()], &[], Some(&["cnl".into()])).contains("use one of: cni"));
+    assert!(error_of(&[twice], &[], None).contains("two targets named x"));
+    assert!(error_of(&[valid_run()], &[], Some(&["cnl".into()])).contains("use one of: cni"));
 }
 
 #[test]
@@ -253,13 +254,13 @@ fn a_nightly_run_is_rendered_as_text() {
 }
 
 /// Runs of targets with random labels and outcomes.
-fn some_runs() -> impl Strategy<Value = Vec<Run>> {
+fn arbitrary_runs() -> impl Strategy<Value = Vec<Run>> {
     let target_of = ("[ab]", "[xyz]", "[pfgsr-]{6}");
     let targets = proptest::collection::vec(target_of, 1..6);
     proptest::collection::vec(targets, 1..4).prop_map(|runs| {
         let runs = runs.into_iter().enumerate().map(|(number, targets)| {
-            let targets = targets.iter().enumerate().map(|(at, (cni, mode, outcomes))| {
-                target(&format!("t{at}"), &[("cni", cni), ("mode", mode)], outcomes)
+            let targets = targets.iter().enumerate().map(|(index, (cni, mode, outcomes))| {
+                target(&format!("t{index}"), &[("cni", cni), ("mode", mode)], outcomes)
             });
             // Two runs can start at the same time.
             run(&format!("r{number}"), (number / 2) as i64, targets.collect())
@@ -273,7 +274,7 @@ proptest! {
 
     #[test]
     fn the_order_of_what_is_given_makes_no_difference(
-        runs in some_runs(),
+        runs in arbitrary_runs(),
         earlier in 0..3usize,
         turn in 0..6usize,
     ) {
@@ -298,7 +299,7 @@ proptest! {
     }
 
     #[test]
-    fn every_failure_is_in_exactly_one_group(runs in some_runs()) {
+    fn every_failure_is_in_exactly_one_group(runs in arbitrary_runs()) {
         let actual = compare(&runs, &[], None).unwrap();
         let mut seen = BTreeSet::new();
         for group in &actual.groups {

@@ -1,4 +1,5 @@
-//! Terms: predicates on a target's labels, such as `cni=cilium`, from which explanations are built.
+//! A term is a predicate on the labels of a target (a configuration under test), such as `cni=cilium`. Terms are
+//! combined to explain why a spec fails in only some targets.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -41,7 +42,7 @@ pub enum LabelPredicate {
     OneOf(Vec<String>),
 }
 
-/// One choice in the search for a condition: all terms that match the same targets.
+/// All terms that match exactly the same targets. The search for an explanation treats them as a single choice.
 #[derive(Clone, Debug)]
 pub(super) struct EquivalentTerms {
     /// Sorted best first.
@@ -59,7 +60,7 @@ type RankedTerm = (usize, usize, Term, TargetSet);
 // === impl EquivalentTerms ===
 
 impl EquivalentTerms {
-    /// Whether this choice has a term about every label that `other` has a term about.
+    /// Whether every label key in `other`'s terms also occurs in these terms.
     pub(super) fn can_replace(&self, other: &Self) -> bool {
         let has_key = |key: &String| self.terms.iter().any(|candidate| candidate.key == *key);
         other.terms.iter().all(|term| has_key(&term.key))
@@ -96,9 +97,9 @@ impl fmt::Display for Term {
     }
 }
 
-/// All terms that match some but not all of the targets in `tested`, the best first. Lists of values are included only
-/// if they cover all of `failing`, and each value belongs to more than one target. Otherwise a list could name any set
-/// of targets.
+/// All terms that match some but not all of the targets in `tested`, the best first. A [`LabelPredicate::OneOf`] is
+/// included only if it covers all of `failing`, and each of its values belongs to several targets. Without that
+/// restriction, it could "explain" any failures just by listing the failing targets.
 pub(super) fn candidate_terms(
     labels: &[&BTreeMap<String, String>],
     keys: &[String],
@@ -111,9 +112,14 @@ pub(super) fn candidate_terms(
         if values.len() < 2 {
             continue;
         }
-        let mut add = |test: LabelPredicate, targets: TargetSet| {
+        let mut add = |predicate: LabelPredicate, targets: TargetSet| {
             if !targets.is_empty() && targets != *tested {
-                ranked.push((test.rank(), values.len(), Term { key: key.clone(), test }, targets));
+                ranked.push((
+                    predicate.rank(),
+                    values.len(),
+                    Term { key: key.clone(), test: predicate },
+                    targets,
+                ));
             }
         };
         for (value, targets) in &values {
@@ -135,7 +141,8 @@ pub(super) fn candidate_terms(
     let mut existing: BTreeMap<TargetSet, usize> = BTreeMap::new();
     for (_, _, term, targets) in ranked {
         match existing.get(&targets) {
-            // Redundant: for a label with two values, "is one" is the same as "is not the other".
+            // Skip a second term about the same label. For example, if `cni` is only ever `a` or `b`, then `cni≠b` adds
+            // nothing to `cni=a`.
             Some(&index)
                 if choices[index].terms.iter().any(|existing| existing.key == term.key) => {}
             Some(&index) => choices[index].terms.push(term),
@@ -179,10 +186,11 @@ fn add_version_terms(values: &TargetsByValue<'_>, add: &mut impl FnMut(LabelPred
     };
     for index in 1..sorted.len() {
         let (old, new) = sorted.split_at(index);
-        let (newest, oldest) = (old[index - 1].1.unwrap_or_default(), new[0].1.unwrap_or_default());
+        let (last_old_version, first_new_version) =
+            (old[index - 1].1.unwrap_or_default(), new[0].1.unwrap_or_default());
         if let (Some(old), Some(new)) = (union(old), union(new)) {
-            add(LabelPredicate::AtMost(newest.to_owned()), old);
-            add(LabelPredicate::AtLeast(oldest.to_owned()), new);
+            add(LabelPredicate::AtMost(last_old_version.to_owned()), old);
+            add(LabelPredicate::AtLeast(first_new_version.to_owned()), new);
         }
     }
 }

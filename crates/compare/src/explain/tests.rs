@@ -31,7 +31,7 @@ fn keys(all: &[Labels]) -> Vec<String> {
 }
 
 /// Explains a spec that fails where `fails` is true, and passes everywhere else.
-fn of(all: &[Labels], fails: impl Fn(usize) -> bool) -> Explanation<usize> {
+fn explain_failures(all: &[Labels], fails: impl Fn(usize) -> bool) -> Explanation<usize> {
     let keys = keys(all);
     let size = all.len();
     let failing = TargetSet::from_fn(size, &fails);
@@ -43,7 +43,7 @@ fn text(condition: &Condition) -> String {
     condition.iter().map(ToString::to_string).collect::<Vec<_>>().join(" and ")
 }
 
-fn separated(explanation: &Explanation<usize>) -> String {
+fn separating_condition(explanation: &Explanation<usize>) -> String {
     match explanation {
         Explanation::Separated { condition, .. } => text(condition),
         other => panic!("expected a complete explanation, got {other:?}"),
@@ -57,19 +57,34 @@ fn one_label_is_found() {
         let all = all.clone();
         move |index: usize| all[index][key] == value
     };
-    assert_eq!(separated(&of(&all, is("kube-proxy", "ipvs"))), "kube-proxy=ipvs");
-    assert_eq!(separated(&of(&all, |i| !is("cni", "calico")(i))), "cni≠calico");
-    assert_eq!(separated(&of(&all, |i| !is("kubernetes", "1.34")(i))), "kubernetes≥1.35");
-    assert_eq!(separated(&of(&all, |i| !is("kubernetes", "1.36")(i))), "kubernetes≤1.35");
+    assert_eq!(
+        separating_condition(&explain_failures(&all, is("kube-proxy", "ipvs"))),
+        "kube-proxy=ipvs"
+    );
+    assert_eq!(
+        separating_condition(&explain_failures(&all, |i| !is("cni", "calico")(i))),
+        "cni≠calico"
+    );
+    assert_eq!(
+        separating_condition(&explain_failures(&all, |i| !is("kubernetes", "1.34")(i))),
+        "kubernetes≥1.35"
+    );
+    assert_eq!(
+        separating_condition(&explain_failures(&all, |i| !is("kubernetes", "1.36")(i))),
+        "kubernetes≤1.35"
+    );
 }
 
 #[test]
 fn two_labels_are_found_where_one_is_not_enough() {
     let all = matrix();
     let fails = |i: usize| all[i]["kube-proxy"] == "ipvs" && all[i]["kubernetes"] != "1.34";
-    assert_eq!(separated(&of(&all, fails)), "kube-proxy=ipvs and kubernetes≥1.35");
+    assert_eq!(
+        separating_condition(&explain_failures(&all, fails)),
+        "kube-proxy=ipvs and kubernetes≥1.35"
+    );
     let three = |i: usize| fails(i) && all[i]["cni"] == "cilium";
-    let explanation = separated(&of(&all, three));
+    let explanation = separating_condition(&explain_failures(&all, three));
     assert_eq!(explanation, "cni=cilium and kube-proxy=ipvs and kubernetes≥1.35");
 }
 
@@ -78,10 +93,10 @@ fn a_list_of_values_that_only_names_targets_is_no_explanation() {
     let make = |mode: &str, at: usize| labels(&[("mode", mode), ("host", &format!("h{at}"))]);
     let modes = ["a", "a", "b", "b", "c", "c", "d", "d"];
     let all: Vec<Labels> = modes.iter().zip(0..).map(|(mode, at)| make(mode, at)).collect();
-    assert_eq!(separated(&of(&all, |index| index < 4)), "mode=a|b");
+    assert_eq!(separating_condition(&explain_failures(&all, |index| index < 4)), "mode=a|b");
     let singles: Vec<Labels> =
         ["a", "b", "c", "d", "e", "f"].map(|m| labels(&[("mode", m)])).into();
-    let explanation = of(&singles, |index| index < 3);
+    let explanation = explain_failures(&singles, |index| index < 3);
     assert!(matches!(explanation, Explanation::Partly { .. }), "{explanation:?}");
 }
 
@@ -91,8 +106,11 @@ fn a_label_that_some_targets_lack_can_explain_failures() {
     for labels in &mut all[..9] {
         labels.insert("fips".to_owned(), "on".to_owned());
     }
-    assert_eq!(separated(&of(&all[6..], |index| index < 3)), "fips=on");
-    assert_eq!(separated(&of(&all[6..], |index| index >= 3)), "no fips label");
+    assert_eq!(separating_condition(&explain_failures(&all[6..], |index| index < 3)), "fips=on");
+    assert_eq!(
+        separating_condition(&explain_failures(&all[6..], |index| index >= 3)),
+        "no fips label"
+    );
 }
 
 #[test]
@@ -102,7 +120,7 @@ fn labels_that_always_change_together_are_all_listed() {
         let os = if labels["cni"] == "cilium" { "talos" } else { "ubuntu" };
         labels.insert("os".to_owned(), os.to_owned());
     }
-    let explanation = of(&all, |index| all[index]["cni"] == "cilium");
+    let explanation = explain_failures(&all, |index| all[index]["cni"] == "cilium");
     let Explanation::Separated { condition, also, .. } = explanation else {
         panic!("{explanation:?}")
     };
@@ -117,7 +135,7 @@ fn an_incomplete_explanation_has_its_counter_examples() {
     // Two of the nine targets with IPVS pass, and one of the others fails.
     let ipvs: Vec<usize> = (0..27).filter(|i| all[*i]["kube-proxy"] == "ipvs").collect();
     let fails = |i: usize| (ipvs.contains(&i) && i != ipvs[0] && i != ipvs[4]) || i == 26;
-    let explanation = of(&all, fails);
+    let explanation = explain_failures(&all, fails);
     let Explanation::Partly { condition, passing_with, failing_without, exhaustive, .. } =
         explanation
     else {
@@ -131,8 +149,8 @@ fn an_incomplete_explanation_has_its_counter_examples() {
 #[test]
 fn without_labels_nothing_is_explained() {
     let bare = vec![Labels::new(); 4];
-    assert_eq!(of(&bare, |index| index == 0), Explanation::Nothing);
-    assert_eq!(of(&bare, |_| true), Explanation::Everywhere);
+    assert_eq!(explain_failures(&bare, |index| index == 0), Explanation::Nothing);
+    assert_eq!(explain_failures(&bare, |_| true), Explanation::Everywhere);
 }
 
 #[test]
@@ -142,9 +160,9 @@ fn a_coincidence_is_likely_if_every_target_has_a_unique_label() {
         Explanation::Separated { coincidence, .. } => coincidence.unwrap(),
         other => panic!("{other:?}"),
     };
-    assert!(share(of(&all, |i| all[i]["kube-proxy"] == "ipvs")) < 1e-5);
+    assert!(share(explain_failures(&all, |i| all[i]["kube-proxy"] == "ipvs")) < 1e-5);
     let names: Vec<Labels> = ["a", "b", "c"].map(|name| labels(&[("host", name)])).into();
-    assert!(share(of(&names, |index| index == 1)) > 0.99);
+    assert!(share(explain_failures(&names, |index| index == 1)) > 0.99);
 }
 
 #[test]
@@ -160,7 +178,7 @@ fn a_search_that_is_too_long_is_cut_off_and_says_so() {
     let mut all: Vec<Labels> = (0..40).map(wide).collect();
     // Two targets have the same labels, and only one of them fails: no condition can separate them.
     all[1] = all[0].clone();
-    let explanation = of(&all, |index| index == 0 || index % 7 == 3);
+    let explanation = explain_failures(&all, |index| index == 0 || index % 7 == 3);
     assert!(
         matches!(explanation, Explanation::Partly { exhaustive: false, .. }),
         "{explanation:?}"
@@ -173,13 +191,13 @@ const VERSIONS: [&str; 4] = ["1.9", "1.10", "1.11", "1.12"];
 /// All possible terms about these targets, independent of the code under test.
 fn all_terms(all: &[Labels]) -> Vec<(Term, BTreeSet<usize>)> {
     let mut terms = Vec::new();
-    let number = |text: &str| VERSIONS.iter().position(|known| *known == text).unwrap();
+    let number = |text: &str| VERSIONS.iter().position(|version| *version == text).unwrap();
     for key in keys(all) {
         let values: BTreeSet<&String> = all.iter().map(|labels| &labels[&key]).collect();
         for value in &values {
             let mut add = |test: LabelPredicate, holds: &dyn Fn(&String) -> bool| {
-                let on = (0..all.len()).filter(|index| holds(&all[*index][&key]));
-                terms.push((Term { key: key.clone(), test }, on.collect()));
+                let matching = (0..all.len()).filter(|index| holds(&all[*index][&key]));
+                terms.push((Term { key: key.clone(), test }, matching.collect()));
             };
             let value = (*value).clone();
             add(LabelPredicate::Is(value.clone()), &|v| *v == value);
@@ -199,8 +217,9 @@ fn shortest(all: &[Labels], failing: &BTreeSet<usize>) -> Option<usize> {
     let everything: BTreeSet<usize> = (0..all.len()).collect();
     let mut reached = BTreeSet::from([(0, everything)]);
     for key in keys(all) {
-        let own = terms.iter().filter(|(term, _)| term.key == key);
-        let longer = own.flat_map(|(_, on)| reached.iter().map(move |(n, set)| (n + 1, set & on)));
+        let key_terms = terms.iter().filter(|(term, _)| term.key == key);
+        let longer = key_terms
+            .flat_map(|(_, matching)| reached.iter().map(move |(n, set)| (n + 1, set & matching)));
         let longer: Vec<_> = longer.collect();
         reached.extend(longer);
     }
@@ -208,12 +227,12 @@ fn shortest(all: &[Labels], failing: &BTreeSet<usize>) -> Option<usize> {
 }
 
 /// Up to twelve targets with three labels of few values.
-fn some_targets() -> impl Strategy<Value = Vec<Labels>> {
-    let one = (0..3usize, 0..3usize, 0..4usize).prop_map(|(a, b, version)| {
+fn arbitrary_targets() -> impl Strategy<Value = Vec<Labels>> {
+    let target = (0..3usize, 0..3usize, 0..4usize).prop_map(|(a, b, version)| {
         let (a, b) = (["x", "y", "z"][a], ["x", "y", "z"][b]);
         labels(&[("a", a), ("b", b), ("version", VERSIONS[version])])
     });
-    proptest::collection::vec(one, 2..12)
+    proptest::collection::vec(target, 2..12)
 }
 
 proptest! {
@@ -221,7 +240,7 @@ proptest! {
 
     #[test]
     fn a_known_cause_is_found_and_nothing_longer(
-        all in some_targets(),
+        all in arbitrary_targets(),
         picks in proptest::collection::vec(any::<prop::sample::Index>(), 1..3),
     ) {
         let terms = all_terms(&all);
@@ -230,7 +249,7 @@ proptest! {
         let about: BTreeSet<&String> = chosen.iter().map(|(term, _)| &term.key).collect();
         prop_assume!(about.len() == chosen.len());
         prop_assume!(!failing.is_empty() && failing.len() < all.len());
-        let actual = of(&all, |index| failing.contains(&index));
+        let actual = explain_failures(&all, |index| failing.contains(&index));
         let Explanation::Separated { condition, also, .. } = actual else {
             return Err(TestCaseError::fail(format!("{actual:?}")));
         };
@@ -253,13 +272,13 @@ proptest! {
 
     #[test]
     fn an_explanation_is_as_short_as_the_oracles(
-        all in some_targets(),
+        all in arbitrary_targets(),
         pattern in any::<u16>(),
     ) {
         let fails = |index: usize| pattern & (1 << index) != 0;
         let failing: BTreeSet<usize> = (0..all.len()).filter(|i| fails(*i)).collect();
         prop_assume!(!failing.is_empty() && failing.len() < all.len());
-        let actual = of(&all, fails);
+        let actual = explain_failures(&all, fails);
         match (&actual, shortest(&all, &failing)) {
             (Explanation::Separated { condition, .. }, Some(least)) => {
                 prop_assert!(condition.len() <= least, "{actual:?}, {least}");

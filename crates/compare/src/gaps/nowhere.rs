@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_model::same_tests::same_tests;
+use multibeam_model::same_tests::newest_test_names;
 use multibeam_reader::roster::{NoResultCause, SkippedSpecs, SpecPatternMatcher};
 
 use super::StoppedSpecGroup;
@@ -23,10 +23,10 @@ pub(super) fn find_specs_run_nowhere(
         let selected = run.selected.iter().map(|(name, _)| *name);
         selected.chain(skipped.iter().map(|(name, _)| *name))
     });
-    let canonical_names = same_tests(lists);
+    let canonical_names = newest_test_names(lists);
     let selected = newest_runs.iter().flat_map(|run| &run.selected);
-    // Only a spec that skipped itself counts as not running. A spec that the run never reached might otherwise have
-    // run.
+    // Among selected specs, only those that skipped themselves are gaps. A spec that merely has no result, for example
+    // because the run ended early, is treated as if it ran.
     let ran = selected.filter(|(_, outcome)| {
         !matches!(outcome, SelectedOutcome::NoResult(NoResultCause::Skipped(_)))
     });
@@ -51,8 +51,8 @@ pub(super) fn find_specs_run_nowhere(
     group_by_reason(joined.iter().map(|(name, reason)| (*name, reason.as_str())))
 }
 
-/// The specs that the filters shared by all targets select, but that are skipped in this run's target, each with its
-/// reason.
+/// The specs that this run's target skips, each with the reason. These are the specs that skipped themselves, and the
+/// specs that only a target-specific skip pattern excludes.
 fn skipped_in_target<'a>(run: &'a RunCoverage<'_>) -> Vec<(&'a str, String)> {
     let mut skipped =
         Vec::from_iter(run.selected.iter().filter_map(|(name, outcome)| match outcome {
@@ -63,12 +63,15 @@ fn skipped_in_target<'a>(run: &'a RunCoverage<'_>) -> Vec<(&'a str, String)> {
         }));
     let filters = run.filters;
     if run.is_complete
-        && !filters.explained.is_empty()
+        && !filters.explained_skips.is_empty()
         && let Some(focus) = SpecPatternMatcher::new(&filters.focus.join("|"), &filters.description)
     {
         let skips = SkipMatchers::new(filters);
         let in_common_selection = unpack_names(&run.filtered)
-            .filter(|name| filters.others.is_empty() || filters.labelled.contains(*name))
+            .filter(|name| {
+                filters.non_name_filters.is_empty()
+                    || filters.label_selected_skipped_specs.contains(*name)
+            })
             .filter(|name| focus.matches(name) && skips.common_match(name).is_none());
         skipped.extend(
             in_common_selection

@@ -4,14 +4,14 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use multibeam_reader::roster::{
-    Filters, NoResultCause, Roster, SkippedSpecs, SpecPatternMatcher, split_alternatives,
+    Filters, NoResultCause, SkippedSpecs, SpecPatternMatcher, SpecRoster, split_alternatives,
 };
 
-use crate::message::normalise;
+use crate::message::mask_variable_parts;
 
 /// The specs that skipped themselves, grouped by reason. `roster` lists all specs of a run.
 #[must_use]
-pub fn skipped_by_reason(roster: &Roster) -> Vec<SkippedSpecs> {
+pub fn skipped_by_reason(roster: &SpecRoster) -> Vec<SkippedSpecs> {
     group_by_reason(roster.no_result_causes.iter().filter_map(|(name, cause)| match cause {
         NoResultCause::Skipped(reason) => Some((name.as_str(), reason.as_str())),
         NoResultCause::HeldBack | NoResultCause::Unknown => None,
@@ -24,7 +24,7 @@ pub(super) fn group_by_reason<'a>(
 ) -> Vec<SkippedSpecs> {
     let mut similar: BTreeMap<String, Vec<(&str, &str)>> = BTreeMap::new();
     for (name, reason) in specs {
-        similar.entry(normalise(reason)).or_default().push((name, reason));
+        similar.entry(mask_variable_parts(reason)).or_default().push((name, reason));
     }
     let mut groups = Vec::from_iter(similar.into_values().map(|specs| SkippedSpecs {
         reason: representative_reason(specs.iter().map(|(_, reason)| *reason)),
@@ -55,11 +55,12 @@ pub(super) struct SkipMatchers<'a> {
 impl<'a> SkipMatchers<'a> {
     pub(super) fn new(filters: &'a Filters) -> Self {
         let matcher = |pattern: &str| SpecPatternMatcher::new(pattern, &filters.description);
-        let per_target = filters.explained.iter().filter_map(|skip| {
+        let per_target = filters.explained_skips.iter().filter_map(|skip| {
             Some((matcher(&skip.pattern)?, format!("{} (skip {})", skip.reason, skip.pattern)))
         });
-        let is_common =
-            |pattern: &&String| filters.explained.iter().all(|skip| skip.pattern != **pattern);
+        let is_common = |pattern: &&String| {
+            filters.explained_skips.iter().all(|skip| skip.pattern != **pattern)
+        };
         let common =
             filters.skip.iter().filter(is_common).flat_map(|pattern| split_alternatives(pattern));
         let common = common.filter_map(|term| Some((matcher(term)?, format!("skip {term}"))));

@@ -25,7 +25,7 @@ pub struct RunCoverage<'a> {
     /// Whether the run is complete enough to show which tests were filtered out or removed.
     pub is_complete: bool,
     /// The run's recorded metadata, if Multibeam ran it.
-    pub recorded: Option<&'a TargetRunMetadata>,
+    pub metadata: Option<&'a TargetRunMetadata>,
     /// For each spec that was skipped after a failure in its Ordered container, the spec that failed.
     pub blockers: BTreeMap<&'a str, &'a str>,
 }
@@ -37,14 +37,15 @@ pub enum SelectedOutcome<'a> {
     Passed,
     /// It failed.
     Failed,
-    /// It failed, and the tool that ran it may list only failed tests.
-    FailedUnlisted,
+    /// It failed, and did not come from a Ginkgo report, which would list all specs. The tool that ran it may report
+    /// only failures, so its absence from other runs can mean that it passed.
+    FailedOutsideRoster,
     /// It has no result, for this reason.
     NoResult(NoResultCause<&'a str>),
 }
 
-/// Packs names into one string. A suite has thousands of specs that do not run, and the string is usually the same from
-/// run to run.
+/// Joins names into one NUL-separated string. This saves memory: a suite has thousands of unselected specs, and runs
+/// with the same selection can share the string.
 #[must_use]
 pub fn pack_names(names: &BTreeSet<String>) -> String {
     names.iter().fold(String::new(), |mut text, name| {
@@ -72,6 +73,7 @@ impl RunCoverage<'_> {
     }
 
     pub(super) fn has_same_focus(&self, other: &RunCoverage<'_>) -> bool {
-        self.filters.focus == other.filters.focus && self.filters.others == other.filters.others
+        self.filters.focus == other.filters.focus
+            && self.filters.non_name_filters == other.filters.non_name_filters
     }
 }

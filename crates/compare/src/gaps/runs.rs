@@ -3,9 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_reader::roster::{NoResultCause, Roster};
-use multibeam_reader::trend::Rules;
-use multibeam_reader::{Run, TargetRun, comparable, mark_unselected_failures_skipped, order};
+use multibeam_reader::roster::{NoResultCause, SpecRoster};
+use multibeam_reader::trend::TrendThresholds;
+use multibeam_reader::{
+    Run, TargetRun, into_run_outcomes, mark_unselected_failures_skipped, order,
+};
 
 use super::{CoverageGaps, RunCoverage, SelectedOutcome, TargetTimeline, pack_names};
 use crate::compare::{CompareError, Comparison, compare};
@@ -27,15 +29,16 @@ pub fn compare_runs(
         Vec::from_iter(run.targets.iter().filter(|_| !run.is_rerun).map(roster_of))
     }));
     mark_unselected_failures_skipped(&mut all_runs[..earlier_count]);
-    let all_runs = comparable(all_runs);
+    let all_runs = into_run_outcomes(all_runs);
     let comparison =
         compare(&all_runs[earlier_count..], &all_runs[..earlier_count], allowed_labels)?;
     let mut runs = Vec::from_iter(all_runs.iter().zip(&rosters).enumerate());
-    runs.sort_by_key(|(_, (run, _))| order::key(run.started, &run.id));
+    runs.sort_by_key(|(_, (run, _))| order::sort_key(run.started, &run.id));
     let mut timelines: BTreeMap<&str, (bool, TargetTimeline<'_>)> = BTreeMap::new();
     for (index, (run, rosters)) in runs {
         for (target, (roster, is_complete)) in run.targets.iter().zip(rosters) {
-            // Another tool's results have a single target, which is named after the run.
+            // Results from another tool may have a single target that is named after its run. The empty key puts all
+            // such targets on one timeline.
             let key = if target.name == run.id { "" } else { &target.name };
             let empty_timeline = || (false, TargetTimeline { target: "", runs: Vec::new() });
             let (is_compared, timeline) = timelines.entry(key).or_insert_with(empty_timeline);
@@ -47,15 +50,18 @@ pub fn compare_runs(
     let compared = timelines
         .into_values()
         .filter_map(|(is_compared, timeline)| is_compared.then_some(timeline));
-    let gaps = CoverageGaps::new(&Vec::from_iter(compared), &Rules::default(), &|_, _| Vec::new());
+    let gaps =
+        CoverageGaps::new(&Vec::from_iter(compared), &TrendThresholds::default(), &|_, _| {
+            Vec::new()
+        });
     Ok((comparison, gaps))
 }
 
-/// Combines a target's outcomes with its roster, which also lists the specs that did not run.
+/// Combines a target's outcomes with its roster: the list of all specs of the suite, including those that did not run.
 fn run_coverage<'a>(
     run: &'a str,
     target: &'a Target,
-    roster: &'a Roster,
+    roster: &'a SpecRoster,
     is_complete: bool,
 ) -> RunCoverage<'a> {
     let is_left_out = |name: &String| {
@@ -70,7 +76,7 @@ fn run_coverage<'a>(
         let status = match outcome {
             Outcome::Passed | Outcome::Flaked => SelectedOutcome::Passed,
             Outcome::Failed { .. } if roster.selected.contains(name) => SelectedOutcome::Failed,
-            Outcome::Failed { .. } => SelectedOutcome::FailedUnlisted,
+            Outcome::Failed { .. } => SelectedOutcome::FailedOutsideRoster,
             Outcome::Interrupted => SelectedOutcome::NoResult(NoResultCause::Unknown),
             Outcome::Skipped => SelectedOutcome::NoResult(roster.no_result_cause(name)),
         };
@@ -83,7 +89,7 @@ fn run_coverage<'a>(
         pending: pack_names(&roster.pending).into(),
         filters: &roster.filters,
         is_complete,
-        recorded: None,
+        metadata: None,
         blockers: BTreeMap::new(),
     }
 }

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_model::same_tests::same_tests;
+use multibeam_model::same_tests::newest_test_names;
 use multibeam_reader::roster::NoResultCause;
-use multibeam_reader::trend::Rules;
+use multibeam_reader::trend::TrendThresholds;
 
 use super::reasons::{SkipMatchers, representative_reason};
 use super::run_coverage::{RunCoverage, SelectedOutcome, unpack_names};
 use super::{NotRunCause, StoppedSpec, StoppedSpecGroup};
-use crate::message::normalise;
+use crate::message::mask_variable_parts;
 
 /// A spec that has run, or was blocked by a failure in its Ordered container. Runs are identified by index.
 #[derive(Clone, Copy, Default)]
@@ -18,7 +18,8 @@ struct TrackedSpec<'a> {
     last_run: Option<usize>,
     /// Consecutive failures up to `last_run`.
     failures: usize,
-    /// Whether the tool that ran the spec also lists it when it passes.
+    /// Whether the spec is known to appear in results even when it passes. Some tools list only failures, so for them
+    /// absence does not mean removal.
     is_listed_when_passing: bool,
     absence: Option<Absence<'a>>,
 }
@@ -35,19 +36,20 @@ struct Absence<'a> {
     message: &'a str,
 }
 
-/// A lazily built index of a run's filtered and pending specs. Few runs need it, and the next run can usually reuse it.
+/// An index of one run's filtered and pending specs. It is built only when needed, and reused while later runs exclude
+/// the same specs.
 #[derive(Default)]
 struct ExcludedSpecCache<'a> {
     packed_names: [&'a str; 2],
     names: BTreeMap<&'a str, NotRunCause>,
 }
 
-/// The specs that ran in one of `runs` (oldest first), and no longer do. `find_notes` looks up each spec's entry in the
-/// known-failures file.
+/// Finds the specs that ran in one of `runs` (oldest first) and no longer do, grouped by when and why they stopped.
+/// `find_notes` returns each spec's note: its entry in the user's known-failures file, if any.
 pub(super) fn find_stopped_specs(
     target: &str,
     runs: &[&RunCoverage<'_>],
-    rules: &Rules,
+    thresholds: &TrendThresholds,
     find_notes: &dyn Fn(&[&str]) -> Vec<Option<String>>,
 ) -> Vec<StoppedSpecGroup> {
     let tracked = track_specs(runs);
@@ -65,18 +67,20 @@ pub(super) fn find_stopped_specs(
         |spec: &TrackedSpec<'_>| larger_runs.iter().any(|index| spec.is_removed_since(*index));
     let should_report =
         |name: &str, spec: &TrackedSpec<'_>, absence: &Absence<'_>| match absence.cause {
-            // A flake in an Ordered container is not reported, but a known failure will keep blocking the spec.
+            // An earlier spec in the same Ordered container failed. Report this only if it is likely to last: it has
+            // happened in enough runs, or the failing spec is a known failure.
             NotRunCause::HeldBack => {
-                absence.run_count >= rules.failures
+                absence.run_count >= thresholds.failures
                     || runs[absence.newest]
                         .blockers
                         .get(name)
                         .is_some_and(|blocker| notes.contains_key(blocker))
             }
             _ if spec.last_run.is_none() => false,
-            NotRunCause::Gone => {
+            NotRunCause::Removed => {
                 has_shrunk(spec)
-                    || spec.is_listed_when_passing && absence.first_run + rules.recent >= runs.len()
+                    || spec.is_listed_when_passing
+                        && absence.first_run + thresholds.recent >= runs.len()
             }
             NotRunCause::Skipped | NotRunCause::Filtered | NotRunCause::Pending => true,
         };
@@ -97,7 +101,7 @@ pub(super) fn find_stopped_specs(
                 .unwrap_or_default();
             (skip.to_owned(), skip.to_owned())
         } else {
-            (absence.message.to_owned(), normalise(absence.message))
+            (absence.message.to_owned(), mask_variable_parts(absence.message))
         };
         let key = (
             absence.first_run,
@@ -116,7 +120,7 @@ pub(super) fn find_stopped_specs(
             since: runs[since].run.to_owned(),
             last_run: last_run.map_or("", |index| runs[index].run).to_owned(),
             has_suite_shrunk,
-            why: cause,
+            cause,
             reason: representative_reason(specs.iter().map(|(_, reason)| reason.as_str())),
             note,
             specs: specs.into_iter().map(|(spec, _)| spec).collect(),
@@ -125,9 +129,10 @@ pub(super) fn find_stopped_specs(
     groups.collect()
 }
 
-/// The runs that had more than twice as many specs as the newest, and most of whose specs were removed from the suite.
+/// The indices of the runs from before a drastic shrinking of the suite. Such a run had more than twice as many specs
+/// as the newest run, and most of its specs have since been removed.
 fn runs_before_suite_shrank(runs: &[&RunCoverage<'_>], specs: &[&TrackedSpec<'_>]) -> Vec<usize> {
-    let newest = runs.iter().rfind(|run| run.is_complete).filter(|run| run.recorded.is_some());
+    let newest = runs.iter().rfind(|run| run.is_complete).filter(|run| run.metadata.is_some());
     let size = |run: &RunCoverage<'_>| {
         run.selected
             .iter()
@@ -147,7 +152,7 @@ fn runs_before_suite_shrank(runs: &[&RunCoverage<'_>], specs: &[&TrackedSpec<'_>
 impl TrackedSpec<'_> {
     /// Whether the spec was still running as of `run`, and has since been removed from the suite.
     fn is_removed_since(&self, run: usize) -> bool {
-        self.absence.is_some_and(|absence| absence.cause == NotRunCause::Gone)
+        self.absence.is_some_and(|absence| absence.cause == NotRunCause::Removed)
             && (self.first_run..=self.last_run).contains(&Some(run))
     }
 }
@@ -170,7 +175,7 @@ fn track_specs<'a>(runs: &[&'a RunCoverage<'_>]) -> BTreeMap<&'a str, TrackedSpe
                 let spec = tracked.entry(name).or_default();
                 spec.failures =
                     if *outcome == SelectedOutcome::Passed { 0 } else { spec.failures + 1 };
-                spec.is_listed_when_passing |= *outcome != SelectedOutcome::FailedUnlisted;
+                spec.is_listed_when_passing |= *outcome != SelectedOutcome::FailedOutsideRoster;
                 spec.first_run.get_or_insert(index);
                 (spec.last_run, spec.absence) = (Some(index), None);
             } else if run.blockers.contains_key(name) {
@@ -186,7 +191,7 @@ fn track_specs<'a>(runs: &[&'a RunCoverage<'_>]) -> BTreeMap<&'a str, TrackedSpe
                     (NotRunCause::HeldBack, "")
                 }
                 None if run.is_complete => {
-                    (excluded.cause(run, name).unwrap_or(NotRunCause::Gone), "")
+                    (excluded.cause(run, name).unwrap_or(NotRunCause::Removed), "")
                 }
                 _ => continue,
             };
@@ -211,7 +216,7 @@ fn apply_renames<'a>(
 ) {
     let old =
         previous.into_iter().flat_map(RunCoverage::all_spec_names).chain(tracked.keys().copied());
-    let names = same_tests([BTreeSet::from_iter(old), run.all_spec_names().collect()]);
+    let names = newest_test_names([BTreeSet::from_iter(old), run.all_spec_names().collect()]);
     for old in missing {
         if let Some((new, spec)) = names.get(old).zip(tracked.get(old).copied()) {
             tracked.remove(old);

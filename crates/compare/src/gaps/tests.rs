@@ -3,61 +3,62 @@
 use std::collections::BTreeSet;
 
 use multibeam_reader::roster::{Filters, NoResultCause, SkipWithReason};
-use multibeam_reader::trend::Rules;
+use multibeam_reader::trend::TrendThresholds;
 
 use super::{CoverageGaps, NotRunCause, RunCoverage, SelectedOutcome, TargetTimeline, pack_names};
 
 const RUNS: [&str; 14] =
     ["1", "2", "3", "4", "5", "6", "7", "8", "9", "10", "11", "12", "13", "14"];
 
-/// A letter for each night of a spec, the oldest first: `P` passed, `F` failed, `U` failed and is listed only then, `S`
-/// skipped itself, `H` held back, `?` not reached, `f` filtered out, `p` pending, `-` not in the suite.
+/// Builds a timeline from one letter per spec and run, oldest first: `P` passed, `F` failed, `U` failed and is listed
+/// only when it fails, `S` skipped itself, `H` held back, `?` not reached, `f` filtered out, `p` pending, `-` not in
+/// the suite.
 fn timeline<'a>(
     target: &'a str,
     specs: &[(&'a str, &str)],
     filters: &'a Filters,
 ) -> TargetTimeline<'a> {
-    let nights = (0..specs[0].1.len()).map(|at| {
-        let letters = || specs.iter().map(|(name, letters)| (*name, letters.as_bytes()[at]));
-        let with = |wanted| {
-            let names = letters().filter(|(_, letter)| *letter == wanted);
+    let runs = (0..specs[0].1.len()).map(|index| {
+        let letters = || specs.iter().map(|(name, letters)| (*name, letters.as_bytes()[index]));
+        let names_with = |code| {
+            let names = letters().filter(|(_, letter)| *letter == code);
             pack_names(&BTreeSet::from_iter(names.map(|(name, _)| name.to_owned())))
         };
         let mut selected = Vec::from_iter(letters().filter_map(|(name, letter)| {
-            let part = match letter {
+            let outcome = match letter {
                 b'P' => SelectedOutcome::Passed,
                 b'F' => SelectedOutcome::Failed,
-                b'U' => SelectedOutcome::FailedUnlisted,
+                b'U' => SelectedOutcome::FailedOutsideRoster,
                 b'S' => SelectedOutcome::NoResult(NoResultCause::Skipped("needs two nodes")),
                 b'H' => SelectedOutcome::NoResult(NoResultCause::HeldBack),
                 b'?' => SelectedOutcome::NoResult(NoResultCause::Unknown),
                 _ => return None,
             };
-            Some((name, part))
+            Some((name, outcome))
         }));
         selected.sort_by_key(|(name, _)| *name);
-        let (filtered, pending) = (with(b'f').into(), with(b'p').into());
+        let (filtered, pending) = (names_with(b'f').into(), names_with(b'p').into());
         RunCoverage {
-            run: RUNS[at],
+            run: RUNS[index],
             selected,
             filtered,
             pending,
             filters,
             is_complete: true,
-            recorded: None,
+            metadata: None,
             blockers: [].into(),
         }
     });
-    TargetTimeline { target, runs: nights.collect() }
+    TargetTimeline { target, runs: runs.collect() }
 }
 
 fn gaps(timelines: &[TargetTimeline<'_>]) -> CoverageGaps {
-    CoverageGaps::new(timelines, &Rules::default(), &|_, _| Vec::new())
+    CoverageGaps::new(timelines, &TrendThresholds::default(), &|_, _| Vec::new())
 }
 
 fn stopped(gaps: &CoverageGaps) -> Vec<(&str, NotRunCause, &str)> {
     let specs = gaps.stopped_specs_in("t").into_iter();
-    specs.map(|(group, spec)| (spec, group.why, group.since.as_str())).collect()
+    specs.map(|(group, spec)| (spec, group.cause, group.since.as_str())).collect()
 }
 
 #[test]
@@ -67,7 +68,7 @@ fn a_spec_has_stopped_if_it_ran_and_a_later_run_shows_that_it_does_not() {
         ("PPSS", Some((NotRunCause::Skipped, "3"))),
         ("PSff", Some((NotRunCause::Filtered, "2"))),
         ("PPPp", Some((NotRunCause::Pending, "4"))),
-        ("FF--", Some((NotRunCause::Gone, "3"))),
+        ("FF--", Some((NotRunCause::Removed, "3"))),
         ("PS??", Some((NotRunCause::Skipped, "2"))),
         ("PHHH", Some((NotRunCause::HeldBack, "2"))),
         ("PSSSSSSSSSSSSS", Some((NotRunCause::Skipped, "2"))),
@@ -79,7 +80,7 @@ fn a_spec_has_stopped_if_it_ran_and_a_later_run_shows_that_it_does_not() {
         ("UU--", None),
     ] {
         let actual = gaps(&[timeline("t", &[("a", letters)], &filters)]);
-        let expected = Vec::from_iter(expected.map(|(why, since)| ("a", why, since)));
+        let expected = Vec::from_iter(expected.map(|(cause, since)| ("a", cause, since)));
         assert_eq!(stopped(&actual), expected, "{letters}");
     }
 }
@@ -105,7 +106,7 @@ fn specs_renamed_by_moving_tags_have_not_stopped() {
     let filters = Filters::default();
     let expected = [
         ("is left out [Slow]", NotRunCause::Filtered, "3"),
-        ("is removed [Feature:A]", NotRunCause::Gone, "3"),
+        ("is removed [Feature:A]", NotRunCause::Removed, "3"),
     ];
     assert_eq!(stopped(&gaps(&[timeline("t", &specs, &filters)])), expected);
 }
@@ -135,9 +136,11 @@ fn a_narrow_focus_is_a_rerun_unless_it_persists() {
 fn a_spec_runs_nowhere_if_each_target_skips_it_in_its_own_way() {
     let common =
         Filters { focus: vec!["net".into()], skip: vec!["Alpha".into()], ..Filters::default() };
-    let mut own = common.clone();
-    own.skip.push("dual".into());
-    own.explained.push(SkipWithReason { pattern: "dual".into(), reason: "one family".into() });
+    let mut single_stack = common.clone();
+    single_stack.skip.push("dual".into());
+    single_stack
+        .explained_skips
+        .push(SkipWithReason { pattern: "dual".into(), reason: "one family".into() });
     let specs = |letters: [&'static str; 5]| {
         Vec::from_iter(
             ["net dual", "net dual Alpha", "disk dual", "net nodes", "net lost"]
@@ -146,7 +149,7 @@ fn a_spec_runs_nowhere_if_each_target_skips_it_in_its_own_way() {
         )
     };
     let actual = gaps(&[
-        timeline("t", &specs(["ff", "ff", "ff", "SS", "PS"]), &own),
+        timeline("t", &specs(["ff", "ff", "ff", "SS", "PS"]), &single_stack),
         timeline("u", &specs(["SS", "ff", "ff", "PP", "PS"]), &common),
     ]);
     let [nowhere] = &actual.run_nowhere[..] else { panic!("{actual:?}") };

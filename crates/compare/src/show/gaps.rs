@@ -4,13 +4,13 @@ use std::fmt::Write as _;
 
 use maud::{Markup, html};
 use multibeam_model::markdown::code;
-use multibeam_pages::{Column, State, card, more, table, visible};
+use multibeam_pages::{Column, State, card, collapsible, escape_unprintable, table};
 use multibeam_reader::roster::SkippedSpecs;
 use multibeam_text::internal::to_sentence;
 use multibeam_text::plural;
 
 use super::text::{Line, Tone};
-use super::words::{count, list, times};
+use super::words::{count, format_times, list};
 use crate::gaps::{CoverageGaps, NotRunCause, Rerun, StoppedSpec, StoppedSpecGroup};
 
 /// How many groups of each kind are listed outside of JSON.
@@ -25,12 +25,12 @@ const MAX_MARKDOWN_SPECS: usize = 20;
 /// How many specs of a group are listed in HTML.
 const MAX_HTML_SPECS: usize = 500;
 
-/// `18 specs have stopped running in ipvs`.
+/// The heading for a group, such as `18 specs have stopped running in ipvs`, where `ipvs` is a target.
 #[must_use]
 pub fn stopped_specs_headline(group: &StoppedSpecGroup) -> String {
     let specs = group.specs.len();
-    let predicate = match group.why {
-        NotRunCause::Gone => {
+    let predicate = match group.cause {
+        NotRunCause::Removed => {
             plural(specs, "was removed from the suite", "were removed from the suite")
         }
         _ => plural(specs, "has stopped running", "have stopped running"),
@@ -41,13 +41,13 @@ pub fn stopped_specs_headline(group: &StoppedSpecGroup) -> String {
 /// Why and since when specs do not run: `since night-3, skipped itself: needs two nodes`.
 #[must_use]
 pub fn describe_stop_cause(group: &StoppedSpecGroup) -> String {
-    let cause_text = match group.why {
+    let cause_text = match group.cause {
         NotRunCause::Skipped => plural(group.specs.len(), "skipped itself", "skipped themselves"),
         NotRunCause::Filtered => "filtered out",
         NotRunCause::Pending => "marked as pending",
         NotRunCause::HeldBack => "held back by a failure in an Ordered container",
-        NotRunCause::Gone if group.has_suite_shrunk => "removed with most of the suite",
-        NotRunCause::Gone => "no longer listed",
+        NotRunCause::Removed if group.has_suite_shrunk => "removed with most of the suite",
+        NotRunCause::Removed => "no longer listed",
     };
     let colon = if group.reason.is_empty() { "" } else { ": " };
     format!("since {}, {cause_text}{colon}{}", group.since, group.reason)
@@ -63,13 +63,13 @@ fn known_failure_label(group: &StoppedSpecGroup) -> Option<String> {
 fn spec_label(spec: &StoppedSpec) -> String {
     match spec.failures {
         0 => spec.spec.clone(),
-        failures => format!("(failed {} before) {}", times(failures), spec.spec),
+        failures => format!("(failed {} before) {}", format_times(failures), spec.spec),
     }
 }
 
 /// The skip reason of a group, or a placeholder if its specs gave none.
 #[must_use]
-pub fn reason(group: &SkippedSpecs) -> &str {
+pub fn skip_reason_text(group: &SkippedSpecs) -> &str {
     if group.reason.is_empty() { "no reason is given" } else { &group.reason }
 }
 
@@ -79,7 +79,7 @@ fn run_nowhere_heading(gaps: &CoverageGaps) -> Option<String> {
     (specs > 0).then(|| format!("{} {verbs} in no target", count(specs, "spec")))
 }
 
-fn describe_rerun(Rerun { target, run, selected, usual }: &Rerun) -> String {
+fn describe_rerun(Rerun { target, run, selected, usual_size: usual }: &Rerun) -> String {
     format!(
         "in {target}, run {run} is treated as a rerun: another focus selects only {selected} of {usual} specs"
     )
@@ -112,7 +112,10 @@ pub fn terminal_lines(gaps: &CoverageGaps) -> Vec<Line> {
         push(Tone::Plain, String::new());
         push(Tone::Bold, heading);
         for group in gaps.run_nowhere.iter().take(MAX_GROUPS) {
-            push(Tone::Plain, format!("  {}: {}", count(group.specs.len(), "spec"), reason(group)));
+            push(
+                Tone::Plain,
+                format!("  {}: {}", count(group.specs.len(), "spec"), skip_reason_text(group)),
+            );
             preview(group.specs.clone()).for_each(|text| push(Tone::Dim, text));
         }
         overflow_note(gaps.run_nowhere.len(), MAX_GROUPS, "reason")
@@ -170,7 +173,8 @@ pub fn markdown(gaps: &CoverageGaps) -> String {
     out.extend(overflow_note(gaps.stopped.len(), MAX_GROUPS, "group").map(|text| text + "\n\n"));
     out.extend(run_nowhere_heading(gaps).map(|heading| format!("### {heading}\n\n")));
     for group in gaps.run_nowhere.iter().take(MAX_GROUPS) {
-        let _ = writeln!(out, "{}\n\n{}", code(reason(group)), bullets(group.specs.clone()));
+        let _ =
+            writeln!(out, "{}\n\n{}", code(skip_reason_text(group)), bullets(group.specs.clone()));
     }
     out.extend(
         overflow_note(gaps.run_nowhere.len(), MAX_GROUPS, "reason").map(|text| text + "\n\n"),
@@ -179,45 +183,49 @@ pub fn markdown(gaps: &CoverageGaps) -> String {
     out
 }
 
-/// A card for each group of specs that have stopped running. `are_losses` selects either the groups that fail a strict
-/// CI gate (`multibeam grid --gate`), or the other groups.
+/// A card for each group of specs that have stopped running. If `select_gate_failures` is true, only the groups that
+/// fail the strict CI gate (`multibeam grid --gate`) are shown; otherwise only the others.
 #[must_use]
-pub fn stopped_spec_cards(gaps: &CoverageGaps, are_losses: bool) -> Markup {
+pub fn stopped_spec_cards(gaps: &CoverageGaps, select_gate_failures: bool) -> Markup {
     let groups = Vec::from_iter(
-        gaps.stopped.iter().zip(1..).filter(|(group, _)| group.is_coverage_loss() == are_losses),
+        gaps.stopped
+            .iter()
+            .zip(1..)
+            .filter(|(group, _)| group.is_coverage_loss() == select_gate_failures),
     );
-    let state = if are_losses { State::Interrupted } else { State::Skipped };
+    let state = if select_gate_failures { State::Interrupted } else { State::Skipped };
     html! {
         @for (group, number) in groups.iter().take(MAX_GROUPS) {
             @let names = Vec::from_iter(group.specs.iter().map(spec_label));
             @let (first, others) = names.split_at(names.len().min(MAX_PREVIEW_SPECS));
             (card(&format!("stopped-{number}"), state, &stopped_specs_headline(group), &html! {
-                p { (visible(&to_sentence(&describe_stop_cause(group)))) }
-                @if let Some(note) = known_failure_label(group) { p { (visible(&to_sentence(&note))) } }
+                p { (escape_unprintable(&to_sentence(&describe_stop_cause(group)))) }
+                @if let Some(note) = known_failure_label(group) { p { (escape_unprintable(&to_sentence(&note))) } }
                 (spec_list_html(first))
-                @if !others.is_empty() { (more(&count(others.len(), "more spec"), &spec_list_html(others))) }
+                @if !others.is_empty() { (collapsible(&count(others.len(), "more spec"), &spec_list_html(others))) }
             }))
         }
         @if let Some(rest) = overflow_note(groups.len(), MAX_GROUPS, "group") { p { (rest) } }
     }
 }
 
-/// The HTML for gaps that do not fail a gate: accepted or removed specs, specs that run nowhere, and per-target skips.
+/// The HTML for gaps that do not fail the CI gate: specs that the known-failures file excuses, specs deleted from the
+/// suite, specs that run in no target, and per-target skips.
 #[must_use]
 pub fn informational_gaps(gaps: &CoverageGaps) -> Markup {
     let skips = html! {
         @for target in &gaps.skips {
             @for skip in &target.skips {
                 tr {
-                    th scope="row" { (visible(&target.target)) }
-                    td { code { (visible(&skip.pattern)) } }
-                    td { (visible(&skip.reason)) }
+                    th scope="row" { (escape_unprintable(&target.target)) }
+                    td { code { (escape_unprintable(&skip.pattern)) } }
+                    td { (escape_unprintable(&skip.reason)) }
                 }
             }
         }
     };
     html! {
-        @for entry in &gaps.reruns { p { (visible(&to_sentence(&describe_rerun(entry)))) } }
+        @for entry in &gaps.reruns { p { (escape_unprintable(&to_sentence(&describe_rerun(entry)))) } }
         (stopped_spec_cards(gaps, false))
         @if let Some(heading) = run_nowhere_heading(gaps) {
             (card("nowhere", State::Skipped, &heading, &skipped_specs_html(&gaps.run_nowhere)))
@@ -233,7 +241,7 @@ pub fn informational_gaps(gaps: &CoverageGaps) -> Markup {
 pub fn skipped_specs_html(groups: &[SkippedSpecs]) -> Markup {
     html! {
         @for group in groups.iter().take(MAX_GROUPS) {
-            (more(&format!("{}: {}", count(group.specs.len(), "spec"), reason(group)), &spec_list_html(&group.specs)))
+            (collapsible(&format!("{}: {}", count(group.specs.len(), "spec"), skip_reason_text(group)), &spec_list_html(&group.specs)))
         }
         @if groups.len() > MAX_GROUPS { p { "… and " (count(groups.len() - MAX_GROUPS, "more reason")) } }
     }
@@ -242,7 +250,7 @@ pub fn skipped_specs_html(groups: &[SkippedSpecs]) -> Markup {
 fn spec_list_html(names: &[String]) -> Markup {
     html! {
         ul {
-            @for name in names.iter().take(MAX_HTML_SPECS) { li { (visible(name)) } }
+            @for name in names.iter().take(MAX_HTML_SPECS) { li { (escape_unprintable(name)) } }
             @if names.len() > MAX_HTML_SPECS { li { "… and " (names.len() - MAX_HTML_SPECS) " more" } }
         }
     }

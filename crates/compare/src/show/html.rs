@@ -1,17 +1,19 @@
-//! Renders a comparison as a self-contained HTML page, which needs no other files, network, or scripts.
+//! Renders a comparison of test results across targets as a self-contained HTML page, which needs no other files,
+//! network, or scripts.
 
 #[cfg(test)]
 mod tests;
 
 use maud::{Markup, html};
 use multibeam_pages::{
-    Column, Page, State, badge, card, cell, code, facts, filter, more, table, verdict, visible,
+    Column, Page, State, badge, card, code_block, collapsible, definition_list, escape_unprintable,
+    filter_input, state_cell, table, verdict_banner,
 };
 use multibeam_text::internal::to_sentence;
 
 use super::gaps::{informational_gaps, stopped_spec_cards};
 use super::words::{self, count, list};
-use crate::compare::{Comparison, FailingSpec, Group};
+use crate::compare::{Comparison, FailingSpec, FailureGroup};
 use crate::explain::Explanation;
 use crate::gaps::CoverageGaps;
 
@@ -30,8 +32,8 @@ pub fn page_with_gaps(comparison: &Comparison, gaps: &CoverageGaps) -> String {
     Page::new(&format!("Comparison: {}", comparison.runs.join(", ")))
         .heading("Differences and explanations")
         .introduction(html! {
-            p { (visible(&to_sentence(&words::describe_scope(comparison)))) }
-            (verdict(state, &to_sentence(&words::describe_result(comparison))))
+            p { (escape_unprintable(&to_sentence(&words::describe_scope(comparison)))) }
+            (verdict_banner(state, &to_sentence(&words::describe_result(comparison))))
         })
         .section("overview", "Overview", overview(comparison))
         .section("targets", "Targets", targets_table(comparison))
@@ -47,14 +49,15 @@ pub fn page_with_gaps(comparison: &Comparison, gaps: &CoverageGaps) -> String {
         .render()
 }
 
-/// A table that shows in which targets (configurations under test) each group of failing specs fails.
+/// A table that shows in which targets (configurations under test) each group of failing specs fails. The target
+/// columns have rotated headings (`Column::Turned`).
 fn overview(comparison: &Comparison) -> Markup {
     if comparison.groups.is_empty() {
         return html! {};
     }
     let mut columns = vec![Column::Text("Group"), Column::Number("Specs")];
     columns.extend(comparison.targets.iter().map(|target| Column::Turned(&target.id)));
-    let state = |group: &Group, target: &String| match () {
+    let state = |group: &FailureGroup, target: &String| match () {
         () if group.failing.contains(target) => State::Failed,
         () if group.passing.contains(target) => State::Passed,
         () => State::Missing,
@@ -64,11 +67,11 @@ fn overview(comparison: &Comparison) -> Markup {
             tr {
                 th scope="row" {
                     a href={ "#group-" (number) } {
-                        (number) ". " (visible(&words::explanation(group).headline))
+                        (number) ". " (escape_unprintable(&words::describe_explanation(group).headline))
                     }
                 }
                 td.number { (group.specs.len()) }
-                @for target in &comparison.targets { (cell(state(group, &target.id), None)) }
+                @for target in &comparison.targets { (state_cell(state(group, &target.id), None)) }
             }
         }
     };
@@ -86,11 +89,11 @@ fn targets_table(comparison: &Comparison) -> Markup {
     let rows = html! {
         @for target in &comparison.targets {
             tr {
-                th scope="row" { (visible(&target.id)) }
+                th scope="row" { (escape_unprintable(&target.id)) }
                 @for key in &comparison.labels {
                     td {
                         @match target.labels.get(key) {
-                            Some(value) => (visible(value)),
+                            Some(value) => (escape_unprintable(value)),
                             None => span.muted { "none" },
                         }
                     }
@@ -110,27 +113,28 @@ fn failures(comparison: &Comparison) -> Markup {
         return html! { p { "No spec fails." } };
     }
     html! {
-        (filter("with", "Only labels, specs, and messages with", ".card"))
+        (filter_input("with", "Only labels, specs, and messages with", ".card"))
         @for (group, number) in comparison.groups.iter().zip(1..) { (group_card(group, number)) }
     }
 }
 
-fn group_card(group: &Group, number: usize) -> Markup {
-    let sentences = words::explanation(group);
+fn group_card(group: &FailureGroup, number: usize) -> Markup {
+    let sentences = words::describe_explanation(group);
     let state = match group.explanation {
         Explanation::Everywhere => State::Failed,
         _ => State::Flaky,
     };
-    let targets = |targets: &[String]| html! { (visible(&list(targets))) };
-    // The search filter ignores the target lists, because every group names every target.
+    let targets = |targets: &[String]| html! { (escape_unprintable(&list(targets))) };
+    // The page's search box looks only inside `data-find` elements. The target lists are left outside, because every
+    // group names every target.
     let content = html! {
         div data-find {
-            p { (visible(&to_sentence(&sentences.support))) }
+            p { (escape_unprintable(&to_sentence(&sentences.support))) }
             @if !sentences.against.is_empty() {
-                ul { @for caveat in &sentences.against { li { (visible(caveat)) } } }
+                ul { @for caveat in &sentences.against { li { (escape_unprintable(caveat)) } } }
             }
         }
-        (facts(&[
+        (definition_list(&[
             ("Fails in", targets(&group.failing)),
             ("Passes in", targets(&group.passing)),
             ("No result in", targets(&group.undecided)),
@@ -138,14 +142,14 @@ fn group_card(group: &Group, number: usize) -> Markup {
         div data-find {
             (specs_table(group))
             @if !group.message.trim().is_empty() {
-                (code("Example message", &group.message))
+                (code_block("Example message", &group.message))
             }
         }
     };
     card(&format!("group-{number}"), state, &format!("{number}. {}", sentences.headline), &content)
 }
 
-fn specs_table(group: &Group) -> Markup {
+fn specs_table(group: &FailureGroup) -> Markup {
     let has_history = group.specs.iter().any(|spec| !spec.history.is_empty());
     let caption = match group.specs.len() {
         1 => "1 spec".to_owned(),
@@ -159,19 +163,20 @@ fn specs_table(group: &Group) -> Markup {
         html! {
             tr {
                 th scope="row" {
-                    (visible(&spec.spec))
+                    (escape_unprintable(&spec.spec))
                     @if spec.messages > 1 {
                         span.muted { " (" (spec.messages) " different messages in its targets)" }
                     }
                 }
                 td { (badge(State::Failed, &spec.states.join(", "))) }
-                @if has_history { td { (visible(&words::history(spec).join("; "))) } }
+                @if has_history { td { (escape_unprintable(&words::describe_history(spec).join("; "))) } }
             }
         }
     };
     table(&caption, &columns, &html! { @for spec in &group.specs { (row(spec)) } })
 }
 
+/// A table of the "unsteady" specs: they pass now, but failed earlier or needed retries.
 fn unstable_specs_table(comparison: &Comparison) -> Markup {
     if comparison.unsteady.is_empty() {
         return html! {};
@@ -179,8 +184,8 @@ fn unstable_specs_table(comparison: &Comparison) -> Markup {
     let rows = html! {
         @for spec in &comparison.unsteady {
             tr {
-                th scope="row" { (visible(&spec.spec)) }
-                td { (visible(&words::unstable_history(spec).join("; "))) }
+                th scope="row" { (escape_unprintable(&spec.spec)) }
+                td { (escape_unprintable(&words::unstable_history(spec).join("; "))) }
             }
         }
     };
@@ -188,6 +193,7 @@ fn unstable_specs_table(comparison: &Comparison) -> Markup {
     table("Specs that pass now, but did not always", &columns, &rows)
 }
 
+/// Lists the "uneven" specs: they have a result in only some targets.
 fn partially_run_specs(comparison: &Comparison) -> Markup {
     if comparison.uneven.is_empty() {
         return html! {};
@@ -196,7 +202,7 @@ fn partially_run_specs(comparison: &Comparison) -> Markup {
         p { "A spec without a result in a target counts there neither as passing nor as failing." }
         @for group in &comparison.uneven {
             @let summary = format!("{} only in {}", count(group.specs.len(), "spec"), list(&group.ran));
-            (more(&summary, &html! { ul { @for spec in &group.specs { li { (visible(spec)) } } } }))
+            (collapsible(&summary, &html! { ul { @for spec in &group.specs { li { (escape_unprintable(spec)) } } } }))
         }
     }
 }
@@ -215,7 +221,7 @@ fn legend(comparison: &Comparison) -> Markup {
         }
         @if !comparison.earlier.is_empty() {
             p {
-                "Earlier runs: " (visible(&list(&comparison.earlier))) ". They decide whether "
+                "Earlier runs: " (escape_unprintable(&list(&comparison.earlier))) ". They decide whether "
                 "a failure is new, consistent, flaky, or fixed, by the same rules as in the grid."
             }
         }

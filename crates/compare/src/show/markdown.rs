@@ -1,17 +1,18 @@
-//! Writes a comparison as Markdown, for a release note or a pull request.
+//! Writes a comparison of test results across targets as Markdown, for a release note or a pull request.
 
 use std::fmt::Write as _;
 
-use multibeam_model::markdown::{block, code};
+use multibeam_model::markdown::{code, code_block};
 
 use super::words::{self, count};
-use crate::compare::{Comparison, Group};
+use crate::compare::{Comparison, FailureGroup};
 use crate::gaps::CoverageGaps;
 
 /// How many lines of a message are shown.
 const MESSAGE_LINES: usize = 12;
 
-/// The whole comparison. All text from reports is in code spans and blocks, where Markdown has no effect.
+/// Renders the whole comparison. Text from test reports is put in code spans and blocks, so that it cannot inject
+/// Markdown.
 #[must_use]
 pub fn write(comparison: &Comparison) -> String {
     write_with_gaps(comparison, &CoverageGaps::default())
@@ -48,8 +49,8 @@ pub fn write_with_gaps(comparison: &Comparison, gaps: &CoverageGaps) -> String {
     out
 }
 
-fn write_group(out: &mut String, group: &Group, number: usize) {
-    let sentences = words::explanation(group);
+fn write_group(out: &mut String, group: &FailureGroup, number: usize) {
+    let sentences = words::describe_explanation(group);
     let _ = writeln!(out, "### {number}. {}\n", code(&sentences.headline));
     paragraph(out, &format!("{}.", code(&sentences.support)));
     for caveat in &sentences.against {
@@ -61,12 +62,12 @@ fn write_group(out: &mut String, group: &Group, number: usize) {
     }
     paragraph(out, &targets);
     for spec in &group.specs {
-        bullet(out, &spec.spec, &words::history(spec));
+        bullet(out, &spec.spec, &words::describe_history(spec));
     }
     out.push('\n');
     let lines: Vec<&str> = group.message.lines().take(MESSAGE_LINES).collect();
     if !group.message.trim().is_empty() {
-        let _ = writeln!(out, "{}", block("text", &lines.join("\n")));
+        let _ = writeln!(out, "{}", code_block("text", &lines.join("\n")));
     }
 }
 

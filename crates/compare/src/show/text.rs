@@ -4,7 +4,7 @@
 use multibeam_text::{Column, Table};
 
 use super::words::{self, count};
-use crate::compare::{Comparison, Group, TargetSummary};
+use crate::compare::{Comparison, FailureGroup, TargetSummary};
 
 /// How many specs of a group are listed.
 const MAX_SPECS: usize = 20;
@@ -26,9 +26,9 @@ pub enum Tone {
     Bold,
     /// A failure.
     Bad,
-    /// Something that weakens an explanation.
+    /// A caveat, such as a counter-example to the suspected cause of a failure.
     Warn,
-    /// An explanation.
+    /// The suspected cause of a failure, such as `kube-proxy=ipvs`.
     Accent,
 }
 
@@ -52,7 +52,8 @@ pub fn lines(comparison: &Comparison) -> Vec<Line> {
     out
 }
 
-/// The targets with their labels and counts.
+/// Appends a table of the targets with their labels and spec counts. A non-zero count in the `failed` column is
+/// highlighted.
 fn write_targets_table(comparison: &Comparison, out: &mut Vec<Line>) {
     let any_target_has = |count_of: fn(&TargetSummary) -> usize| {
         comparison.targets.iter().any(|target| count_of(target) > 0)
@@ -92,8 +93,8 @@ fn write_targets_table(comparison: &Comparison, out: &mut Vec<Line>) {
     }
 }
 
-fn write_group(group: &Group, number: usize, out: &mut Vec<Line>) {
-    let sentences = words::explanation(group);
+fn write_group(group: &FailureGroup, number: usize, out: &mut Vec<Line>) {
+    let sentences = words::describe_explanation(group);
     out.push(vec![(Tone::Bold, format!("{number}. ")), (Tone::Accent, sentences.headline)]);
     out.push(vec![(Tone::Plain, format!("   {}", sentences.support))]);
     for caveat in sentences.against {
@@ -114,7 +115,7 @@ fn write_group(group: &Group, number: usize, out: &mut Vec<Line>) {
     for spec in group.specs.iter().take(MAX_SPECS) {
         let state = spec.states.join("/");
         out.push(vec![(Tone::Bad, format!("   {state} ")), (Tone::Plain, spec.spec.clone())]);
-        for part in words::history(spec) {
+        for part in words::describe_history(spec) {
             out.push(vec![(Tone::Dim, format!("     {part}"))]);
         }
         if spec.messages > 1 {
@@ -129,6 +130,7 @@ fn write_group(group: &Group, number: usize, out: &mut Vec<Line>) {
     }
 }
 
+/// Lists the "unsteady" specs: they pass now, but failed earlier or needed retries.
 fn write_unstable_specs(comparison: &Comparison, out: &mut Vec<Line>) {
     if comparison.unsteady.is_empty() {
         return;
@@ -145,6 +147,7 @@ fn write_unstable_specs(comparison: &Comparison, out: &mut Vec<Line>) {
     write_overflow_note(comparison.unsteady.len(), MAX_SPECS, "spec", "   ", out);
 }
 
+/// Counts the "uneven" specs: they have a result in only some targets.
 fn write_partially_run_specs(comparison: &Comparison, out: &mut Vec<Line>) {
     if comparison.uneven.is_empty() {
         return;

@@ -1,8 +1,10 @@
-//! The wording of a comparison's explanations and spec histories, shared by all output formats.
+//! Puts a comparison of test results into words, for all output formats. An *explanation* is a condition on target
+//! labels, such as `kube-proxy=ipvs`, that separates the targets where a spec fails from those where it passes.
 
 pub use multibeam_text::count;
 
-use crate::compare::{Comparison, FailingSpec, Group, TargetHistory, UnstableSpec};
+use crate::compare::{Comparison, FailingSpec, FailureGroup, TargetHistory, UnstableSpec};
+pub use crate::compat::show_words_names::*;
 use crate::explain::{Condition, Explanation};
 use crate::history::FailureTrend;
 
@@ -20,10 +22,10 @@ pub struct Sentences {
     pub against: Vec<String>,
 }
 
-/// `a`, `a and b`, `a, b, and c`.
+/// Joins items as in English: `a`, `a and b`, `a, b, and c`.
 #[must_use]
 pub fn list(items: &[String]) -> String {
-    multibeam_text::list(items)
+    multibeam_text::join_with_and(items)
 }
 
 pub(super) fn describe_condition(condition: &Condition) -> String {
@@ -59,7 +61,7 @@ pub(super) fn describe_result(comparison: &Comparison) -> String {
 
 /// Puts the explanation of a group's failures into words.
 #[must_use]
-pub fn explanation(group: &Group) -> Sentences {
+pub fn describe_explanation(group: &FailureGroup) -> Sentences {
     let (failing, passing) = (group.failing.len(), group.passing.len());
     match &group.explanation {
         Explanation::Everywhere if failing == 1 => Sentences {
@@ -80,13 +82,14 @@ pub fn explanation(group: &Group) -> Sentences {
             ),
             against: Vec::new(),
         },
-        Explanation::Separated { condition: best, also, coincidence } => {
-            let best = describe_condition(best);
+        Explanation::Separated { condition: best_condition, also: alternatives, coincidence } => {
+            let best_condition = describe_condition(best_condition);
             let mut caveats = Vec::new();
-            if !also.is_empty() {
-                let also: Vec<String> = also.iter().map(describe_condition).collect();
-                let explain = if also.len() == 1 { "explains" } else { "explain" };
-                caveats.push(format!("{} {explain} it equally well", list(&also)));
+            if !alternatives.is_empty() {
+                let alternatives: Vec<String> =
+                    alternatives.iter().map(describe_condition).collect();
+                let explain = if alternatives.len() == 1 { "explains" } else { "explain" };
+                caveats.push(format!("{} {explain} it equally well", list(&alternatives)));
             }
             if let Some(share) = coincidence.filter(|share| *share > WEAK_THRESHOLD) {
                 caveats.push(format!(
@@ -96,36 +99,36 @@ pub fn explanation(group: &Group) -> Sentences {
                 ));
             }
             let support = format!(
-                "fails in {} with {best}, {}",
+                "fails in {} with {best_condition}, {}",
                 all_or_only(failing, "target"),
                 match passing {
                     1 => "but not in the other one".to_owned(),
                     n => format!("and in none of the {n} others"),
                 }
             );
-            Sentences { headline: best, support, against: caveats }
+            Sentences { headline: best_condition, support, against: caveats }
         }
         Explanation::Partly {
-            condition: best,
+            condition: best_condition,
             failing_with,
             passing_with,
             failing_without,
             passing_without,
             exhaustive,
         } => {
-            let best = describe_condition(best);
-            let with = failing_with.len() + passing_with.len();
-            let without = failing_without.len() + passing_without.len();
+            let best_condition = describe_condition(best_condition);
+            let matching_count = failing_with.len() + passing_with.len();
+            let other_count = failing_without.len() + passing_without.len();
             let support = format!(
-                "closest is {best}: fails in {} of {} with it, and in {} of the {} without it",
+                "closest is {best_condition}: fails in {} of {} with it, and in {} of the {} without it",
                 failing_with.len(),
-                count(with, "target"),
+                count(matching_count, "target"),
                 if failing_without.is_empty() {
                     "none".to_owned()
                 } else {
                     failing_without.len().to_string()
                 },
-                without
+                other_count
             );
             let mut caveats = Vec::new();
             if !passing_with.is_empty() {
@@ -149,7 +152,7 @@ fn all_or_only(number: usize, noun: &str) -> String {
 
 /// Describes how a spec's failures compare with earlier runs, with one phrase per trend. Empty without earlier runs.
 #[must_use]
-pub fn history(spec: &FailingSpec) -> Vec<String> {
+pub fn describe_history(spec: &FailingSpec) -> Vec<String> {
     describe_trends(&spec.history)
 }
 
@@ -183,26 +186,31 @@ fn describe_trend(trend: &FailureTrend) -> String {
             format!("flaky: failed {failed} of {results} times")
         }
         FailureTrend::Flaky { failed: 0, retried, .. } => {
-            format!("flaky: needed retries {}", times(*retried))
+            format!("flaky: needed retries {}", format_times(*retried))
         }
         FailureTrend::Flaky { failed, results, retried } => {
-            format!("flaky: failed {failed} of {results} times, needed retries {}", times(*retried))
+            format!(
+                "flaky: failed {failed} of {results} times, needed retries {}",
+                format_times(*retried)
+            )
         }
         FailureTrend::New { passed: 0 } => {
             "new: it has never passed, but is not consistent yet".to_owned()
         }
         FailureTrend::New { passed } => format!("new: passed in {}", count(*passed, "earlier run")),
         FailureTrend::Since { run, failed } => {
-            format!("consistent since {run}: failed {}", times(*failed))
+            format!("consistent since {run}: failed {}", format_times(*failed))
         }
-        FailureTrend::Steady { failed } => format!("consistent: failed {}", times(*failed)),
+        FailureTrend::Steady { failed } => format!("consistent: failed {}", format_times(*failed)),
         FailureTrend::Unknown => "no earlier result".to_owned(),
-        FailureTrend::Mended { failed } => format!("fixed: failed {} before", times(*failed)),
+        FailureTrend::Mended { failed } => {
+            format!("fixed: failed {} before", format_times(*failed))
+        }
     }
 }
 
-/// `once`, `3 times`.
+/// Formats a number of occurrences: `once`, `3 times`.
 #[must_use]
-pub fn times(number: usize) -> String {
+pub fn format_times(number: usize) -> String {
     if number == 1 { "once".to_owned() } else { format!("{number} times") }
 }

@@ -6,13 +6,13 @@ use jiff::ToSpan as _;
 use jiff::civil::{Date, date};
 use serde::{Serialize, Serializer};
 
-use crate::Minor;
+use crate::MinorRelease;
 
 /// The day on which this file and the lists were last brought up to date.
 pub(super) const LAST_UPDATED: Date = date(2026, 12, 26);
 
-/// The newest Kubernetes release as of [`LAST_UPDATED`]. Its list need not be built in.
-pub(super) const NEWEST_RELEASE: Minor = Minor::new(1, 38);
+/// The newest Kubernetes release as of [`LAST_UPDATED`]. It can be newer than the newest built-in list.
+pub(super) const NEWEST_RELEASE: MinorRelease = MinorRelease::new(1, 38);
 
 /// The scheduled release date of [`NEWEST_RELEASE`].
 const NEWEST_RELEASE_DATE: Date = date(2026, 12, 16);
@@ -31,38 +31,44 @@ pub struct OutdatedLists {
     #[serde(serialize_with = "serialize_date")]
     pub made: Date,
     /// The newest known release.
-    pub newest: Minor,
-    /// A release without a list.
-    pub lacking: Minor,
-    /// Whether the release `lacking` is confirmed to be out. Otherwise it is only predicted from the date.
+    pub newest: MinorRelease,
+    /// A newer release, for which no list of tests is known.
+    pub lacking: MinorRelease,
+    /// Whether that newer release is confirmed to be out. If false, it is only predicted from today's date.
     pub known: bool,
 }
 
-/// Returns a warning if the built-in lists are outdated. They are compared with `latest` or, if that is `None`, with
-/// the next release once it is due.
+/// Returns a warning if the built-in lists are outdated. `latest` is the latest Kubernetes release, if the caller knows
+/// it. Otherwise the next release is assumed to be out once it is due.
 #[must_use]
-pub fn outdated(today: Date, latest: Option<Minor>) -> Option<OutdatedLists> {
+pub fn outdated(today: Date, latest: Option<MinorRelease>) -> Option<OutdatedLists> {
     check_outdated(NEWEST_RELEASE, today, latest)
 }
 
-/// Returns a warning if a release after `newest` is out according to `latest` or, without `latest`, is due by `today`.
+/// Returns a warning if a release after `newest_known` is out. Without `latest_published`, the next release is assumed
+/// to be out once it is due.
 pub(super) fn check_outdated(
-    newest: Minor,
+    newest_known: MinorRelease,
     today: Date,
-    latest: Option<Minor>,
+    latest_published: Option<MinorRelease>,
 ) -> Option<OutdatedLists> {
     let cycles_until_next =
-        i32::from(newest.minor.saturating_sub(NEWEST_RELEASE.minor).min(1000)) + 1;
+        i32::from(newest_known.minor.saturating_sub(NEWEST_RELEASE.minor).min(1000)) + 1;
     let next_release_due = NEWEST_RELEASE_DATE
         .saturating_add((cycles_until_next * RELEASE_CYCLE_MONTHS).months())
         .saturating_sub(MAX_DAYS_EARLY.days());
-    let lacking = match latest {
-        Some(latest) => latest,
-        None if today >= next_release_due => newest.next(),
-        None => newest,
+    let missing_release = match latest_published {
+        Some(latest_published) => latest_published,
+        None if today >= next_release_due => newest_known.next(),
+        None => newest_known,
     };
-    let known = latest.is_some();
-    (lacking > newest).then_some(OutdatedLists { made: LAST_UPDATED, newest, lacking, known })
+    let is_confirmed = latest_published.is_some();
+    (missing_release > newest_known).then_some(OutdatedLists {
+        made: LAST_UPDATED,
+        newest: newest_known,
+        lacking: missing_release,
+        known: is_confirmed,
+    })
 }
 
 fn serialize_date<S: Serializer>(day: &Date, serializer: S) -> Result<S::Ok, S::Error> {
@@ -71,12 +77,13 @@ fn serialize_date<S: Serializer>(day: &Date, serializer: S) -> Result<S::Ok, S::
 
 impl fmt::Display for OutdatedLists {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { made, newest, lacking, known } = self;
-        let release_status = if *known { "is out" } else { "may be out by now" };
+        let Self { made: generated_on, newest, lacking: missing_release, known: is_confirmed } =
+            self;
+        let release_status = if *is_confirmed { "is out" } else { "may be out by now" };
         write!(
             f,
-            "the newest known release is {newest}, and the built-in lists were made on {made}; {lacking} {release_status} \
-             (hint: `multibeam conformance list {lacking}` gets its list from its suite, and keeps it)"
+            "the newest known release is {newest}, and the built-in lists were made on {generated_on}; {missing_release} {release_status} \
+             (hint: `multibeam conformance list {missing_release}` gets its list from its suite, and keeps it)"
         )
     }
 }

@@ -1,13 +1,14 @@
-//! The built-in lists of conformance tests. Each row is a test and the releases that list it. Tests rarely change, so
-//! 23 lists take as much space as three.
+//! The built-in lists of conformance tests, one for each minor release of Kubernetes. Most tests are in many lists, so
+//! all lists share one table, in which each row has a test and the releases that list it.
 
 use std::sync::LazyLock;
 
 use super::Test;
-use crate::{Minor, Release};
+use crate::{MinorRelease, Release};
 
-/// Tab-separated columns: the releases (`1.15-1.20,1.22,1.24<13`, where the last one means up to v1.24.12),
-/// the release that promoted the test, and its text.
+/// Has three tab-separated columns: the releases that list a test, the release that promoted the test to conformance,
+/// and the test's full name. The first column looks like `1.15-1.20,1.22,1.24<13`, where `1.24<13` means v1.24.0 to
+/// v1.24.12.
 const TABLE: &str = include_str!("../../data/required-tests.tsv");
 
 struct Row {
@@ -25,8 +26,8 @@ fn rows() -> impl Iterator<Item = Row> {
 
 /// Consecutive releases whose lists have a test.
 struct ReleaseRange {
-    from: Minor,
-    to: Minor,
+    from: MinorRelease,
+    to: MinorRelease,
     /// The first patch release that no longer lists the test.
     dropped_in_patch: Option<u16>,
 }
@@ -53,16 +54,16 @@ pub(super) fn tests_of_release(release: Release) -> impl Iterator<Item = (Test, 
     })
 }
 
-pub(super) fn minor_releases() -> Vec<Minor> {
+pub(super) fn minor_releases() -> Vec<MinorRelease> {
     let all_ranges = || rows().flat_map(|row| parse_ranges(row.listed_in));
     let first = all_ranges().map(|range| range.from).min();
     let last = all_ranges().map(|range| range.to).max();
     let (Some(first), Some(last)) = (first, last) else { return Vec::new() };
-    (first.minor..=last.minor).map(|minor| Minor::new(first.major, minor)).collect()
+    (first.minor..=last.minor).map(|minor| MinorRelease::new(first.major, minor)).collect()
 }
 
-pub(super) fn newest_release() -> Minor {
-    static NEWEST: LazyLock<Minor> =
+pub(super) fn newest_release() -> MinorRelease {
+    static NEWEST: LazyLock<MinorRelease> =
         LazyLock::new(|| minor_releases().pop().expect("the table has rows"));
     *NEWEST
 }
@@ -74,7 +75,11 @@ fn parse_ranges(releases: &'static str) -> impl Iterator<Item = ReleaseRange> {
             None => (range, None),
         };
         let (from, to) = range.split_once('-').unwrap_or((range, range));
-        Some(ReleaseRange { from: Minor::parse(from)?, to: Minor::parse(to)?, dropped_in_patch })
+        Some(ReleaseRange {
+            from: MinorRelease::parse(from)?,
+            to: MinorRelease::parse(to)?,
+            dropped_in_patch,
+        })
     })
 }
 

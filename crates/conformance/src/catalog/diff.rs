@@ -1,8 +1,9 @@
-//! The differences between two lists of conformance tests.
+//! The differences between two lists of conformance tests. A test is identified by its *text*, the full name of its
+//! spec.
 
 use std::collections::BTreeSet;
 
-use multibeam_model::same_tests::same_tests;
+use multibeam_model::same_tests::newest_test_names;
 use serde::Serialize;
 
 use super::{Catalog, Test};
@@ -17,7 +18,7 @@ pub struct Diff {
     pub removed: Vec<Change>,
     /// Tests of both lists whose text changed.
     pub renamed: Vec<RenamedTest>,
-    /// Tests that both lists have under the same text.
+    /// The number of tests that both lists have under the same text.
     pub unchanged: usize,
 }
 
@@ -37,7 +38,7 @@ pub struct Change {
 pub struct RenamedTest {
     /// The `sig-...` that it belongs to in the new list, or an empty string.
     pub sig: String,
-    /// Its release in the new list.
+    /// The release that promoted the test to conformance, according to the new list.
     pub release: String,
     /// Text in the old list.
     pub from: String,
@@ -47,12 +48,12 @@ pub struct RenamedTest {
     pub white_space_only: bool,
 }
 
-/// Compares two lists. A test counts as renamed if [`same_tests`] recognises it under both texts: it is
-/// still the same test if tags are added, removed, or moved.
+/// Compares two lists. A test counts as renamed if [`newest_test_names`] matches its old text to a different new text,
+/// for example after tags were added, removed, or moved.
 #[must_use]
 pub fn diff(old: &Catalog, new: &Catalog) -> Diff {
     let texts = |catalog| Catalog::tests(catalog).map(|test| test.text.as_str());
-    let new_text_by_old = same_tests([texts(old).collect::<Vec<_>>(), texts(new).collect()]);
+    let new_text_by_old = newest_test_names([texts(old).collect::<Vec<_>>(), texts(new).collect()]);
     let (mut removed, mut renamed, mut unchanged) = (Vec::new(), Vec::new(), 0);
     for test in old.tests() {
         let new_test =
@@ -101,10 +102,10 @@ impl RenamedTest {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Minor;
+    use crate::MinorRelease;
 
     fn diff_minors(old: u16, new: u16) -> Diff {
-        let list = |minor| Catalog::built_in(Minor::new(1, minor)).unwrap();
+        let list = |minor| Catalog::built_in(MinorRelease::new(1, minor)).unwrap();
         diff(&list(old), &list(new))
     }
 
@@ -129,7 +130,7 @@ mod tests {
         let list = |texts: &[&str]| {
             let test = |text: &&str| Test { text: (*text).to_owned(), release: "v1.9".into() };
             Catalog::new(
-                super::super::Origin::BuiltIn(Minor::new(1, 9).into()),
+                super::super::CatalogOrigin::BuiltIn(MinorRelease::new(1, 9).into()),
                 texts.iter().map(test),
             )
         };

@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use jiff::civil::Date;
 use multibeam_files::read_at_most;
 
-use super::{Catalog, Origin, OutdatedLists, age, built_in};
+use super::{Catalog, CatalogOrigin, OutdatedLists, age, built_in};
 use crate::limits::MAX_SMALL_FILE_BYTES;
-use crate::{Minor, Release, text};
+use crate::{MinorRelease, Release, text};
 
 /// The known lists of required tests. The default has only the built-in ones.
 #[derive(Debug, Clone, Default)]
-pub struct Lists {
+pub struct KnownCatalogs {
     /// Holds the output of `--list-conformance-tests` for each cached release, in files such as `v1.39.2.yaml`.
     cache_dir: PathBuf,
     cached: BTreeSet<Release>,
@@ -22,7 +22,7 @@ pub struct Lists {
     official: BTreeSet<Release>,
 }
 
-/// The subdirectory for lists from upstream suites, as opposed to possible vendor builds.
+/// The subdirectory for lists printed by upstream suite binaries. Other cached lists may come from a vendor's build.
 const OFFICIAL_DIR: &str = "official";
 
 /// The list that decides whether results can be certified.
@@ -36,7 +36,7 @@ pub struct RequiredTests {
     pub is_from_suite: bool,
 }
 
-impl Lists {
+impl KnownCatalogs {
     /// The built-in lists plus the lists in a cache directory, which need not exist.
     #[must_use]
     pub fn in_cache(cache: &Path) -> Self {
@@ -52,17 +52,17 @@ impl Lists {
         Self { cached: &releases(&directory) | &official, official, cache_dir: directory }
     }
 
-    /// Chooses the authoritative list: `user_list` unless a suite binary printed it, else the release's list, else a
-    /// suite binary's list.
+    /// Chooses the list that results are verified against. In order of preference: `user_list`, unless a suite binary
+    /// printed it; the cached or built-in list of `minor`; a `user_list` that a suite binary printed; `suite_list`.
     ///
     /// The CNCF's conformance bot has one list for each minor release, from the head of the release branch. So the
     /// patch number is ignored, and the newest official list wins. Among unofficial lists the longest wins, because a
     /// fork may omit tests.
     #[doc(hidden)]
     #[must_use]
-    pub fn choose(
+    pub fn choose_authoritative(
         &self,
-        minor: Option<Minor>,
+        minor: Option<MinorRelease>,
         user_list: Option<&Catalog>,
         suite_list: Option<&Catalog>,
     ) -> Option<RequiredTests> {
@@ -87,7 +87,8 @@ impl Lists {
     }
 
     /// The cache path for the list that a suite of this version prints, and the list already cached there, if any.
-    /// `None` if the version is not exactly a release, or if the new list must not replace an official one.
+    /// `None` if `version` is not a plain `vX.Y.Z` newer than the built-in lists, or if the cache has an official list
+    /// that must not be replaced.
     #[doc(hidden)]
     #[must_use]
     pub fn cache_entry(
@@ -123,7 +124,7 @@ impl Lists {
     /// The version of the suite binary to run to obtain the list of `release`. `None` if the list is already known, or
     /// if the release is older than the built-in lists: those suites cannot print a list.
     #[must_use]
-    pub fn suite_to_ask(&self, release: Release) -> Option<String> {
+    pub fn suite_version_to_query(&self, release: Release) -> Option<String> {
         let is_known = match release.patch {
             Some(_) => self.read(release).is_some(),
             None => self.get(release).is_some(),
@@ -134,24 +135,24 @@ impl Lists {
 
     /// The newest release that is known to be out.
     #[must_use]
-    pub fn newest(&self) -> Minor {
+    pub fn newest_release(&self) -> MinorRelease {
         self.newest_with_list().max(age::NEWEST_RELEASE)
     }
 
     /// The newest release with a list.
     #[must_use]
-    pub fn newest_with_list(&self) -> Minor {
+    pub fn newest_with_list(&self) -> MinorRelease {
         self.cached.last().map_or_else(built_in::newest_release, |cached| cached.minor)
     }
 
-    /// Returns a warning if these lists are outdated. They are compared with `latest` or, if that is `None`, with the
-    /// next release once it is due.
+    /// Returns a warning if these lists are outdated. `latest` is the latest Kubernetes release, if the caller knows
+    /// it. Otherwise the next release is assumed to be out once it is due.
     #[must_use]
-    pub fn outdated(&self, today: Date, latest: Option<Minor>) -> Option<OutdatedLists> {
-        age::check_outdated(self.newest(), today, latest)
+    pub fn outdated(&self, today: Date, latest: Option<MinorRelease>) -> Option<OutdatedLists> {
+        age::check_outdated(self.newest_release(), today, latest)
     }
 
-    /// A message that names [`Self::newest`], and the file or date that this information comes from.
+    /// A message that names [`Self::newest_release`], and the file or date that this information comes from.
     #[must_use]
     pub fn source_of_newest(&self) -> String {
         match self.cached.last().filter(|cached| cached.minor > age::NEWEST_RELEASE) {
@@ -162,7 +163,7 @@ impl Lists {
             ),
             None => format!(
                 "the newest known release is {}, as of {}",
-                self.newest(),
+                self.newest_release(),
                 age::LAST_UPDATED
             ),
         }
@@ -181,11 +182,11 @@ impl Lists {
     fn read(&self, release: Release) -> Option<Catalog> {
         let file = File::open(self.path(*self.cached.get(&release)?)).ok()?;
         let bytes = read_at_most(file, MAX_SMALL_FILE_BYTES).ok()??;
-        Catalog::parse(Origin::Binary(release.to_string()), &text::lossy(&bytes)).ok()
+        Catalog::parse(CatalogOrigin::Binary(release.to_string()), &text::decode_lossy(&bytes)).ok()
     }
 }
 
-/// The release that a version names exactly, unless its list is built in.
+/// Parses `version` if its list may be cached: it must be a plain `vX.Y.Z`, and newer than the built-in lists.
 fn cacheable_release(version: &str) -> Option<Release> {
     let release = Release::parse(version)?;
     let is_exact = release.patch.is_some() && release.to_string() == version;
@@ -199,7 +200,7 @@ mod tests {
     use super::*;
 
     fn write_cached_list(cache: &Path, version: &str, content: &str) {
-        let path = Lists::in_cache(cache).place_for(version).unwrap();
+        let path = KnownCatalogs::in_cache(cache).place_for(version).unwrap();
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, content).unwrap();
     }
@@ -213,15 +214,16 @@ mod tests {
         }
         write_cached_list(cache.path(), "v1.80.10", "- codename: a [Conformance]");
         for version in ["v1.81.2", "v1.81.10"] {
-            let (path, _) = Lists::in_cache(cache.path()).cache_entry(version, true).unwrap();
+            let (path, _) =
+                KnownCatalogs::in_cache(cache.path()).cache_entry(version, true).unwrap();
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, "- codename: a [Conformance]").unwrap();
         }
-        let lists = Lists::in_cache(cache.path());
+        let lists = KnownCatalogs::in_cache(cache.path());
         let list = |origin| Catalog::parse(origin, "- codename: b [Conformance]").unwrap();
-        let file = list(Origin::File("given.yaml".to_owned()));
-        let binary = list(Origin::Binary("given.test".to_owned()));
-        let beside = list(Origin::File("beside.yaml".to_owned()));
+        let file = list(CatalogOrigin::File("given.yaml".to_owned()));
+        let binary = list(CatalogOrigin::Binary("given.test".to_owned()));
+        let beside = list(CatalogOrigin::File("beside.yaml".to_owned()));
         for (minor, given, expected) in [
             (36, None, ("the built-in list of v1.36", false)),
             (36, Some(&binary), ("the built-in list of v1.36", false)),
@@ -231,10 +233,12 @@ mod tests {
             (79, Some(&binary), ("the list of the suite given.test", true)),
             (79, None, ("beside.yaml", true)),
         ] {
-            let chosen = lists.choose(Some(Minor::new(1, minor)), given, Some(&beside)).unwrap();
+            let chosen = lists
+                .choose_authoritative(Some(MinorRelease::new(1, minor)), given, Some(&beside))
+                .unwrap();
             assert_eq!((&*chosen.catalog.origin.to_string(), chosen.is_from_suite), expected);
         }
-        assert!(lists.choose(Some(Minor::new(1, 79)), None, None).is_none());
+        assert!(lists.choose_authoritative(Some(MinorRelease::new(1, 79)), None, None).is_none());
         assert!(lists.cache_entry("v1.81.10", false).is_none());
     }
 
@@ -245,7 +249,7 @@ mod tests {
         for version in ["v1.80.2", "v1.80.5", "v1.38.1"] {
             write_cached_list(cache.path(), version, "- codename: a [Conformance]");
         }
-        let lists = Lists::in_cache(cache.path());
+        let lists = KnownCatalogs::in_cache(cache.path());
         for (release, origin, suite) in [
             ("v1.80", Some("the list of the suite v1.80.2"), None),
             ("v1.80.1", None, Some("v1.80.1")),
@@ -260,11 +264,14 @@ mod tests {
             let release = Release::parse(release).unwrap();
             let actual_origin = lists.get(release).map(|list| list.origin.to_string());
             assert_eq!(actual_origin.as_deref(), origin, "{release}");
-            assert_eq!(lists.suite_to_ask(release).as_deref(), suite, "{release}");
+            assert_eq!(lists.suite_version_to_query(release).as_deref(), suite, "{release}");
         }
-        assert_eq!(lists.newest(), Minor::new(1, 80));
+        assert_eq!(lists.newest_release(), MinorRelease::new(1, 80));
         assert_eq!(lists.outdated(date(2030, 1, 1), None), None);
-        assert_eq!(lists.outdated(date(2050, 1, 1), None).unwrap().lacking, Minor::new(1, 81));
+        assert_eq!(
+            lists.outdated(date(2050, 1, 1), None).unwrap().lacking,
+            MinorRelease::new(1, 81)
+        );
         for version in ["v1.80.2", "v1.37.0", "v1.81.0-rc.1", "v1.81.0+k3s1", "v1.81", "../x"] {
             assert_eq!(lists.place_for(version), None, "{version}");
         }

@@ -49,7 +49,9 @@ pub fn stats(catalog: &Catalog, expected_duration: impl Fn(&str) -> Duration) ->
     }
     let mut sigs: Vec<_> =
         sigs.into_iter().map(|(sig, sum)| (sig.to_owned(), sum.counts())).collect();
-    sigs.sort_by(|(a, x), (b, y)| y.tests.cmp(&x.tests).then_with(|| a.cmp(b)));
+    sigs.sort_by(|(left_sig, left_counts), (right_sig, right_counts)| {
+        right_counts.tests.cmp(&left_counts.tests).then_with(|| left_sig.cmp(right_sig))
+    });
     Stats { all: total.counts(), sigs }
 }
 
@@ -92,11 +94,11 @@ impl CountsAccumulator {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Minor;
+    use crate::MinorRelease;
 
     #[test]
     fn the_counts_of_a_published_list_are_right() {
-        let catalog = Catalog::built_in(Minor::new(1, 30)).unwrap();
+        let catalog = Catalog::built_in(MinorRelease::new(1, 30)).unwrap();
         let stats = stats(&catalog, |_| Duration::from_millis(500));
         let all = stats.all;
         assert_eq!((all.tests, all.serial, all.slow, all.disruptive), (402, 25, 9, 2));

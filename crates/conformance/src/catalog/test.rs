@@ -3,7 +3,7 @@
 use multibeam_model::spec_text::{sig, tags};
 use serde::Serialize;
 
-use crate::Minor;
+use crate::MinorRelease;
 
 /// The tag of conformance tests.
 pub(crate) const CONFORMANCE_TAG: &str = "[Conformance]";
@@ -23,21 +23,21 @@ pub struct Test {
 
 impl Test {
     /// The releases in `release`, in the order of the file.
-    fn releases(&self) -> impl Iterator<Item = Minor> {
-        self.release.split(',').filter_map(|release| Minor::parse(release.trim()))
+    fn releases(&self) -> impl Iterator<Item = MinorRelease> {
+        self.release.split(',').filter_map(|release| MinorRelease::parse(release.trim()))
     }
 
     /// The release that promoted the test to conformance.
     #[must_use]
-    pub fn promoted(&self) -> Option<Minor> {
+    pub fn promoted_in(&self) -> Option<MinorRelease> {
         self.releases().min()
     }
 
     /// Whether the test had been promoted to conformance by release `minor`. A test without a valid release is also
     /// required, which is the safer default.
     #[must_use]
-    pub fn is_required(&self, minor: Minor) -> bool {
-        self.promoted().is_none_or(|promoted| promoted <= minor)
+    pub fn is_required(&self, minor: MinorRelease) -> bool {
+        self.promoted_in().is_none_or(|promoted| promoted <= minor)
     }
 
     /// The `sig-...` that the test belongs to, or an empty string.
@@ -60,11 +60,11 @@ mod tests {
     #[test]
     fn releases_are_lists_and_may_lack_the_v() {
         let test = |release: &str| Test { text: "[sig-a] x".into(), release: release.into() };
-        assert_eq!(test("v1.17, v1.21, v1.27").promoted(), Some(Minor::new(1, 17)));
-        assert_eq!(test("1.25").promoted(), Some(Minor::new(1, 25)));
-        assert!(test("v1.9, v1.18").is_required(Minor::new(1, 10)));
-        assert!(!test("v1.34").is_required(Minor::new(1, 33)));
-        assert!(test("").is_required(Minor::new(1, 15)));
-        assert!(test("&&&").is_required(Minor::new(1, 15)));
+        assert_eq!(test("v1.17, v1.21, v1.27").promoted_in(), Some(MinorRelease::new(1, 17)));
+        assert_eq!(test("1.25").promoted_in(), Some(MinorRelease::new(1, 25)));
+        assert!(test("v1.9, v1.18").is_required(MinorRelease::new(1, 10)));
+        assert!(!test("v1.34").is_required(MinorRelease::new(1, 33)));
+        assert!(test("").is_required(MinorRelease::new(1, 15)));
+        assert!(test("&&&").is_required(MinorRelease::new(1, 15)));
     }
 }

@@ -24,8 +24,8 @@ enum Word {
     Encoded {
         empty: bool,
     },
-    /// An encoded word in a charset that cannot be read.
-    Unreadable,
+    /// An encoded word whose charset is not in [`CHARSETS`].
+    UnsupportedCharset,
 }
 
 impl<'a> AddressParser<'a> {
@@ -41,9 +41,9 @@ impl<'a> AddressParser<'a> {
     /// Consumes the leading characters that satisfy `predicate`. There must be at least one.
     fn consume_while(&mut self, predicate: impl Fn(char) -> bool) -> Option<&'a str> {
         let end = self.0.find(|c| !predicate(c)).unwrap_or(self.0.len());
-        let (run, rest) = self.0.split_at(end);
+        let (matched, rest) = self.0.split_at(end);
         self.0 = rest;
-        (!run.is_empty()).then_some(run)
+        (!matched.is_empty()).then_some(matched)
     }
 
     /// A mailbox or a group. Returns the number of mailboxes.
@@ -56,10 +56,10 @@ impl<'a> AddressParser<'a> {
         if self.addr_spec().is_some() {
             self.skip_whitespace();
             if self.0.starts_with('(') {
-                // Backslashes are not part of the text.
+                // Go treats this comment as the display name, so it must be able to decode each word.
                 let comment = unescaped(self.comment()?);
                 let mut words = comment.split([' ', '\t']);
-                words.all(|text| classify_word(text) != Word::Unreadable).then_some(())?;
+                words.all(|text| classify_word(text) != Word::UnsupportedCharset).then_some(())?;
             }
             return Some(1);
         }
@@ -117,7 +117,7 @@ impl<'a> AddressParser<'a> {
         text.split('.').all(|atom| !atom.is_empty()).then_some(())
     }
 
-    /// A text in quotes. Its backslashes are kept.
+    /// Consumes a quoted string, and returns its content without unescaping it.
     fn quoted_string(&mut self) -> Option<&'a str> {
         let text = self.0.strip_prefix('"')?;
         let mut escaped = false;
@@ -139,7 +139,7 @@ impl<'a> AddressParser<'a> {
     /// The name before an address: words, with optional comments between them.
     fn phrase(&mut self) -> Option<()> {
         let mut plain_word_count = 0;
-        // Consecutive encoded words are joined to one text.
+        // Go concatenates consecutive encoded words. They count as a name only if the result is not empty.
         let mut has_encoded_text = false;
         loop {
             if plain_word_count > 0 {
@@ -158,7 +158,7 @@ impl<'a> AddressParser<'a> {
                 Some(Word::Encoded { empty }) => has_encoded_text |= !empty,
                 Some(Word::Plain) => plain_word_count += 1,
                 // The name ends here. The caller validates the remaining input.
-                Some(Word::Unreadable) | None => break,
+                Some(Word::UnsupportedCharset) | None => break,
             }
         }
         (plain_word_count > 0 || has_encoded_text).then_some(())
@@ -206,8 +206,8 @@ fn unescaped(text: &str) -> String {
     text.chars().filter(is_kept).collect()
 }
 
-/// Reads a word by RFC 2047, such as `=?charset?encoding?text?=`. With an invalid encoding it is a plain
-/// word.
+/// Decides whether `text` is an RFC 2047 encoded word, `=?charset?encoding?text?=`. A malformed encoded word counts as
+/// a plain word.
 fn classify_word(text: &str) -> Word {
     let parts = text.strip_prefix("=?").and_then(|rest| rest.strip_suffix("?="));
     let Some(parts) = parts else { return Word::Plain };
@@ -224,7 +224,7 @@ fn classify_word(text: &str) -> Word {
     if CHARSETS.iter().any(|supported| supported.eq_ignore_ascii_case(charset)) {
         Word::Encoded { empty: text.is_empty() }
     } else {
-        Word::Unreadable
+        Word::UnsupportedCharset
     }
 }
 

@@ -21,7 +21,7 @@ pub(crate) fn is_float(value: &str) -> bool {
         return true;
     }
     if let Some(digits) = unsigned.strip_prefix("0x").or_else(|| unsigned.strip_prefix("0X")) {
-        // An underscore can follow the prefix as if it were a digit.
+        // Go allows an underscore right after `0x`. A temporary leading zero puts that underscore between two digits.
         let digits = without_underscores(&format!("0{digits}"), |c| c.is_ascii_hexdigit());
         return digits.is_some_and(|digits| is_hexadecimal(&digits[1..]));
     }
@@ -30,7 +30,7 @@ pub(crate) fn is_float(value: &str) -> bool {
     number.is_some_and(|number| number.is_finite() || text.eq_ignore_ascii_case("nan"))
 }
 
-/// The text without its underscores. Each of them must be between two digits.
+/// Removes the underscores from `text`. Returns `None` if an underscore is not between two digits.
 fn without_underscores(text: &str, is_digit: fn(&char) -> bool) -> Option<String> {
     let mut parts = text.split('_').peekable();
     let mut joined = String::new();
@@ -45,7 +45,8 @@ fn without_underscores(text: &str, is_digit: fn(&char) -> bool) -> Option<String
     Some(joined)
 }
 
-/// Whether a text is a hexadecimal number such as `1.8p-3`. It must have an exponent, which is a power of 2.
+/// Whether `text` is a hexadecimal float without its `0x`, such as `1.8p-3`, that does not overflow a `float64`. The
+/// base-2 exponent after `p` is required.
 fn is_hexadecimal(text: &str) -> bool {
     let Some((mantissa, exponent)) = text.split_once(['p', 'P']) else { return false };
     let power = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
@@ -58,13 +59,17 @@ fn is_hexadecimal(text: &str) -> bool {
     {
         return false;
     }
-    let Some(first) = digits.find(|c| c != '0') else { return true };
-    let bits = digits[first..].chars().next().and_then(|c| c.to_digit(16)).map_or(0, u32::ilog2);
+    let Some(first_nonzero_index) = digits.find(|c| c != '0') else { return true };
+    let leading_digit_log2 = digits[first_nonzero_index..]
+        .chars()
+        .next()
+        .and_then(|c| c.to_digit(16))
+        .map_or(0, u32::ilog2);
     let leading_digit_position = i64::try_from(integer_part.len()).unwrap_or(i64::MAX)
-        - i64::try_from(first).unwrap_or(i64::MAX)
+        - i64::try_from(first_nonzero_index).unwrap_or(i64::MAX)
         - 1;
     let power =
         exponent.parse().unwrap_or(if exponent.starts_with('-') { i64::MIN } else { i64::MAX });
-    power.saturating_add(leading_digit_position.saturating_mul(4) + i64::from(bits))
+    power.saturating_add(leading_digit_position.saturating_mul(4) + i64::from(leading_digit_log2))
         < OVERFLOW_EXPONENT
 }

@@ -16,7 +16,7 @@ fn exactly_what_go_accepts_is_accepted() {
             panic!("three columns, not {row}")
         };
         let text: String = serde_json::from_str(text).unwrap();
-        let taken = match kind {
+        let accepted = match kind {
             "mail" => is_email_address(&text),
             "url" => is_request_uri(&text),
             "int" => is_integer(&text),
@@ -25,7 +25,7 @@ fn exactly_what_go_accepts_is_accepted() {
             "yaml" => is_product(&text),
             _ => panic!("{row}"),
         };
-        if taken != (answer == "yes") {
+        if accepted != (answer == "yes") {
             wrong.push(row);
         }
         rows += 1;

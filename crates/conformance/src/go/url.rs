@@ -28,7 +28,7 @@ pub(crate) fn is_request_uri(text: &str) -> bool {
         Some((user, host)) => (user, host),
         None => ("", authority),
     };
-    is_user(user) && is_host(scheme, host) && has_valid_escapes(path, |_| true)
+    is_userinfo(user) && is_host(scheme, host) && has_valid_escapes(path, |_| true)
 }
 
 /// The text before the first colon, if it can be a scheme.
@@ -39,7 +39,7 @@ pub(crate) fn url_scheme(text: &str) -> Option<&str> {
     (starts_with_letter && scheme.bytes().all(is_scheme)).then_some(scheme)
 }
 
-/// Whether each `%` is followed by two hexadecimal digits, for a byte that can be escaped.
+/// Whether each `%` is followed by two hexadecimal digits, and `may_be_escaped` accepts the byte that they encode.
 fn has_valid_escapes(text: &str, may_be_escaped: impl Fn(u8) -> bool) -> bool {
     text.split('%').skip(1).all(|part| decode_hex_byte(part).is_some_and(&may_be_escaped))
 }
@@ -50,7 +50,7 @@ fn decode_hex_byte(text: &str) -> Option<u8> {
     u8::from_str_radix(digits, 16).ok()
 }
 
-fn is_user(text: &str) -> bool {
+fn is_userinfo(text: &str) -> bool {
     let allowed = |c: char| c.is_ascii_alphanumeric() || "-._:~!$&'()*+,;=%@".contains(c);
     text.chars().all(allowed) && text.split(':').all(|part| has_valid_escapes(part, |_| true))
 }
@@ -63,7 +63,7 @@ fn is_host(scheme: &str, host: &str) -> bool {
     if host.contains('[') {
         return false;
     }
-    let colon = if HTTP_SCHEMES.iter().any(|web| web.eq_ignore_ascii_case(scheme)) {
+    let colon = if HTTP_SCHEMES.iter().any(|http_scheme| http_scheme.eq_ignore_ascii_case(scheme)) {
         host.find(':')
     } else {
         // The URLs of some databases have several hosts with ports.
@@ -72,7 +72,7 @@ fn is_host(scheme: &str, host: &str) -> bool {
     colon.is_none_or(|at| is_port(&host[at..])) && is_host_name(host)
 }
 
-/// Whether a text is the name of a host, in which ASCII characters must not be escaped.
+/// Whether `text` is a valid host name. Only non-ASCII bytes and `%` itself (`%25`) may be percent-encoded.
 fn is_host_name(text: &str) -> bool {
     text.bytes().all(|byte| is_host_byte(byte) || byte == b'%')
         && text.split('%').skip(1).all(|part| {

@@ -76,10 +76,10 @@ pub(super) fn visit_entries(
     let compressed_bytes = &Cell::new(0);
     let compressed = ByteCountingReader(io::Cursor::new(head).chain(input), compressed_bytes);
     match compression {
-        // A plain archive is not decompressed, so the ratio is always 1.
+        // For a plain archive, only the guard's size limit matters: the compression ratio is always 1.
         Compression::None => {
-            // A plain archive has no checksum, so only the end marker shows that it was not truncated between two
-            // files.
+            // A plain archive has no checksum. Truncation between two files shows only as a missing end marker, in
+            // which case `walk` returns 0.
             if walk(DecompressionGuard::new(compressed, compressed_bytes), display_path, visitor)?
                 == 0
             {
@@ -104,7 +104,8 @@ pub(super) fn visit_entries(
     Ok(true)
 }
 
-/// Visits all entries, and returns the number of zero bytes after the first block of the end marker.
+/// Visits all entries, and returns the number of trailing zero bytes that the tar parser left unread. A tar file ends
+/// with two blocks of zeros, and the parser reads only the first, so 0 means an incomplete end marker.
 fn walk(
     mut input: impl Read,
     display_path: &str,
@@ -113,7 +114,7 @@ fn walk(
     walk_tar(&mut input, MAX_ENTRY_HEADER_BYTES, |entry| {
         visit_entry(entry, visitor, display_path).map_err(io::Error::other)
     })
-    // The checksum of a compressed archive is only compared at the end of the stream.
+    // Read to the end of the stream, because only there does the decoder verify the checksum.
     .and_then(|()| skip_padding(input))
     .map_err(|error| error.downcast().unwrap_or_else(|error| archive_error(error, display_path)))
 }

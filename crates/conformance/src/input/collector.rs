@@ -8,8 +8,8 @@ use std::path::{Component, Path};
 use multibeam_files::{read_at_most, read_head};
 
 use super::InputError;
-use crate::Minor;
-use crate::catalog::{Catalog, CatalogError, Origin};
+use crate::MinorRelease;
+use crate::catalog::{Catalog, CatalogError, CatalogOrigin};
 use crate::evidence::{Evidence, EvidenceKind, FileKind, ListedFile, Readme};
 use crate::junit::{Junit, JunitError};
 use crate::limits::{MAX_ENTRIES, MAX_SMALL_FILE_BYTES, MAX_TOTAL_PATH_BYTES};
@@ -50,8 +50,8 @@ pub(super) struct EvidenceCollector {
 // === impl FileRole ===
 
 impl FileRole {
-    /// The role of a file with this name. Like the CNCF's bot, this ignores case. Other tools name their JUnit files
-    /// differently, so any `junit*.xml` is accepted.
+    /// The role of a file with this name. Like the CNCF's bot, this ignores case. Any `junit*.xml` is accepted, because
+    /// not all test runners call the file `junit_01.xml`.
     fn from_name(name: &str) -> Option<Self> {
         let lower = name.to_ascii_lowercase();
         match lower.as_str() {
@@ -112,13 +112,14 @@ impl EvidenceCollector {
         let Some(role) = role else { return Ok(()) };
         let display_path = evidence.path(name);
         match file_with_role(evidence, role) {
-            // Only an archive can have duplicates. Unpacking it could give a different file than the one read here.
+            // The same path occurs again, which is possible only in an archive. Reject it: unpacking would keep the
+            // last copy, which can differ from the copy that was verified.
             Some(existing) if existing == name => {
                 return Err(InputError::Again { path: display_path });
             }
             Some(_) if role == FileRole::Junit && mode == JunitMode::AllResults => {}
-            // A sharded run writes several JUnit files, and names may differ only by case. Prefer the exact name that
-            // submissions use, or else the first file.
+            // Several files can have the same role: the JUnit files of a sharded run, or names that differ only by
+            // case. Keep the first file, unless this one has the exact name that submissions use.
             Some(_) if name != role.standard_name() => return Ok(()),
             _ => {}
         }
@@ -151,7 +152,7 @@ impl EvidenceCollector {
         InputError::Limit { path: self.root.clone(), what: description }
     }
 
-    /// Adds a file that the user named.
+    /// Adds a file that the user named. Fails if its role is unknown, or if another file already has that role.
     pub(super) fn add_single_file(
         &mut self,
         name: &str,
@@ -180,7 +181,8 @@ impl EvidenceCollector {
         self.directories.entry(directory.to_owned()).or_insert_with(|| Evidence::new(display_path))
     }
 
-    /// The evidence from individually named files, whatever their directory is called.
+    /// Returns the evidence from individually named files. They count as a submission only if PRODUCT.yaml or README.md
+    /// is among them. Fails if there is nothing to verify.
     pub(super) fn finish_single_files(mut self, parent: &Path) -> Result<Evidence, InputError> {
         let first = self.directories.pop_first().map(|(_, evidence)| evidence);
         let Some(mut evidence) =
@@ -196,7 +198,8 @@ impl EvidenceCollector {
         Ok(evidence)
     }
 
-    /// Returns the evidence of all directories with something to verify.
+    /// Returns the evidence of all directories with something to verify, and fails if there are none. For a submission,
+    /// `folder` is set to the release and product that its path names.
     pub(super) fn finish(mut self, canonical_root: &Path) -> Result<Vec<Evidence>, InputError> {
         let verifiable_dirs: BTreeSet<String> = self
             .directories
@@ -225,9 +228,9 @@ impl EvidenceCollector {
     fn nested_files(&self, directory: &str, verifiable_dirs: &BTreeSet<String>) -> Vec<ListedFile> {
         let prefix = if directory.is_empty() { String::new() } else { format!("{directory}/") };
         let mut nested = Vec::new();
-        for (other, evidence) in self.directories.range(prefix.clone()..) {
-            let Some(subdirectory) = other.strip_prefix(&prefix) else { break };
-            if subdirectory.is_empty() || verifiable_dirs.contains(other) {
+        for (other_directory, evidence) in self.directories.range(prefix.clone()..) {
+            let Some(subdirectory) = other_directory.strip_prefix(&prefix) else { break };
+            if subdirectory.is_empty() || verifiable_dirs.contains(other_directory) {
                 continue;
             }
             nested.extend(evidence.files.iter().map(|file| ListedFile {
@@ -244,25 +247,25 @@ fn is_verifiable(evidence: &Evidence) -> bool {
 }
 
 /// The release and the product, from the last two components of a directory path (`vX.Y/PRODUCT`).
-fn release_and_product(absolute: &Path, relative: &str) -> Option<(Minor, String)> {
+fn release_and_product(absolute: &Path, relative: &str) -> Option<(MinorRelease, String)> {
     let path = absolute.join(relative);
     let mut names = path.components().rev().filter_map(|component| match component {
         Component::Normal(name) => Some(name.to_string_lossy()),
         _ => None,
     });
     let product = names.next()?.into_owned();
-    Some((Minor::of_directory(&names.next()?)?, product))
+    Some((MinorRelease::of_directory(&names.next()?)?, product))
 }
 
 /// The release and the product of a submission in a subdirectory, from the closest directory named like a release.
-fn release_and_product_from_ancestor(path: &Path) -> Option<(Minor, String)> {
+fn release_and_product_from_ancestor(path: &Path) -> Option<(MinorRelease, String)> {
     let names: Vec<String> = path.iter().map(|name| name.to_string_lossy().into_owned()).collect();
     let ancestor_count = names.len().checked_sub(1)?;
     let (at, minor) = names[..ancestor_count]
         .iter()
         .enumerate()
         .rev()
-        .find_map(|(at, name)| Some((at, Minor::of_directory(name)?)))?;
+        .find_map(|(at, name)| Some((at, MinorRelease::of_directory(name)?)))?;
     Some((minor, names[at + 1..].join("/")))
 }
 
@@ -307,12 +310,14 @@ fn parse_into(
                 Some(bytes) => Product::parse(&bytes),
                 None => Err(ProductError::Size),
             };
-            let is_other_format = parsed.as_ref().is_ok_and(Product::is_product_file);
-            evidence.product = Some((name, parsed)).filter(|_| !is_other_format);
+            let is_not_cncf_format = parsed.as_ref().is_ok_and(Product::is_multibeam_format);
+            evidence.product = Some((name, parsed)).filter(|_| !is_not_cncf_format);
         }
         FileRole::RequiredTests => {
             let parsed = match read_at_most(input, MAX_SMALL_FILE_BYTES).map_err(io_error)? {
-                Some(bytes) => Catalog::parse(Origin::File(path), &text::lossy(&bytes)),
+                Some(bytes) => {
+                    Catalog::parse(CatalogOrigin::File(path), &text::decode_lossy(&bytes))
+                }
                 None => Err(CatalogError::Size),
             };
             evidence.required = Some((name, parsed));
@@ -320,7 +325,7 @@ fn parse_into(
         FileRole::Readme => {
             // The start of a long README is enough.
             let bytes = read_head(input, MAX_SMALL_FILE_BYTES).map_err(io_error)?;
-            let text = text::lossy(&bytes).into_owned();
+            let text = text::decode_lossy(&bytes).into_owned();
             evidence.readme = Some((name, Readme { text }));
         }
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 use super::InputError;
 use super::collector::{EvidenceCollector, JunitMode};
 use crate::evidence::{Evidence, FileKind};
-use crate::limits::TREE_DEPTH;
+use crate::limits::MAX_TREE_DEPTH;
 
 /// Directories of version control systems, which are skipped.
 const SKIPPED_DIRS: [&str; 1] = [".git"];
@@ -28,11 +28,11 @@ fn walk(
     depth: usize,
     collector: &mut EvidenceCollector,
 ) -> Result<(), InputError> {
-    if depth > TREE_DEPTH {
+    if depth > MAX_TREE_DEPTH {
         let path = directory.display().to_string();
         return Err(InputError::Limit {
             path,
-            what: format!("more than {TREE_DEPTH} levels of directories"),
+            what: format!("more than {MAX_TREE_DEPTH} levels of directories"),
         });
     }
     let entries = fs::read_dir(directory).map_err(|source| io_error(directory, source))?;

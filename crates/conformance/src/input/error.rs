@@ -2,7 +2,7 @@
 
 use std::io;
 
-/// Why the evidence could not be read.
+/// Why the files of a conformance submission or run could not be read.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum InputError {
@@ -58,12 +58,12 @@ pub enum InputError {
         #[source]
         source: io::Error,
     },
-    /// An archive has an entry that results cannot have.
+    /// An archive has an unsafe entry, such as a link or a device.
     #[error("{path}: refused because of its entry {entry:?}: {fault}")]
     Entry {
         /// The archive.
         path: String,
-        /// The entry, shortened.
+        /// The name of the entry, truncated if it is long.
         entry: String,
         /// Why the entry is rejected.
         fault: EntryFault,

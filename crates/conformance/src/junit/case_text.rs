@@ -8,7 +8,7 @@ use crate::limits::{MAX_FAILURE_TEXT_BYTES, MAX_OUTPUT_TEXT_BYTES, MAX_TOTAL_TEX
 pub struct FailedCaseText {
     /// The text of its failure or error.
     pub failure: Excerpt,
-    /// The text of the `<system-err>` after the failure. Ginkgo writes the spec's log there.
+    /// The text of the `<system-err>` element that follows the failure element. Ginkgo writes the spec's log there.
     pub output: Excerpt,
 }
 
@@ -21,7 +21,7 @@ pub struct Excerpt {
     pub left_out: usize,
 }
 
-/// Collects the text of one element at a time, within the limits for a file.
+/// Collects the text of one element at a time. Limits both the size of each text and the total for the JUnit file.
 #[derive(Debug, Default)]
 pub(super) struct TextCapture {
     /// The text so far; `None` while not capturing.
@@ -66,9 +66,9 @@ impl TextCapture {
     /// Removes the trailing `]]`, which ends a CDATA section and is not text.
     pub(super) fn end_cdata(&mut self) {
         let Some(excerpt) = &mut self.current else { return };
-        let left_out = excerpt.left_out.min(2);
-        excerpt.left_out -= left_out;
-        excerpt.text.truncate(excerpt.text.len().saturating_sub(2 - left_out));
+        let omitted_brackets = excerpt.left_out.min(2);
+        excerpt.left_out -= omitted_brackets;
+        excerpt.text.truncate(excerpt.text.len().saturating_sub(2 - omitted_brackets));
     }
 
     /// Stops capturing, and stores any captured text in `destination`.

@@ -1,12 +1,14 @@
-//! A pull parser for the XML elements of a JUnit file, for callers that do not follow the rules of the CNCF's bot.
+//! A pull parser for the XML elements of a JUnit file. Unlike `JunitReader`, it accepts any elements in any nesting,
+//! and leaves their meaning to the caller.
 
 use std::io::Read;
 
 use super::xml::{Token, XmlParser};
 use super::{FailedCaseText, JunitError};
 
-/// Reads XML as a stream, within the [`limits`](crate::limits). It keeps only the last tag, and texts on request.
-pub struct Elements<R> {
+/// Reads XML as a stream, within the [`limits`](crate::limits). Only the last tag is kept in memory. Element text is
+/// discarded unless the caller asks to capture it.
+pub struct XmlElementReader<R> {
     xml: XmlParser<R>,
     depth: usize,
     has_root: bool,
@@ -14,14 +16,14 @@ pub struct Elements<R> {
 
 /// A parser event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Step {
+pub enum ElementEvent {
     /// An element starts.
     Start,
     /// The innermost element ends.
     End,
 }
 
-impl<R: Read> Elements<R> {
+impl<R: Read> XmlElementReader<R> {
     /// A reader that starts at the first byte of a file.
     pub fn new(input: R) -> Self {
         Self { xml: XmlParser::new(input), depth: 0, has_root: false }
@@ -31,15 +33,15 @@ impl<R: Read> Elements<R> {
     ///
     /// # Errors
     /// If the file is not well-formed XML.
-    pub fn step(&mut self) -> Result<Option<Step>, JunitError> {
+    pub fn next_event(&mut self) -> Result<Option<ElementEvent>, JunitError> {
         match self.xml.next()? {
             Token::Start => {
                 (self.depth, self.has_root) = (self.depth + 1, true);
-                Ok(Some(Step::Start))
+                Ok(Some(ElementEvent::Start))
             }
             Token::End => {
                 self.depth -= 1;
-                Ok(Some(Step::End))
+                Ok(Some(ElementEvent::End))
             }
             Token::Eof if self.has_root && self.depth == 0 => Ok(None),
             Token::Eof => Err(self.xml.eof_between_tags(self.depth)),
@@ -62,12 +64,12 @@ impl<R: Read> Elements<R> {
     }
 
     /// Starts capturing text as the failure text of a case.
-    pub fn keep_failure(&mut self) {
+    pub fn capture_failure(&mut self) {
         self.xml.capture.start("failure");
     }
 
     /// Starts capturing text as the output of a case.
-    pub fn keep_output(&mut self) {
+    pub fn capture_output(&mut self) {
         self.xml.capture.start("system-err");
     }
 

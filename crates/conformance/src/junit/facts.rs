@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use super::{Case, CaseState, Header, Item, JunitError, JunitReader};
+use super::{Case, CaseState, Header, JunitError, JunitItem, JunitReader};
 use crate::catalog::CONFORMANCE_TAG;
 use crate::limits::{MAX_SUITES, MAX_TOTAL_NAME_BYTES};
 
@@ -62,15 +62,15 @@ impl Junit {
         let mut kept_bytes = 0;
         while let Some(item) = reader.next_item()? {
             match item {
-                Item::Root(header) => junit.root = header,
-                Item::Suite(header) => {
+                JunitItem::Root(header) => junit.root = header,
+                JunitItem::Suite(header) => {
                     if junit.suites.len() >= MAX_SUITES {
                         let description = format!("more than {MAX_SUITES} suites");
                         return Err(JunitError::Limit { line: header.line, what: description });
                     }
                     junit.suites.push(SuiteFacts { header, ..SuiteFacts::default() });
                 }
-                Item::Property { name, value, line } => {
+                JunitItem::Property { name, value, line } => {
                     kept_bytes += name.len() + value.len();
                     check_byte_limit(kept_bytes, line)?;
                     if let Some(suite) = junit.suites.last_mut()
@@ -79,7 +79,7 @@ impl Junit {
                         suite.properties.push((name, value, line));
                     }
                 }
-                Item::Case(case) => {
+                JunitItem::Case(case) => {
                     if let Some(suite) = junit.suites.last_mut() {
                         suite.count(&case);
                     }
@@ -117,14 +117,14 @@ fn check_byte_limit(kept_bytes: usize, line: u64) -> Result<(), JunitError> {
 
 impl SuiteFacts {
     fn count(&mut self, case: &Case) {
-        let counted = &mut self.counted;
-        counted.tests += 1;
+        let counts = &mut self.counted;
+        counts.tests += 1;
         match case.state {
             CaseState::Passed => {}
-            CaseState::Failed => counted.failures += 1,
-            CaseState::Error => counted.errors += 1,
-            CaseState::Pending => counted.pending += 1,
-            CaseState::Skipped => counted.skipped += 1,
+            CaseState::Failed => counts.failures += 1,
+            CaseState::Error => counts.errors += 1,
+            CaseState::Pending => counts.pending += 1,
+            CaseState::Skipped => counts.skipped += 1,
         }
     }
 }
@@ -144,11 +144,11 @@ impl Case {
         is_spec(&self.name)
     }
 
-    /// The name that the CNCF's bot looks up in the list of required tests: without `[It] `, and with the double
-    /// escaping of some tools undone.
+    /// The name that the CNCF's bot looks up in the list of required tests. The `[It] ` prefix is removed. Some tools
+    /// escape names twice, so leftover entities such as `&#39;` are decoded.
     #[must_use]
-    pub fn required_name(&self) -> String {
-        required_name(&self.name)
+    pub fn conformance_name(&self) -> String {
+        conformance_name(&self.name)
     }
 }
 
@@ -161,7 +161,7 @@ pub fn is_spec(name: &str) -> bool {
 
 /// Converts the name of a JUnit case to the form that the list of required tests uses.
 #[must_use]
-pub fn required_name(name: &str) -> String {
+pub fn conformance_name(name: &str) -> String {
     let name = name.strip_prefix("[It] ").unwrap_or(name);
     if !name.contains(['&', '\'']) {
         return name.to_owned();

@@ -77,7 +77,7 @@ impl<R: Read> XmlParser<R> {
         let mut quote = None;
         let mut lookahead = None;
         loop {
-            // A byte that was read while looking for a comment, but does not belong to one.
+            // If `try_skip_comment` found no comment, the byte at which it stopped still has to be processed.
             let byte = match lookahead.take() {
                 Some(byte) => byte,
                 None => self.read_byte()?,

@@ -7,12 +7,12 @@ fn read(text: &str) -> Result<Junit, JunitError> {
     Junit::read(text.as_bytes())
 }
 
-fn refused(text: &str) -> (u64, String) {
+fn parse_error(text: &str) -> (u64, String) {
     let error = read(text).unwrap_err();
     (error.line().unwrap(), error.to_string())
 }
 
-const GOOD: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
+const VALID_JUNIT: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
 <testsuites tests="5" disabled="2" errors="0" failures="1" time="1.5">
   <testsuite name="a" timestamp="2026-01-01T00:00:01" tests="5" disabled="1" skipped="1" errors="0" failures="1">
     <properties>
@@ -32,7 +32,7 @@ trailing & rubbish <
 
 #[test]
 fn cases_come_with_names_states_and_lines() {
-    let junit = read(GOOD).unwrap();
+    let junit = read(VALID_JUNIT).unwrap();
     let cases: Vec<_> =
         junit.cases.iter().map(|case| (case.name.as_str(), case.state, case.line)).collect();
     let expected = [
@@ -54,7 +54,7 @@ fn cases_come_with_names_states_and_lines() {
     assert_eq!((junit.root.line, junit.root.failures, junit.root.skipped), (2, Some(1), None));
     assert_eq!(junit.property("SkipStrings"), Some(("a\nb", 5)));
     assert!(!junit.cases[3].is_spec() && junit.cases[2].is_spec());
-    assert_eq!(junit.cases[0].required_name(), "[sig-a] x \"y\" [Conformance]");
+    assert_eq!(junit.cases[0].conformance_name(), "[sig-a] x \"y\" [Conformance]");
 }
 
 #[test]
@@ -69,7 +69,7 @@ fn names_escaped_twice_are_read_as_the_bot_reads_them() {
             time: String::new(),
             message: String::new(),
         };
-        case.required_name()
+        case.conformance_name()
     };
     assert_eq!(name("[It] a &#39;b&#39; &#34;c&#34; -&gt; [It] d"), "a 'b' \"c\" -> [It] d");
     assert_eq!(name("with a 'cat /tmp/health'"), "with a \"cat /tmp/health\"");
@@ -99,9 +99,9 @@ fn files_that_go_refuses_are_refused_with_a_line() {
         ("<testsuites>]]></testsuites>", 1, "]]> in a text"),
     ];
     for (text, line, message) in cases {
-        let (at, said) = refused(text);
-        assert!(said.contains(message), "{text}: {said}");
-        assert_eq!(at, line, "{text}: {said}");
+        let (error_line, error_text) = parse_error(text);
+        assert!(error_text.contains(message), "{text}: {error_text}");
+        assert_eq!(error_line, line, "{text}: {error_text}");
     }
 }
 
@@ -113,33 +113,33 @@ fn xml_bombs_are_refused_in_little_memory() {
         bomb.push_str(&format!("<!ENTITY a{n} \"{previous}\">\n"));
     }
     bomb.push_str("]><testsuites><testsuite><testcase name=\"&a9;\"/></testsuite></testsuites>");
-    assert!(refused(&bomb).1.contains("a9"));
+    assert!(parse_error(&bomb).1.contains("a9"));
 
     let deep = format!("<testsuites>{}", "<testsuite>".repeat(100_000));
-    assert!(refused(&deep).1.contains("deeper than"));
+    assert!(parse_error(&deep).1.contains("deeper than"));
     let name = "x".repeat(1 << 20);
     let long = format!("<testsuites>{}", format!("<{name}>").repeat(20));
-    assert!(refused(&long).1.contains("deeper than"));
+    assert!(parse_error(&long).1.contains("deeper than"));
 
     // Longer than any tag can be, and never completely in memory.
     let piece = usize::try_from(MAX_XML_TAG_BYTES).unwrap();
     let text = format!("<testsuites><a b=\"{}", "x".repeat(2 * piece));
-    assert!(refused(&text).1.contains("more than 16777216 bytes"));
+    assert!(parse_error(&text).1.contains("more than 16777216 bytes"));
     let name = "x".repeat(1 << 20);
     let case = format!("<testcase name=\"{name}\"/>");
     let names = format!("<testsuites><testsuite>{}", case.repeat(32));
-    assert!(refused(&names).1.contains("bytes of names"));
+    assert!(parse_error(&names).1.contains("bytes of names"));
 }
 
 #[test]
 fn other_encodings_are_named() {
     let utf16: Vec<u8> = "<testsuites/>".encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let said = Junit::read(&utf16[..]).unwrap_err().to_string();
-    assert!(said.contains("UTF-16 (little endian)"), "{said}");
+    let error_text = Junit::read(&utf16[..]).unwrap_err().to_string();
+    assert!(error_text.contains("UTF-16 (little endian)"), "{error_text}");
     let latin1 = b"<testsuites><testsuite>\n<testcase name=\"\xe9\"/></testsuite></testsuites>";
     let error = Junit::read(&latin1[..]).unwrap_err();
     assert!(matches!(error, JunitError::Encoding { line: 2, .. }), "{error:?}");
-    let bom = format!("\u{feff}{GOOD}");
+    let bom = format!("\u{feff}{VALID_JUNIT}");
     assert_eq!(read(&bom).unwrap().cases.len(), 4);
 }
 
@@ -162,7 +162,7 @@ fn the_tolerant_reader_accepts_root_and_nested_suites() {
         let mut reader = JunitReader::tolerant(text.as_bytes());
         let items = std::iter::from_fn(|| reader.next_item().unwrap());
         let names = items.filter_map(|item| match item {
-            Item::Case(case) => Some(case.name),
+            JunitItem::Case(case) => Some(case.name),
             _ => None,
         });
         names.collect::<Vec<_>>()

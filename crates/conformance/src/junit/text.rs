@@ -5,10 +5,11 @@ use std::io::Read;
 use super::JunitError;
 use super::xml::{TextTerminator, XmlParser};
 
-/// Replaces numbers that are not characters, such as half of a surrogate pair.
+/// Substituted for a numeric reference that is not a valid character, such as half of a surrogate pair.
 const REPLACEMENT: char = char::REPLACEMENT_CHARACTER;
 
-/// The size limit of an entity or character reference. A number can have many leading zeros.
+/// The size limit of an entity or character reference. It is generous because a valid numeric reference can have many
+/// leading zeros.
 const MAX_REFERENCE_BYTES: usize = 4 << 10;
 
 impl<R: Read> XmlParser<R> {
@@ -141,13 +142,13 @@ impl<R: Read> XmlParser<R> {
     }
 }
 
-/// The bytes that need special treatment in a text, and so end a run of ordinary bytes. Each of the three
-/// bits is a kind of text: a value in `"`, a value in `'`, or any other text.
+/// For each byte value, the contexts in which that byte needs special treatment and stops the bulk copying of text.
+/// Each context is a bit: [`DOUBLE_QUOTED`] and [`SINGLE_QUOTED`] attribute values, and [`ELEMENT_TEXT`].
 const STOP_MASKS: [u8; 256] = {
     let mut kinds = [0; 256];
     let mut byte = 0;
     while byte < kinds.len() {
-        // Characters of several bytes, characters that XML does not allow, and line ends, which are counted.
+        // Non-ASCII bytes must be decoded, line ends counted, and other control characters except tabs rejected.
         if byte >= 0x80 || byte < 0x20 && byte != b'\t' as usize {
             kinds[byte] = DOUBLE_QUOTED | SINGLE_QUOTED | ELEMENT_TEXT;
         }
@@ -164,7 +165,7 @@ const DOUBLE_QUOTED: u8 = 1;
 const SINGLE_QUOTED: u8 = 2;
 const ELEMENT_TEXT: u8 = 4;
 
-/// The character that an entity stands for: one of XML's own entities, or the number of a character.
+/// Resolves one of XML's five predefined entities, or a numeric character reference such as `#x41`.
 fn resolve_entity(name: &str) -> Option<char> {
     let Some(number) = name.strip_prefix('#') else {
         return Some(match name {

@@ -11,14 +11,14 @@ use super::JunitError;
 use super::case_text::TextCapture;
 use super::names::is_xml_name;
 use super::source::ByteSource;
-use crate::limits::{MAX_XML_TAG_BYTES, XML_DEPTH};
+use crate::limits::{MAX_XML_DEPTH, MAX_XML_TAG_BYTES};
 
 /// Where a text ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum TextTerminator {
     /// The next tag, or the end of the file.
     Tag,
-    /// This quote.
+    /// The closing quote of an attribute value.
     Quote(u8),
     /// `]]>`
     CdataEnd,
@@ -40,10 +40,10 @@ pub(super) enum Token {
 pub(super) struct Tag {
     /// Line, from 1.
     pub(super) line: u64,
-    /// Its name, followed by the keys and values of its attributes.
+    /// The tag's name, followed by the keys and values of its attributes. The ranges below index into this buffer.
     text: String,
     name: Range<usize>,
-    /// The key of the last attribute, without its prefix.
+    /// The key of the last attribute, without its namespace prefix.
     key: Range<usize>,
     attributes: Vec<(Range<usize>, Range<usize>)>,
 }
@@ -134,10 +134,11 @@ impl<R: Read> XmlParser<R> {
         let Tag { text, name, attributes, line, .. } = &mut self.tag;
         text.clear();
         attributes.clear();
-        *name = push(text, &self.scratch);
-        if self.open_offsets.len() >= XML_DEPTH || self.open_names.len() as u64 > MAX_XML_TAG_BYTES
+        *name = append_utf8(text, &self.scratch);
+        if self.open_offsets.len() >= MAX_XML_DEPTH
+            || self.open_names.len() as u64 > MAX_XML_TAG_BYTES
         {
-            let description = format!("elements nested deeper than {XML_DEPTH}");
+            let description = format!("elements nested deeper than {MAX_XML_DEPTH}");
             return Err(JunitError::Limit { line: *line, what: description });
         }
         self.open_offsets.push(self.open_names.len());
@@ -162,7 +163,7 @@ impl<R: Read> XmlParser<R> {
 
     fn read_attribute(&mut self) -> Result<(), JunitError> {
         self.read_name("an attribute or the end of the tag")?;
-        let key = push(&mut self.tag.text, &self.scratch);
+        let key = append_utf8(&mut self.tag.text, &self.scratch);
         self.tag.key = key.end - local_name(&self.tag.text[key.clone()]).len()..key.end;
         self.skip_whitespace()?;
         if self.source.peek()? != Some(b'=') {
@@ -270,7 +271,7 @@ impl<R: Read> XmlParser<R> {
 }
 
 /// Adds bytes that are known to be UTF-8, and returns their range.
-fn push(text: &mut String, bytes: &[u8]) -> Range<usize> {
+fn append_utf8(text: &mut String, bytes: &[u8]) -> Range<usize> {
     let start = text.len();
     text.push_str(&String::from_utf8_lossy(bytes));
     start..text.len()
@@ -302,12 +303,12 @@ impl Tag {
         &self.text[self.name.clone()]
     }
 
-    /// The name without its prefix.
+    /// The name without its namespace prefix.
     pub(super) fn name(&self) -> &str {
         local_name(self.full_name())
     }
 
-    /// The attributes, without their prefixes, and their values.
+    /// The key and value of each attribute. Namespace prefixes are removed from the keys.
     pub(super) fn attributes(&self) -> impl DoubleEndedIterator<Item = (&str, &str)> {
         let texts = |(key, value): &(Range<usize>, Range<usize>)| {
             (&self.text[key.clone()], &self.text[value.clone()])

@@ -75,7 +75,7 @@ fn strip_terminal_codes(line: &mut Vec<u8>) {
     let mut read_pos = 0;
     while read_pos < line.len() {
         if line[read_pos] == 0x1b && line.get(read_pos + 1) == Some(&b'[') {
-            // Parameters up to the letter that ends the sequence.
+            // Skip the parameters, and the letter that ends the sequence.
             let rest = &line[read_pos + 2..];
             let end = rest.iter().position(|byte| (0x40..=0x7e).contains(byte));
             read_pos += 2 + end.map_or(rest.len(), |end| end + 1);
@@ -102,8 +102,8 @@ fn without_timestamp(line: &[u8]) -> &[u8] {
     if !is_timestamp {
         return line;
     }
-    let zone = rest.iter().position(|byte| *byte == b' ');
-    match zone {
+    let timestamp_end = rest.iter().position(|byte| *byte == b' ');
+    match timestamp_end {
         Some(end) if rest[..end].iter().all(|b| b.is_ascii_digit() || b".Z+-:".contains(b)) => {
             &rest[end + 1..]
         }

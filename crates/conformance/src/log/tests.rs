@@ -4,7 +4,7 @@ fn read(text: &str) -> Log {
     Log::read(text.as_bytes()).unwrap()
 }
 
-const LIVE: &str = "\
+const VERBOSE_LOG: &str = "\
 ------------------------------
 [sig-a] Pods should run [Conformance] [sig-a, Conformance]
 k8s.io/kubernetes/test/e2e/a.go:1
@@ -28,9 +28,9 @@ Test Suite Passed
 
 #[test]
 fn specs_versions_flakes_and_the_summary_are_found() {
-    let log = read(LIVE);
+    let log = read(VERBOSE_LOG);
     let specs: Vec<_> =
-        log.specs.iter().map(|(text, found)| (text.as_str(), found.line, found.outcome)).collect();
+        log.specs.iter().map(|(text, spec)| (text.as_str(), spec.line, spec.outcome)).collect();
     let expected = [
         ("[sig-a] Pods should run [Conformance] [sig-a, Conformance]", 2, None),
         ("[sig-b] Pods should fail [Conformance]", 11, Some(LoggedOutcome::Failed)),
@@ -47,23 +47,23 @@ fn specs_versions_flakes_and_the_summary_are_found() {
 
 #[test]
 fn colours_carriage_returns_and_times_do_not_matter() {
-    let plain = read(LIVE);
-    let dressed: String = LIVE
+    let plain = read(VERBOSE_LOG);
+    let decorated: String = VERBOSE_LOG
         .lines()
         .map(|line| format!("2026-01-01T00:00:00.000000001Z \x1b[1m{line}\x1b[0m\r\n"))
         .collect();
-    let mut dressed = read(&dressed);
-    assert_eq!(dressed.summary.as_ref().unwrap().counts, plain.summary.as_ref().unwrap().counts);
-    dressed.summary.clone_from(&plain.summary);
-    assert_eq!(dressed, plain);
+    let mut decorated = read(&decorated);
+    assert_eq!(decorated.summary.as_ref().unwrap().counts, plain.summary.as_ref().unwrap().counts);
+    decorated.summary.clone_from(&plain.summary);
+    assert_eq!(decorated, plain);
 }
 
 #[test]
 fn a_second_run_in_the_same_log_is_noticed() {
-    let twice = format!("{LIVE}{LIVE}");
+    let twice = format!("{VERBOSE_LOG}{VERBOSE_LOG}");
     assert_eq!(read(&twice).summary.unwrap().line, 16 + 19);
-    let begun = format!("{LIVE}[sig-a] Pods should run [Conformance]\n");
-    assert_eq!(read(&begun).after_summary, Some(20));
+    let restarted = format!("{VERBOSE_LOG}[sig-a] Pods should run [Conformance]\n");
+    assert_eq!(read(&restarted).after_summary, Some(20));
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn the_type_of_a_failed_node_is_not_part_of_the_text() {
 
 #[test]
 fn a_log_of_dots_and_failures_is_not_verbose() {
-    assert!(read(LIVE).is_verbose());
+    assert!(read(VERBOSE_LOG).is_verbose());
     for dots in [
         "SS•SS\nSUCCESS! -- 2 Passed | 0 Failed\n",
         "•SS\n• [FAILED] [0.1 seconds]\n[sig-b] Pods [It] fail [Conformance]\n•S\n",

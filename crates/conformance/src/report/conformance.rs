@@ -1,4 +1,4 @@
-//! Prints lists of conformance tests, and the differences between two of them.
+//! Prints lists of conformance tests, their statistics, and the differences between two lists, as text or JSON.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -7,21 +7,22 @@ use multibeam_text::{Column, Table};
 use serde_json::{Value, json};
 
 use super::paint::{Paint, TextStyle, printable};
-use crate::Minor;
+use crate::MinorRelease;
 use crate::catalog::diff::Diff;
 use crate::catalog::stats::{Counts, Stats};
-use crate::catalog::{Catalog, Origin, OutdatedLists, Test};
+use crate::catalog::{Catalog, CatalogOrigin, OutdatedLists, Test};
 
 /// The version of the JSON output.
 const FORMAT_VERSION: u32 = 1;
 
-/// Prints the releases that can be certified as JSON. `outdated` is set if they come from outdated built-in lists.
+/// Prints, as JSON, the releases that can be certified. `outdated` is a warning that this information may be out of
+/// date.
 ///
 /// # Errors
 /// If the output cannot be written.
 pub fn releases_json(
     out: &mut impl Write,
-    qualifying: &BTreeSet<Minor>,
+    qualifying: &BTreeSet<MinorRelease>,
     outdated: Option<&OutdatedLists>,
 ) -> io::Result<()> {
     write_json(
@@ -30,7 +31,7 @@ pub fn releases_json(
     )
 }
 
-/// Prints a list with one test on each line, and the release that promoted it.
+/// Prints a line for each test, with the release that promoted the test to conformance, and its name.
 ///
 /// # Errors
 /// If the output cannot be written.
@@ -43,10 +44,11 @@ fn write_test_line(out: &mut impl Write, test: &Test) -> io::Result<()> {
 }
 
 fn promotion_release(test: &Test) -> String {
-    test.promoted().map_or_else(|| "-".to_owned(), |minor| minor.to_string())
+    test.promoted_in().map_or_else(|| "-".to_owned(), |minor| minor.to_string())
 }
 
-/// Prints a list as JSON. `outdated` is set if the list is built in, and the built-in lists are outdated.
+/// Prints a list of tests as JSON. `outdated` is a warning that the built-in lists do not cover the newest Kubernetes
+/// release.
 ///
 /// # Errors
 /// If the output cannot be written.
@@ -57,7 +59,7 @@ pub fn list_json(
 ) -> io::Result<()> {
     let test = |test: &Test| {
         json!({
-            "text": test.text, "release": test.release, "promoted": test.promoted(),
+            "text": test.text, "release": test.release, "promoted": test.promoted_in(),
             "droppedBy": catalog.dropped_by(test).map(|by| by.to_string()),
             "sig": test.sig(), "serial": test.has_tag("Serial"),
         })
@@ -77,8 +79,8 @@ pub fn list_json(
 pub fn diff_text(
     out: &mut impl Write,
     paint: Paint,
-    from: &Origin,
-    to: &Origin,
+    from: &CatalogOrigin,
+    to: &CatalogOrigin,
     diff: &Diff,
 ) -> io::Result<()> {
     let (from, to) = (printable(&from.to_string()), printable(&to.to_string()));
@@ -98,10 +100,10 @@ pub fn diff_text(
     for sig in sigs {
         let title = if sig.is_empty() { "no SIG" } else { sig };
         writeln!(out, "\n{}", paint.paint(TextStyle::Strong, title))?;
-        for (role, mark, changes) in
+        for (style, mark, changes) in
             [(TextStyle::Good, "+", &diff.added), (TextStyle::Bad, "-", &diff.removed)]
         {
-            let mark = paint.paint(role, mark);
+            let mark = paint.paint(style, mark);
             for change in changes.iter().filter(|change| change.sig == sig) {
                 write!(out, "  {mark} ")?;
                 write_test_line(out, &change.test)?;
@@ -123,8 +125,8 @@ pub fn diff_text(
 /// If the output cannot be written.
 pub fn diff_json(
     out: &mut impl Write,
-    from: &Origin,
-    to: &Origin,
+    from: &CatalogOrigin,
+    to: &CatalogOrigin,
     outdated: Option<&OutdatedLists>,
     diff: &Diff,
 ) -> io::Result<()> {
@@ -138,19 +140,19 @@ pub fn diff_json(
     write_json(out, &document)
 }
 
-/// Prints the counts of a list.
+/// Prints a table of test counts and durations, by SIG.
 ///
 /// # Errors
 /// If the output cannot be written.
 pub fn stats_text(
     out: &mut impl Write,
     paint: Paint,
-    origin: &Origin,
+    origin: &CatalogOrigin,
     stats: &Stats,
 ) -> io::Result<()> {
     let counts = ["tests", "Serial", "Slow", "Disruptive", "LinuxOnly", "Node", "minutes"];
-    let head = [Column::left("").at_least(21)].into_iter().chain(counts.map(Column::right));
-    let mut table = Table::new(head.chain([Column::right("Serial").at_least(7)]));
+    let head = [Column::left("").min_width(21)].into_iter().chain(counts.map(Column::right));
+    let mut table = Table::new(head.chain([Column::right("Serial").min_width(7)]));
     for (sig, counts) in &stats.sigs {
         table.row(counts_row(if sig.is_empty() { "no SIG" } else { sig }, counts));
     }
@@ -178,13 +180,13 @@ fn counts_row(name: &str, counts: &Counts) -> impl Iterator<Item = String> {
     [name.to_owned()].into_iter().chain(tests.map(|count| count.to_string())).chain(minutes)
 }
 
-/// Prints the counts of a list as JSON.
+/// Prints test counts and durations, by SIG, as JSON.
 ///
 /// # Errors
 /// If the output cannot be written.
 pub fn stats_json(
     out: &mut impl Write,
-    origin: &Origin,
+    origin: &CatalogOrigin,
     outdated: Option<&OutdatedLists>,
     stats: &Stats,
 ) -> io::Result<()> {

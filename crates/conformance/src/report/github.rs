@@ -15,7 +15,8 @@ pub(super) fn write(out: &mut impl Write, verifications: &[VerificationReport]) 
     }
     for report in verifications {
         for outcome in &report.outcomes {
-            let level = if outcome.counts(report.strict) { Level::Error } else { Level::Warning };
+            let level =
+                if outcome.affects_verdict(report.strict) { Level::Error } else { Level::Warning };
             let info = outcome.rule.info();
             if let Status::CouldNotTell(reason) = &outcome.status {
                 writeln!(
@@ -37,19 +38,20 @@ pub(super) fn write(out: &mut impl Write, verifications: &[VerificationReport]) 
                 writeln!(out, "::{level} {location}title={}::{text}", escape_property(info.id))?;
             }
         }
-        // The verdict comes first, because a line that begins with `::` would be a command.
+        // `place` is the path of the verified directory. It must not start the line: if it began with `::`, GitHub
+        // would run the line as a workflow command.
         let line = format!("{}: {}", report.verdict, report.place);
-        writeln!(out, "{}", github::no_command(&printable(&line)))?;
+        writeln!(out, "{}", github::escape_legacy_commands(&printable(&line)))?;
     }
     Ok(())
 }
 
 fn escape_data(text: &str) -> String {
-    printable(&github::data(text))
+    printable(&github::escape_message(text))
 }
 
 fn escape_property(text: &str) -> String {
-    printable(&github::property(text))
+    printable(&github::escape_property(text))
 }
 
 #[cfg(test)]

@@ -4,9 +4,9 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 
-use super::{outdated_warning, unchecked_rules_by_reason, verdict};
-use crate::catalog::{Origin, OutdatedLists};
-use crate::request::Claim;
+use super::{outdated_warning, unchecked_rules_by_reason, worst_verdict};
+use crate::catalog::{CatalogOrigin, OutdatedLists};
+use crate::request::ClaimedRelease;
 use crate::rules::{Finding, Info, Rule, Status};
 use crate::verify::{Verdict, VerificationReport};
 
@@ -28,15 +28,21 @@ struct EvidenceJson<'a> {
     /// The path of the verified directory.
     place: &'a str,
     verdict: Verdict,
+    /// Whether the directory is a complete CNCF submission, and not only test results.
     submission: bool,
     product: Option<&'a str>,
-    claim: Option<Claim>,
-    required_from: Option<&'a Origin>,
+    /// The Kubernetes release that the results claim conformance to.
+    claim: Option<ClaimedRelease>,
+    /// Where the list of required tests came from.
+    required_from: Option<&'a CatalogOrigin>,
+    /// The number of required tests.
     required: usize,
     passed: Option<usize>,
     strict: bool,
     findings: Vec<FindingJson<'a>>,
+    /// Rules that were checked, but with an inconclusive result.
     could_not_tell: Vec<UndecidedRulesJson<'a>>,
+    /// Rules that were skipped.
     not_checked: Vec<UndecidedRulesJson<'a>>,
 }
 
@@ -64,17 +70,17 @@ struct UndecidedRulesJson<'a> {
 }
 
 /// The verification results, as the object that [`Format::Json`](super::Format::Json) prints.
-pub fn document(verifications: &[VerificationReport]) -> impl Serialize + '_ {
+pub fn json_document(verifications: &[VerificationReport]) -> impl Serialize + '_ {
     Document {
         format: FORMAT_VERSION,
-        verdict: verdict(verifications),
+        verdict: worst_verdict(verifications),
         outdated: outdated_warning(verifications),
         places: verifications.iter().map(evidence_json).collect(),
     }
 }
 
 pub(super) fn write(out: &mut impl Write, verifications: &[VerificationReport]) -> io::Result<()> {
-    serde_json::to_writer_pretty(&mut *out, &document(verifications))?;
+    serde_json::to_writer_pretty(&mut *out, &json_document(verifications))?;
     writeln!(out)
 }
 

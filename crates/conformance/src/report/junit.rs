@@ -12,6 +12,7 @@ pub(super) fn write(out: &mut impl Write, verifications: &[VerificationReport]) 
     out.write_all(junit::write(&verifications.iter().map(suite).collect::<Vec<_>>()).as_bytes())
 }
 
+/// The suite for one verified directory, named after the directory's path (`report.place`).
 fn suite(report: &VerificationReport) -> Suite {
     let outdated =
         report.outdated.iter().map(|outdated| ("outdated".to_owned(), outdated.to_string()));
@@ -29,7 +30,7 @@ fn case(outcome: &Outcome, report: &VerificationReport) -> Case {
         let lines: Vec<String> = outcome.findings().iter().map(format_finding).collect();
         case.text = format!("{}\nhint: {}", lines.join("\n"), info.advice);
         // A finding that does not change the verdict must not fail the CI job.
-        if outcome.counts(report.strict) {
+        if outcome.affects_verdict(report.strict) {
             case.outcome = junit::Outcome::Failed;
         }
     }

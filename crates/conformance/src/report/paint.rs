@@ -24,12 +24,12 @@ impl Paint {
     pub const PLAIN: Self = Self { color: false };
 
     /// A piece of text in its colour.
-    pub(super) fn paint(self, role: TextStyle, text: &str) -> String {
+    pub(super) fn paint(self, style: TextStyle, text: &str) -> String {
         let text = printable(text);
         if !self.color || text.is_empty() {
             return text;
         }
-        let code = match role {
+        let code = match style {
             TextStyle::Good => "32",
             TextStyle::Bad => "1;31",
             TextStyle::Warn => "33",

@@ -56,14 +56,15 @@ fn rule_descriptor(rule: Rule) -> Value {
 
 fn results(outcome: &Outcome, report: &VerificationReport) -> Vec<Value> {
     let rule = outcome.rule;
-    let level = if outcome.counts(report.strict) { Level::Error } else { Level::Warning };
+    let level = if outcome.affects_verdict(report.strict) { Level::Error } else { Level::Warning };
     let result = |finding: &Finding| {
         let mut result = json!({
             "ruleId": rule.info().id,
             "level": self::level(level),
             "message": {"text": format!("{} (hint: {})", finding.message, rule.info().advice)},
         });
-        // Results without a location are not shown, so a finding without a file points to the verified directory.
+        // Code scanning views hide results that have no location, so a finding without a file points to the verified
+        // directory (`report.place`).
         let file = finding.file.as_deref().unwrap_or(&report.place);
         let mut location = json!({"artifactLocation": {"uri": uri(file)}});
         if let Some(line) = finding.line {

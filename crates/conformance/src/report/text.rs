@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use multibeam_text::{Column, Table, shorten};
 
 use super::paint::{Paint, TextStyle, printable};
-use super::{outdated_text, outdated_warning, unchecked_rules_by_reason, verdict};
+use super::{outdated_warning, unchecked_rules_by_reason, worst_verdict, write_outdated_warning};
 use crate::request::ClaimSource;
 use crate::rules::{Finding, Level, Outcome, Rule, Status};
 use crate::verify::{Verdict, VerificationReport};
@@ -17,9 +17,10 @@ const MAX_FINDINGS_SHOWN: usize = 10;
 /// has 218 characters, so it always fits.
 const MAX_MESSAGE_CHARS: usize = 300;
 
-/// The width of a list of rules.
+/// The column at which a list of rule IDs is wrapped.
 const WRAP_WIDTH: usize = 98;
 
+/// Prints each report and, if there are several, a line that counts their verdicts.
 pub(super) fn write(
     out: &mut impl Write,
     paint: Paint,
@@ -39,12 +40,14 @@ pub(super) fn write(
             .filter(|(count, _)| *count > 0)
             .map(|(count, verdict)| format!("{count} {verdict}"));
         let parts: Vec<String> = parts.collect();
-        let all = paint.paint(verdict_style(verdict(all)), &parts.join(", "));
+        let all = paint.paint(verdict_style(worst_verdict(all)), &parts.join(", "));
         writeln!(out, "\n{all}")?;
     }
-    outdated_text(out, paint, outdated_warning(all))
+    write_outdated_warning(out, paint, outdated_warning(all))
 }
 
+/// Prints the verdict for one directory, then its errors and warnings, and then the rules that were inconclusive or not
+/// checked.
 fn write_verification(
     out: &mut impl Write,
     paint: Paint,
@@ -151,7 +154,7 @@ fn verdict_style(verdict: Verdict) -> TextStyle {
 pub fn rules_text(out: &mut impl Write) -> io::Result<()> {
     let head = [("rule", 20), ("level", 7), ("demanded by", 16), ("expected", 0)];
     let mut table =
-        Table::new(head.map(|(title, min_width)| Column::left(title).at_least(min_width)));
+        Table::new(head.map(|(title, min_width)| Column::left(title).min_width(min_width)));
     for info in Rule::ALL.iter().map(|rule| rule.info()) {
         table.row([info.id, &info.level.to_string(), &info.origin.to_string(), info.title]);
         table.row(["", "", "", &format!("hint: {}", info.advice)]);

@@ -6,22 +6,22 @@ use crate::catalog::{Catalog, RequiredTests, Test};
 use crate::evidence::{Evidence, EvidenceKind};
 use crate::junit::Case;
 use crate::request::Request;
-use crate::{Minor, Release};
+use crate::{MinorRelease, Release};
 
 /// Why rules that only apply to submissions are not checked.
 pub(crate) const NOT_A_SUBMISSION_REASON: &str = "these are results, not a submission";
 
-/// The evidence, the request, and data derived from them.
+/// The files under verification, the user's options, and data derived from both.
 pub(crate) struct RuleContext<'a> {
     pub(crate) evidence: &'a Evidence,
     pub(crate) request: &'a Request,
-    /// The release that the results are claimed for, with the patch release of their suite.
+    /// The release that the results claim conformance to. The patch number is that of the suite binary that ran.
     release: Option<Release>,
     /// The tests that `release` requires.
     pub(crate) test_list: Option<&'a RequiredTests>,
     /// The newest known release.
-    pub(crate) newest_release: Minor,
-    /// The conformance cases of the JUnit file, keyed by [`Case::required_name`].
+    pub(crate) newest_release: MinorRelease,
+    /// The conformance cases of the JUnit file, keyed by [`Case::conformance_name`].
     pub(crate) cases: BTreeMap<String, Vec<&'a Case>>,
 }
 
@@ -31,12 +31,12 @@ impl<'a> RuleContext<'a> {
         request: &'a Request,
         release: Option<Release>,
         list: Option<&'a RequiredTests>,
-        newest: Minor,
+        newest: MinorRelease,
     ) -> Self {
         let mut cases: BTreeMap<String, Vec<&Case>> = BTreeMap::new();
         if let Some((_, junit)) = evidence.parsed_junit() {
             for case in junit.cases.iter().filter(|case| case.is_conformance()) {
-                cases.entry(case.required_name()).or_default().push(case);
+                cases.entry(case.conformance_name()).or_default().push(case);
             }
         }
         Self { evidence, request, release, test_list: list, newest_release: newest, cases }
@@ -53,7 +53,7 @@ impl<'a> RuleContext<'a> {
     }
 
     /// The claimed release.
-    pub(crate) fn claimed_minor(&self) -> Option<Minor> {
+    pub(crate) fn claimed_minor(&self) -> Option<MinorRelease> {
         self.release.map(|release| release.minor)
     }
 
@@ -61,12 +61,13 @@ impl<'a> RuleContext<'a> {
     /// tests of the list are required.
     pub(crate) fn required_tests(&self) -> Option<impl Iterator<Item = &'a Test>> {
         let catalog = &self.test_list?.catalog;
-        let required = catalog.required(self.claimed_minor());
+        let required = catalog.required_tests(self.claimed_minor());
         Some(required.filter(move |test| self.dropped_by(catalog, test).is_none()))
     }
 
-    /// Tests that did not run although the suite's patch release may have required them. Each comes with the later
-    /// patch release that dropped it.
+    /// Tests that did not run, and that were dropped from the list only after the suite's patch release, so the suite
+    /// should still have had them. Each comes with the patch release that dropped it. If the suite's patch release is
+    /// unknown, all dropped tests that did not run are returned.
     pub(crate) fn missing_dropped_tests(&self) -> impl Iterator<Item = (&'a Test, Release)> {
         let tests =
             self.test_list.into_iter().flat_map(move |RequiredTests { catalog, .. }| {
@@ -79,8 +80,8 @@ impl<'a> RuleContext<'a> {
         })
     }
 
-    /// The patch release that dropped a test, so that the CNCF's bot does not require it. `None` if the test ran
-    /// anyway.
+    /// If `test` did not run and has been dropped from the list, returns the patch release that dropped it. The CNCF's
+    /// bot does not require such a test.
     fn dropped_by(&self, catalog: &Catalog, test: &Test) -> Option<Release> {
         catalog.dropped_by(test).filter(|_| !self.has_run(test))
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_model::spec_text::without_lists;
+use multibeam_model::spec_text::without_ginkgo_suffixes;
 
 use super::context::RuleContext;
 use super::outcome::{Finding, OutcomeSink};
@@ -32,8 +32,8 @@ struct LogAndJunit<'a> {
 
 pub(super) fn check(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
     let rules = [Rule::JunitInLog, Rule::LogInJunit, Rule::LogOutcomes];
-    let read = (context.evidence.parsed_junit(), context.evidence.parsed_log());
-    let (Some((junit_name, junit)), Some((log_name, log))) = read else {
+    let parsed = (context.evidence.parsed_junit(), context.evidence.parsed_log());
+    let (Some((junit_name, junit)), Some((log_name, log))) = parsed else {
         let reason = "this needs both e2e.log and junit_01.xml";
         sink.mark_not_checked(&[Rule::LogVerbose], reason);
         return sink.mark_not_checked(&rules, reason);
@@ -58,7 +58,7 @@ pub(super) fn check(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
     } else {
         sink.mark_not_checked(&rules[..2], "e2e.log does not name the specs that passed");
     }
-    if sink.is_broken(rules[0]) || sink.is_broken(rules[1]) {
+    if sink.is_violated(rules[0]) || sink.is_violated(rules[1]) {
         return sink.mark_not_checked(&rules[2..], "the names differ");
     }
     sink.check(Rule::LogOutcomes, |findings| {
@@ -72,8 +72,8 @@ pub(super) fn check(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
 fn executed_specs(junit: &Junit) -> Specs {
     let mut specs = Specs::new();
     for case in junit.cases.iter().filter(|case| case.state.ran() && case.is_spec()) {
-        let name = case.required_name();
-        let text = without_lists(&name);
+        let name = case.conformance_name();
+        let text = without_ginkgo_suffixes(&name);
         if case.is_conformance() || text.starts_with(SIG_PREFIX) {
             let spec = specs
                 .entry(text.to_owned())
@@ -84,6 +84,7 @@ fn executed_specs(junit: &Junit) -> Specs {
     specs
 }
 
+/// Checks that each spec that ran according to the JUnit file is named in the log, and vice versa.
 fn check_spec_names(
     context: &RuleContext<'_>,
     files: &LogAndJunit<'_>,
@@ -97,7 +98,7 @@ fn check_spec_names(
             Some(text) => {
                 in_log.insert(text);
             }
-            // A spec that skipped itself is in the log, but its case is not kept.
+            // A spec that called `Skip` is named in the log, but is rightly absent from `executed`.
             None if mention.outcome == Some(LoggedOutcome::DidNotRun) => {}
             None => only_in_log.push((text, mention.line)),
         }
@@ -112,7 +113,7 @@ fn check_spec_names(
     let conformance_texts: BTreeSet<&str> = if only_in_log.is_empty() {
         BTreeSet::new()
     } else {
-        context.cases.keys().map(|name| without_lists(name)).collect()
+        context.cases.keys().map(|name| without_ginkgo_suffixes(name)).collect()
     };
     sink.check(Rule::LogInJunit, |findings| {
         for (text, line) in only_in_log {
@@ -125,10 +126,11 @@ fn check_spec_names(
     });
 }
 
-/// The spec texts that a log line may stand for: the line itself, the line without the bracketed lists that Ginkgo
-/// appends, and the line without a single trailing label, which looks like a tag.
+/// The spec texts that a log line may stand for. Ginkgo appends labels in brackets, and a single label cannot be told
+/// from a tag that is part of the text. So the candidates are: the line itself; the line without the recognisable
+/// suffixes; and the latter without its last `[...]`.
 fn candidate_texts(line: &str) -> impl Iterator<Item = &str> {
-    let bare = without_lists(line);
+    let bare = without_ginkgo_suffixes(line);
     let label = bare.strip_suffix(']').and_then(|rest| rest.rsplit_once(" ["));
     [Some(line), Some(bare), label.map(|(before, _)| before.trim_end())].into_iter().flatten()
 }
@@ -166,8 +168,8 @@ fn check_counts(files: &LogAndJunit<'_>, findings: &mut Vec<Finding>) {
     }
 }
 
-/// Reports failed suite nodes, such as `BeforeSuite`, if the log says SUCCESS. The summary does not count suite nodes,
-/// but their failure fails the suite.
+/// Reports suite nodes, such as `BeforeSuite`, that failed in the JUnit file although the log says SUCCESS.
+/// [`check_counts`] misses them, because the log's summary counts only specs.
 fn check_suite_nodes(files: &LogAndJunit<'_>, findings: &mut Vec<Finding>) {
     if !files.log.summary.as_ref().is_some_and(|summary| summary.succeeded) {
         return;

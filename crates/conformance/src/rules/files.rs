@@ -1,9 +1,9 @@
-//! Rules for which files a conformance submission has, and for its directory.
+//! Checks that a conformance submission has exactly the expected files, and is in a directory called `vX.Y/PRODUCT`.
 
 use super::context::{NOT_A_SUBMISSION_REASON, RuleContext};
 use super::outcome::{Finding, OutcomeSink};
 use super::table::Rule;
-use crate::Minor;
+use crate::MinorRelease;
 use crate::evidence::FileKind;
 
 /// The files of a submission.
@@ -32,8 +32,8 @@ pub(super) fn check(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
     sink.check(Rule::FilesPlain, |findings| {
         // Other files beside the results of a run do not matter.
         let is_relevant = |name: &str| context.is_submission() || is_expected(name);
-        let others = evidence.files.iter().filter(|file| file.kind != FileKind::File);
-        for file in others.filter(|file| is_relevant(&file.name)) {
+        let non_regular_files = evidence.files.iter().filter(|file| file.kind != FileKind::File);
+        for file in non_regular_files.filter(|file| is_relevant(&file.name)) {
             let file_type = match file.kind {
                 FileKind::Link => "a symbolic link",
                 _ => "a device, pipe, or socket",
@@ -61,11 +61,12 @@ pub(super) fn check(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
     sink.check(Rule::FilesFolder, |findings| check_directory_names(context, findings));
 }
 
-/// Whether a file exists. A link counts too, because a separate rule reports links.
+/// Whether a file exists. A symbolic link counts as present, so that only [`Rule::FilesPlain`] reports it.
 fn is_present(context: &RuleContext<'_>, name: &str) -> bool {
     let evidence = context.evidence;
     let was_recognised = match name {
-        // Other tools name these two files differently. Only a submission must use the standard names.
+        // Plain results may use other file names, as some test runners do. Only a submission must use the standard
+        // names.
         "junit_01.xml" if !context.is_submission() => evidence.junit.is_some(),
         "e2e.log" if !context.is_submission() => evidence.log.is_some(),
         _ => false,
@@ -73,7 +74,8 @@ fn is_present(context: &RuleContext<'_>, name: &str) -> bool {
     was_recognised || evidence.files.iter().any(|file| file.name.eq_ignore_ascii_case(name))
 }
 
-/// Path and name of each file that is not in [`SUBMISSION_FILES`]: in the pull request, or else in the directory.
+/// The path and name of each file that is not in [`SUBMISSION_FILES`]. Uses the pull request's file list if it is
+/// known, and otherwise the directory listing.
 fn unexpected_files(context: &RuleContext<'_>) -> Vec<(String, String)> {
     match &context.request.pull_request.files {
         Some(files) => {
@@ -82,7 +84,7 @@ fn unexpected_files(context: &RuleContext<'_>) -> Vec<(String, String)> {
             named.filter(|(_, name)| !SUBMISSION_FILES.contains(&name.as_str())).collect()
         }
         None => {
-            // The names include subdirectories, so nested files never match.
+            // These names are relative paths, so a nested file such as `old/e2e.log` is always unexpected.
             let names = context.evidence.files.iter().map(|file| file.name.as_str());
             let others = names.filter(|name| !SUBMISSION_FILES.contains(name));
             others.map(|name| (context.path(name), name.to_owned())).collect()
@@ -90,10 +92,14 @@ fn unexpected_files(context: &RuleContext<'_>) -> Vec<(String, String)> {
     }
 }
 
+/// Checks that each file of the pull request is in a `vX.Y/PRODUCT` directory. Without a file list, checks the
+/// directory on disk: `evidence.place` is its path, and `evidence.folder` is `None` if that path has another form.
 fn check_directory_names(context: &RuleContext<'_>, findings: &mut Vec<Finding>) {
     match &context.request.pull_request.files {
         Some(files) => {
-            for file in files.iter().filter(|file| Minor::of_path(file).is_none()) {
+            for file in
+                files.iter().filter(|file| MinorRelease::parse_submission_path(file).is_none())
+            {
                 let message = format!("{file} is not in vX.Y/PRODUCT");
                 findings.push(Finding::at(file.clone(), None, message));
             }

@@ -3,7 +3,7 @@
 use super::context::RuleContext;
 use super::outcome::{Finding, OutcomeSink};
 use super::table::Rule;
-use crate::Minor;
+use crate::MinorRelease;
 use crate::log::{Component, Log};
 
 /// Rules that need the content of the file.
@@ -92,7 +92,7 @@ fn check_versions(context: &RuleContext<'_>, log: &Log, file: &str, sink: &mut O
     }
     sink.check(Rule::LogVersion, |findings| {
         for line in &log.versions {
-            if Minor::parse(&line.version) != Some(claimed) {
+            if MinorRelease::parse(&line.version) != Some(claimed) {
                 let component_name = match line.component {
                     Component::ApiServer => "the API server",
                     Component::Suite => "the suite",

@@ -38,9 +38,9 @@ pub struct Finding {
 }
 
 impl Outcome {
-    /// Whether the rule changes the verdict if it is broken.
+    /// Whether a violation of the rule fails the verification. Warnings do so only if `strict` is set.
     #[must_use]
-    pub fn counts(&self, strict: bool) -> bool {
+    pub fn affects_verdict(&self, strict: bool) -> bool {
         strict || self.rule.info().level == Level::Error
     }
 
@@ -84,8 +84,8 @@ impl OutcomeSink {
         self.add(rule, Status::CouldNotTell(reason.to_owned()));
     }
 
-    /// Whether a rule is broken.
-    pub(super) fn is_broken(&self, rule: Rule) -> bool {
+    /// Whether a violation of `rule` has been recorded.
+    pub(super) fn is_violated(&self, rule: Rule) -> bool {
         let broken = |o: &Outcome| o.rule == rule && matches!(o.status, Status::Broken(_));
         self.0.iter().any(broken)
     }

@@ -6,8 +6,8 @@ use super::context::RuleContext;
 use super::outcome::{Finding, OutcomeSink};
 use super::table::Rule;
 use crate::product::{
-    Field, FieldValue, OPTIONAL, Product, REQUIRED, TYPES, has_host, is_email, is_url,
-    non_http_scheme, non_vector_extension,
+    Field, FieldValue, OPTIONAL_FIELDS, PRODUCT_TYPES, Product, REQUIRED_FIELDS, has_host,
+    is_email, is_url, non_http_scheme, non_vector_extension,
 };
 use crate::request::{LinkResponses, UrlAnswer};
 
@@ -47,7 +47,7 @@ pub(super) fn check(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
             sink.check(Rule::ProductMapping, |_| {});
             check_fields(product, &file, sink);
             check_values(product, &file, sink);
-            responses(context, product, &file, sink);
+            check_links(context, product, &file, sink);
         }
         Err(error) => {
             sink.check(Rule::ProductMapping, |findings| {
@@ -65,6 +65,8 @@ fn skip_all_rules(sink: &mut OutcomeSink, reason: &str) {
     sink.mark_not_checked(&ONLINE_RULES, reason);
 }
 
+/// Checks that the required fields are present and not blank, that field names are known and unique, and that all
+/// values are strings. A `retyped` value is unquoted text that YAML reads as a number or a boolean.
 fn check_fields(product: &Product, file: &str, sink: &mut OutcomeSink) {
     sink.check(Rule::ProductScalars, |findings| {
         for field in
@@ -74,7 +76,7 @@ fn check_fields(product: &Product, file: &str, sink: &mut OutcomeSink) {
         }
     });
     sink.check(Rule::ProductFields, |findings| {
-        for name in REQUIRED {
+        for name in REQUIRED_FIELDS {
             match product.field(name) {
                 None => {
                     let message = format!("the field {name} is missing");
@@ -88,7 +90,7 @@ fn check_fields(product: &Product, file: &str, sink: &mut OutcomeSink) {
         }
     });
     sink.check(Rule::ProductBlank, |findings| {
-        for field in REQUIRED.iter().filter_map(|name| product.field(name)) {
+        for field in REQUIRED_FIELDS.iter().filter_map(|name| product.field(name)) {
             if field.text().is_some_and(|text| text.trim().is_empty()) {
                 findings.push(field_finding(file, field, "is blank"));
             }
@@ -108,7 +110,8 @@ fn check_fields(product: &Product, file: &str, sink: &mut OutcomeSink) {
     sink.check(Rule::ProductKnown, |findings| {
         let mut names = BTreeSet::new();
         for field in &product.fields {
-            let is_known = REQUIRED.iter().chain(&OPTIONAL).any(|name| *name == field.name);
+            let is_known =
+                REQUIRED_FIELDS.iter().chain(&OPTIONAL_FIELDS).any(|name| *name == field.name);
             let is_duplicate = !names.insert(&field.name);
             if !is_known {
                 findings.push(field_finding(file, field, "is not a known field"));
@@ -119,6 +122,7 @@ fn check_fields(product: &Product, file: &str, sink: &mut OutcomeSink) {
     });
 }
 
+/// Checks the format of the URLs, the e-mail address, the product type, and the logo.
 fn check_values(product: &Product, file: &str, sink: &mut OutcomeSink) {
     sink.check(Rule::ProductUrls, |findings| {
         for (field, text) in URL_FIELDS.iter().filter_map(|name| non_empty_field(product, name)) {
@@ -136,12 +140,12 @@ fn check_values(product: &Product, file: &str, sink: &mut OutcomeSink) {
     });
     sink.check(Rule::ProductType, |findings| {
         if let Some((field, text)) = non_empty_field(product, "type")
-            && !TYPES.contains(&text)
+            && !PRODUCT_TYPES.contains(&text)
         {
             findings.push(field_finding(
                 file,
                 field,
-                format!("{text:?} is not one of {}", TYPES.join(", ")),
+                format!("{text:?} is not one of {}", PRODUCT_TYPES.join(", ")),
             ));
         }
     });
@@ -158,9 +162,11 @@ fn check_values(product: &Product, file: &str, sink: &mut OutcomeSink) {
     });
 }
 
-fn responses(context: &RuleContext<'_>, product: &Product, file: &str, sink: &mut OutcomeSink) {
+/// Checks that the URLs can be reached, using the HTTP responses that the caller fetched. [`UrlAnswer::Failed`] means
+/// no response, and [`UrlAnswer::Refused`] an HTTP error status.
+fn check_links(context: &RuleContext<'_>, product: &Product, file: &str, sink: &mut OutcomeSink) {
     let offline_findings = non_web_url_findings(product, file);
-    let Some(online) = &context.request.online else {
+    let Some(responses) = &context.request.online else {
         let reason = "this needs the network (--online)";
         sink.mark_not_checked(&[Rule::ProductContentType], reason);
         return if offline_findings.is_empty() {
@@ -169,17 +175,17 @@ fn responses(context: &RuleContext<'_>, product: &Product, file: &str, sink: &mu
             sink.check(Rule::ProductReachable, |findings| *findings = offline_findings)
         };
     };
-    check_content_types(online, product, file, sink);
+    check_content_types(responses, product, file, sink);
     sink.check(Rule::ProductReachable, |findings| {
         *findings = offline_findings;
-        for (field, text, answer) in field_responses(online, product, &URL_FIELDS) {
+        for (field, text, answer) in field_responses(responses, product, &URL_FIELDS) {
             let problem = match answer {
-                // Reported above: a scheme other than HTTP(S), or a URL without a host.
+                // Already in `offline_findings`: a scheme other than HTTP(S), or a URL without a host.
                 UrlAnswer::Failed(_) if non_http_scheme(text).is_some() || !has_host(text) => {
                     continue;
                 }
                 UrlAnswer::Failed(why) => format!("cannot be reached: {why}"),
-                // The content type has been reported already.
+                // `check_content_types` has already reported this URL.
                 UrlAnswer::Refused { kind: content_type, .. }
                     if is_non_html(content_type) && WEB_PAGE_FIELDS.contains(&&*field.name) =>
                 {
@@ -250,7 +256,7 @@ fn is_non_html(content_type: &str) -> bool {
     !content_type.is_empty() && !content_type.contains("text/html")
 }
 
-/// Fields with a URL, and the answer of its server.
+/// For each of the named fields whose URL was requested: the field, the URL, and the response.
 fn field_responses<'a>(
     responses: &'a LinkResponses,
     product: &'a Product,

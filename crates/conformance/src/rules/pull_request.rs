@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use super::context::RuleContext;
 use super::outcome::{Finding, OutcomeSink};
 use super::table::Rule;
-use crate::Minor;
+use crate::MinorRelease;
 
-/// Matched case-insensitively. The CNCF's bot ignores pull requests whose title lacks this phrase.
+/// The CNCF's bot ignores pull requests whose title lacks this phrase. Case does not matter.
 const TITLE_PHRASE: &str = "conformance results for";
 
 pub(super) fn check(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
@@ -69,13 +69,13 @@ fn check_title(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
     }
 }
 
-/// The release in a title, as the bot finds it with `(.*) (v1.[0-9]{2})[ /](.*)`: the last one with a space
-/// before it, and a space or slash after it.
-fn release_in_title(title: &str) -> Option<Minor> {
-    let after = |at: usize| title.get(at + 1..at + 7);
+/// Finds the release in a title like the bot's regex `(.*) (v1.[0-9]{2})[ /](.*)`: the last `v1.NN` with a space before
+/// it, and a space or slash after it.
+fn release_in_title(title: &str) -> Option<MinorRelease> {
+    let six_bytes_after = |at: usize| title.get(at + 1..at + 7);
     title.match_indices(' ').rev().find_map(|(at, _)| {
-        let (release, end) = after(at)?.split_at_checked(5)?;
-        matches!(end, " " | "/").then(|| Minor::of_directory(release))?
+        let (release, separator) = six_bytes_after(at)?.split_at_checked(5)?;
+        matches!(separator, " " | "/").then(|| MinorRelease::of_directory(release))?
     })
 }
 

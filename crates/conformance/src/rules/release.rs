@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::context::RuleContext;
 use super::outcome::{Finding, OutcomeSink, Status};
 use super::table::Rule;
-use crate::Minor;
+use crate::MinorRelease;
 use crate::request::Request;
 
 /// How many releases before the newest one can also be certified.
@@ -13,17 +13,22 @@ const QUALIFYING_OLDER_RELEASES: u16 = 2;
 
 /// The releases that can be certified: `latest` and the two before it.
 #[must_use]
-pub fn qualifying_with(latest: Minor) -> BTreeSet<Minor> {
-    (0..=QUALIFYING_OLDER_RELEASES).map(|count| latest.back(count)).collect()
+pub fn certifiable_releases(latest: MinorRelease) -> BTreeSet<MinorRelease> {
+    (0..=QUALIFYING_OLDER_RELEASES).map(|count| latest.earlier_by(count)).collect()
 }
 
-/// Whether a release can be certified. `newest` is the fallback if the request does not name the newest release.
+/// Checks whether `claimed` can be certified. Unless the request lists the certifiable releases, they are derived from
+/// `request.latest` or, if that is unset, from `newest_known`.
 #[doc(hidden)]
 #[must_use]
-pub fn check_release_qualifies(claimed: Minor, request: &Request, newest: Minor) -> Status {
+pub fn check_release_qualifies(
+    claimed: MinorRelease,
+    request: &Request,
+    newest_known: MinorRelease,
+) -> Status {
     let mut qualifying = request.qualifying.clone();
     if qualifying.is_empty() {
-        qualifying = qualifying_with(request.latest.unwrap_or(newest));
+        qualifying = certifiable_releases(request.latest.unwrap_or(newest_known));
     }
     if qualifying.contains(&claimed) {
         return Status::Holds;

@@ -18,9 +18,9 @@ pub enum Level {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "who", content = "scenario")]
 pub enum Origin {
-    /// The CNCF's bot, in the scenario with this number (1 to 15).
+    /// The CNCF's bot that checks submissions. Its checks are written as 15 scenarios; this is the scenario's number.
     Bot(u8),
-    /// The instructions for submissions.
+    /// The CNCF's written instructions for submissions.
     Instructions,
     /// The human reviewers of submissions, who may question a violation.
     Reviewers,
@@ -210,7 +210,7 @@ rules! {
 impl Rule {
     /// The rule with this name.
     #[must_use]
-    pub fn of(id: &str) -> Option<Self> {
+    pub fn from_id(id: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|rule| rule.info().id == id)
     }
 }
@@ -258,12 +258,13 @@ mod tests {
             Bot(scenario) => Some(scenario),
             _ => None,
         };
-        // The bot does not recognise one step of scenario 10, but the instructions have the same requirement.
+        // The bot does not enforce scenario 10, because it does not recognise one of its steps. That requirement is
+        // attributed to the instructions instead.
         let expected: BTreeSet<u8> = (1..=15).filter(|scenario| *scenario != 10).collect();
         assert_eq!(Rule::ALL.iter().filter_map(scenario).collect::<BTreeSet<_>>(), expected);
         let ids: BTreeSet<&str> = Rule::ALL.iter().map(|rule| rule.info().id).collect();
         assert_eq!(ids.len(), Rule::ALL.len());
-        assert!(Rule::ALL.iter().all(|rule| Rule::of(rule.info().id) == Some(*rule)));
+        assert!(Rule::ALL.iter().all(|rule| Rule::from_id(rule.info().id) == Some(*rule)));
     }
 
     #[test]

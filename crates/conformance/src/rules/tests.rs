@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_model::spec_text::without_lists;
+use multibeam_model::spec_text::without_ginkgo_suffixes;
 
 use super::context::RuleContext;
 use super::outcome::{Finding, OutcomeSink};
@@ -61,6 +61,8 @@ pub(super) fn check(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
     check_dry_run(junit, &file, sink);
 }
 
+/// Reports required tests that are missing or were skipped, and missing tests that only a later patch release dropped
+/// from the list.
 fn check_required_tests(context: &RuleContext<'_>, file: &str, sink: &mut OutcomeSink) {
     let Some(required) = context.required_tests().map(Vec::from_iter) else {
         let reason = match context.claimed_minor() {
@@ -88,8 +90,10 @@ fn check_required_tests(context: &RuleContext<'_>, file: &str, sink: &mut Outcom
         let mut missing = required.iter().filter(|test| !context.cases.contains_key(&test.text));
         let Some(first) = missing.next() else { return };
         // The CNCF's bot strips only `[It] ` from a case name, so it does not recognise a test with appended labels.
-        let with_suffix =
-            context.cases.iter().map(|(name, cases)| (without_lists(name), (name, cases)));
+        let with_suffix = context
+            .cases
+            .iter()
+            .map(|(name, cases)| (without_ginkgo_suffixes(name), (name, cases)));
         let with_suffix: BTreeMap<&str, _> =
             with_suffix.filter(|(text, (name, _))| text != name).collect();
         for Test { text, .. } in std::iter::once(first).chain(missing) {
@@ -122,12 +126,13 @@ fn check_required_tests(context: &RuleContext<'_>, file: &str, sink: &mut Outcom
     });
 }
 
+/// Reports failed cases, and conformance tests that ran more than once.
 fn check_case_states(junit: &Junit, file: &str, sink: &mut OutcomeSink) {
     let failed = |findings: &mut Vec<Finding>, conformance: bool| {
         let failed = junit.cases.iter().filter(|case| case.state.is_failure());
         for case in failed.filter(|case| case.is_conformance() == conformance) {
             let state_name = if case.state == CaseState::Error { "error" } else { "failed" };
-            let message = format!("{state_name}: {}", case.required_name());
+            let message = format!("{state_name}: {}", case.conformance_name());
             findings.push(Finding::at(file.to_owned(), case.line, message));
         }
     };
@@ -145,17 +150,18 @@ fn check_case_states(junit: &Junit, file: &str, sink: &mut OutcomeSink) {
                     let message = format!(
                         "twice, first on line {}: {}",
                         earlier_case.line,
-                        case.required_name()
+                        case.conformance_name()
                     );
                     findings.push(Finding::at(file.to_owned(), case.line, message));
                 }
-                // Other specs can have the same text.
+                // Specs that are not conformance tests may share a name.
                 Some(_) => {}
             }
         }
     });
 }
 
+/// Checks that the counter attributes of `<testsuites>` and of each `<testsuite>` match the actual cases.
 fn check_counters(junit: &Junit, file: &str, sink: &mut OutcomeSink) {
     sink.check(Rule::JunitCounters, |findings| {
         let mut sum = JunitCaseCounts::default();
@@ -172,20 +178,22 @@ fn check_counters(junit: &Junit, file: &str, sink: &mut OutcomeSink) {
         let counters =
             [("tests", junit.root.tests, sum.tests), ("disabled", junit.root.disabled, disabled)];
         compare_counters(&junit.root, &sum, &counters, "testsuites", file, findings);
-        for SuiteFacts { header, counted, .. } in &junit.suites {
+        for SuiteFacts { header, counted: actual_counts, .. } in &junit.suites {
             let counters = [
-                ("tests", header.tests, counted.tests),
-                ("disabled", header.disabled, counted.pending),
-                ("skipped", header.skipped, counted.skipped),
+                ("tests", header.tests, actual_counts.tests),
+                ("disabled", header.disabled, actual_counts.pending),
+                ("skipped", header.skipped, actual_counts.skipped),
             ];
-            compare_counters(header, counted, &counters, "testsuite", file, findings);
+            compare_counters(header, actual_counts, &counters, "testsuite", file, findings);
         }
     });
 }
 
+/// Reports the wrong counters of one element. Each item of `counters` is an attribute name, its declared value, and the
+/// actual count.
 fn compare_counters(
     header: &Header,
-    counted: &JunitCaseCounts,
+    actual_counts: &JunitCaseCounts,
     counters: &[(&str, Option<u64>, u64)],
     element: &str,
     file: &str,
@@ -198,14 +206,14 @@ fn compare_counters(
         })
         .map(|(name, declared, actual)| format!("{name}=\"{declared}\" instead of {actual}"))
         .collect();
-    // Ginkgo counts an aborted spec as an error, but writes a failure, so only the sum can be compared
-    // with the cases.
+    // Ginkgo counts an aborted spec in `errors`, but gives its case a `<failure>` element. So only the sum of errors
+    // and failures can be compared.
     if let (Some(errors), Some(failures)) = (header.errors, header.failures)
-        && errors + failures != counted.errors + counted.failures
+        && errors + failures != actual_counts.errors + actual_counts.failures
     {
         differences.push(format!(
             "errors=\"{errors}\" and failures=\"{failures}\" instead of {} together",
-            counted.errors + counted.failures
+            actual_counts.errors + actual_counts.failures
         ));
     }
     if !differences.is_empty() {
@@ -217,7 +225,8 @@ fn compare_counters(
 /// Why rules about the suite's options are not checked.
 const NO_SUITE_OPTIONS: &str = "junit_01.xml does not say how the suite was started";
 
-/// The skip that e2e.test sets itself if nothing is selected. It does not match any conformance test.
+/// The skip pattern that e2e.test applies by default when the user gives no filter. It does not match any conformance
+/// test.
 const DEFAULT_SKIP: &str = r"\[Flaky\]|\[Feature:.+\]";
 
 /// Warns if the suite was started with a skip option, because reviewers may ask about it. The message counts the

@@ -9,13 +9,13 @@ use super::{Value, YamlError};
 /// The prefix of YAML's own tags.
 const STANDARD_TAG_PREFIX: &str = "tag:yaml.org,2002:";
 
-/// The key of a mapping that is merged into the one around it.
+/// YAML's merge key: the entries of its value are merged into the enclosing mapping.
 pub(crate) const MERGE_KEY: &str = "<<";
 
 /// Words for true and false.
 const BOOLEANS: [&str; 8] = ["y", "yes", "on", "true", "n", "no", "off", "false"];
 
-/// As lenient as Go's decoder: unused bits at the end can be set.
+/// A base64 decoder that, like Go's, accepts non-zero trailing bits.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &STANDARD,
     GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true),
@@ -38,7 +38,7 @@ pub(super) fn resolve_scalar(
         "bool" => is_boolean(&text),
         "int" => is_number(&text) && !text.contains('.'),
         "float" => is_number(&text) || is_non_finite(&text),
-        // With this tag the key `<<` merges, just as without a tag.
+        // `!!merge <<` must act like an untagged `<<`, which callers recognise only if it is marked as plain.
         "merge" => return Ok(Value::Scalar { plain: text == MERGE_KEY, text }),
         "binary" => {
             let lines: String = text.lines().collect();
@@ -86,7 +86,7 @@ pub(crate) fn is_number(text: &str) -> bool {
     decimal || radix("0x", 16) || radix("0o", 8) || radix("0b", 2)
 }
 
-/// Whether a plain text is a whole number that fits into 64 bits only without a sign.
+/// Whether a plain text is an integer that fits in a `u64` but not in an `i64`.
 pub(crate) fn fits_only_u64(text: &str) -> bool {
     let digits = text.replace('_', "");
     let number = match digits.strip_prefix("0x") {

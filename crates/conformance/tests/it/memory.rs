@@ -1,6 +1,5 @@
-//! Reading a file of 500 MB takes less than a tenth of that memory, which does not grow with the size of
-//! the file. The files have pieces that are larger than any buffer, and are never completely on disk or in
-//! memory.
+//! Tests that reading a 500 MB file takes less than 50 MB of memory. The files are generated on the fly, in pieces
+//! larger than any buffer.
 
 use std::io::{self, Read};
 
@@ -11,35 +10,35 @@ use multibeam_fixtures::process::{peak_kib, ran_in_child};
 const SPECS: usize = 500;
 /// Bytes that each spec writes.
 const OUTPUT: usize = 1_000_000;
-/// Bytes that a file has at least.
+/// The minimum size of each file.
 const BYTES: usize = SPECS * OUTPUT;
 const LIMIT_KIB: u64 = 48 * 1024;
 
-/// Returns one piece after the other, and makes each when it is needed.
-struct Pieces<F> {
+/// A reader that generates its content piece by piece, on demand.
+struct GeneratedReader<F> {
     make: F,
     next: usize,
     piece: Vec<u8>,
-    at: usize,
-    given: usize,
+    offset: usize,
+    bytes_read: usize,
 }
 
-impl<F: Fn(usize) -> Option<String>> Pieces<F> {
+impl<F: Fn(usize) -> Option<String>> GeneratedReader<F> {
     fn new(make: F) -> Self {
-        Self { make, next: 0, piece: Vec::new(), at: 0, given: 0 }
+        Self { make, next: 0, piece: Vec::new(), offset: 0, bytes_read: 0 }
     }
 }
 
-impl<F: Fn(usize) -> Option<String>> Read for Pieces<F> {
+impl<F: Fn(usize) -> Option<String>> Read for GeneratedReader<F> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        if self.at == self.piece.len() {
+        if self.offset == self.piece.len() {
             let Some(piece) = (self.make)(self.next) else { return Ok(0) };
-            (self.piece, self.at, self.next) = (piece.into_bytes(), 0, self.next + 1);
+            (self.piece, self.offset, self.next) = (piece.into_bytes(), 0, self.next + 1);
         }
-        let count = out.len().min(self.piece.len() - self.at);
-        out[..count].copy_from_slice(&self.piece[self.at..self.at + count]);
-        self.at += count;
-        self.given += count;
+        let count = out.len().min(self.piece.len() - self.offset);
+        out[..count].copy_from_slice(&self.piece[self.offset..self.offset + count]);
+        self.offset += count;
+        self.bytes_read += count;
         Ok(count)
     }
 }
@@ -82,15 +81,15 @@ fn slow_large_files_are_read_in_little_memory() {
     if ran_in_child() {
         return;
     }
-    let mut input = Pieces::new(junit);
+    let mut input = GeneratedReader::new(junit);
     let read = Junit::read(&mut input).unwrap();
     assert_eq!(read.cases.len(), SPECS);
-    assert!(input.given > BYTES, "{} bytes", input.given);
-    let mut input = Pieces::new(log);
+    assert!(input.bytes_read > BYTES, "{} bytes", input.bytes_read);
+    let mut input = GeneratedReader::new(log);
     let read = Log::read(&mut input).unwrap();
     assert_eq!(read.specs.len(), SPECS);
     assert_eq!(read.summary.unwrap().counts.unwrap().passed, SPECS as u64);
-    assert!(input.given > BYTES, "{} bytes", input.given);
+    assert!(input.bytes_read > BYTES, "{} bytes", input.bytes_read);
     let peak = peak_kib();
     assert!(peak < LIMIT_KIB, "the peak was {peak} KiB");
 }

@@ -4,8 +4,8 @@ use multibeam_conformance::junit::Junit;
 use multibeam_conformance::log::Log;
 use multibeam_conformance::{Evidence, Request, Verdict, input, verify};
 use multibeam_fixtures::submission::{
-    Change, OTHER_CASES, OTHER_HEADINGS, Submission, all_cases, blocks, cases, changed, found,
-    other_case, other_heading,
+    Change, OTHER_CASES, OTHER_HEADINGS, Submission, all_cases, blocks, cases, changed,
+    finding_lines, other_case, other_heading,
 };
 use proptest::prelude::*;
 
@@ -20,11 +20,11 @@ fn evidence(name: &str, text: &str) -> Evidence {
     evidence
 }
 
-/// Whether the submission with another text for one of its files is refused.
-fn is_found(name: &str, text: &str, strict: bool) -> Result<(), TestCaseError> {
+/// Asserts that verification fails if the file `name` contains `text`.
+fn assert_rejected(name: &str, text: &str, strict: bool) -> Result<(), TestCaseError> {
     let request = Request { strict, ..Submission::good().request };
     let checked = verify(&evidence(name, text), &request);
-    prop_assert_eq!(checked.verdict, Verdict::NotVerified, "{:?}", found(&checked));
+    prop_assert_eq!(checked.verdict, Verdict::NotVerified, "{:?}", finding_lines(&checked));
     Ok(())
 }
 
@@ -46,7 +46,7 @@ proptest! {
         prop_assert_eq!(all.len(), 446);
         let part = all[which.index(all.len())];
         let other = changed(&text, part, change, |part| other_case(part, outcome));
-        is_found("junit_01.xml", &other, false)?;
+        assert_rejected("junit_01.xml", &other, false)?;
     }
 
     // Cases that did not run are in no other file, so a missing one is only a warning.
@@ -63,7 +63,7 @@ proptest! {
         prop_assert_eq!(others.len(), 20 + 4);
         let part = others[which.index(others.len())];
         let other = changed(&text, part, change, |part| other_case(part, outcome));
-        is_found("junit_01.xml", &other, true)?;
+        assert_rejected("junit_01.xml", &other, true)?;
     }
 
     #[test]
@@ -77,7 +77,7 @@ proptest! {
         prop_assert_eq!(all.len(), 446);
         let part = all[which.index(all.len())];
         let other = changed(&text, part, change, |part| other_heading(part, heading));
-        is_found("e2e.log", &other, false)?;
+        assert_rejected("e2e.log", &other, false)?;
     }
 
     #[test]

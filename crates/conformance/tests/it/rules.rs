@@ -1,35 +1,35 @@
 //! Tests that each mistake in a conformance submission violates exactly one rule.
 
 mod cases;
+mod layouts;
 mod logs;
-mod places;
-mod spoil;
+mod mistakes;
 
 use std::collections::BTreeSet;
 
 use multibeam_conformance::rules::{Level, Origin, Rule, Status};
 use multibeam_conformance::{UrlAnswer, Verdict};
-use multibeam_fixtures::submission::{Submission, broken, found};
+use multibeam_fixtures::submission::{Submission, broken_rules, finding_lines};
 
-use spoil::{answer, title};
+use mistakes::{set_docs_response, set_title};
 
 /// A submission with everything that is needed to check all rules.
 fn complete() -> Submission {
     let mut submission = Submission::good();
-    title(&mut submission, "Conformance results for v1.36/turbo");
+    set_title(&mut submission, "Conformance results for v1.36/turbo");
     let files = ["README.md", "PRODUCT.yaml", "e2e.log", "junit_01.xml"];
     let files = files.map(|name| format!("v1.36/turbo/{name}"));
     submission.request.pull_request.files = Some(files.to_vec());
     submission.request.pull_request.commits = Some(1);
     let html = UrlAnswer::ContentType("text/html; charset=utf-8".into());
-    answer(&mut submission, html);
+    set_docs_response(&mut submission, html);
     submission
 }
 
 #[test]
 fn a_valid_submission_is_verified_and_satisfies_every_rule() {
     let checked = complete().verify();
-    assert_eq!(found(&checked), [""; 0]);
+    assert_eq!(finding_lines(&checked), [""; 0]);
     assert_eq!(checked.verdict, Verdict::Verified);
     assert_eq!((checked.required, checked.passed), (446, Some(446)));
     assert_eq!(checked.product.as_deref(), Some("turbo"));
@@ -45,39 +45,39 @@ fn a_valid_submission_is_verified_and_satisfies_every_rule() {
 #[test]
 fn each_mistake_breaks_exactly_its_rule() {
     let mut wrong = Vec::new();
-    for (rule, what, spoil, message) in cases::all() {
+    for (rule, case, add_mistake, message) in cases::all() {
         let mut submission = Submission::good();
-        spoil(&mut submission);
+        add_mistake(&mut submission);
         let checked = submission.verify();
         let verdict = match rule.info().level {
             Level::Error => Verdict::NotVerified,
             Level::Warning => Verdict::Verified,
         };
-        let findings = found(&checked);
+        let findings = finding_lines(&checked);
         let first = checked.outcomes.iter().flat_map(|outcome| outcome.findings()).next();
-        let said = first.is_some_and(|finding| finding.message.starts_with(message));
-        if broken(&checked) != [*rule] || !said || checked.verdict != verdict {
-            wrong.push(format!("{rule}, {what}: {}: {findings:#?}", checked.verdict));
+        let message_matches = first.is_some_and(|finding| finding.message.starts_with(message));
+        if broken_rules(&checked) != [*rule] || !message_matches || checked.verdict != verdict {
+            wrong.push(format!("{rule}, {case}: {}: {findings:#?}", checked.verdict));
         }
-        assert_eq!(checked.outcomes.len(), Rule::ALL.len(), "{what}");
+        assert_eq!(checked.outcomes.len(), Rule::ALL.len(), "{case}");
         // In strict mode, warnings count as well.
-        assert_eq!(submission.strict_verdict(), Verdict::NotVerified, "{what}");
+        assert_eq!(submission.strict_verdict(), Verdict::NotVerified, "{case}");
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 #[test]
 fn every_rule_has_a_case() {
-    let with: BTreeSet<Rule> = cases::all().map(|(rule, ..)| *rule).collect();
-    let without: Vec<&Rule> = Rule::ALL.iter().filter(|rule| !with.contains(rule)).collect();
-    assert!(without.is_empty(), "no case breaks {without:?}");
+    let covered: BTreeSet<Rule> = cases::all().map(|(rule, ..)| *rule).collect();
+    let uncovered: Vec<&Rule> = Rule::ALL.iter().filter(|rule| !covered.contains(rule)).collect();
+    assert!(uncovered.is_empty(), "no case breaks {uncovered:?}");
 }
 
 #[test]
 fn the_certification_docs_have_a_row_for_every_rule() {
     let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/certification.md");
     let page = std::fs::read_to_string(page).unwrap();
-    let row = |begin: &str| page.lines().find(|line| line.starts_with(begin)).unwrap();
+    let row = |prefix: &str| page.lines().find(|line| line.starts_with(prefix)).unwrap();
     for rule in Rule::ALL {
         let info = rule.info();
         let row = row(match (info.origin, info.level) {
@@ -100,8 +100,8 @@ fn the_certification_docs_have_a_row_for_every_rule() {
 fn rules_without_input_are_skipped_and_do_not_change_the_verdict() {
     let checked = Submission::good().verify();
     assert_eq!(checked.verdict, Verdict::Verified);
-    let open = checked.outcomes.iter().filter(|o| matches!(o.status, Status::NotChecked(_)));
-    let open: Vec<Rule> = open.map(|outcome| outcome.rule).collect();
+    let unchecked = checked.outcomes.iter().filter(|o| matches!(o.status, Status::NotChecked(_)));
+    let unchecked: Vec<Rule> = unchecked.map(|outcome| outcome.rule).collect();
     let expected = [
         Rule::PrTitle,
         Rule::PrTitleFormat,
@@ -111,19 +111,19 @@ fn rules_without_input_are_skipped_and_do_not_change_the_verdict() {
         Rule::ProductContentType,
         Rule::ProductReachable,
     ];
-    assert_eq!(open, expected);
+    assert_eq!(unchecked, expected);
 }
 
 #[test]
 fn urls_without_an_answer_are_not_checked() {
     let mut submission = Submission::good();
-    answer(&mut submission, UrlAnswer::Failed("timed out".into()));
-    let of = |submission: &Submission, rule| {
+    set_docs_response(&mut submission, UrlAnswer::Failed("timed out".into()));
+    let status_of = |submission: &Submission, rule| {
         let checked = submission.verify();
         checked.outcomes.into_iter().find(|outcome| outcome.rule == rule).unwrap().status
     };
     let reason = "no server answered for documentation_url".to_owned();
-    assert_eq!(of(&submission, Rule::ProductContentType), Status::NotChecked(reason));
+    assert_eq!(status_of(&submission, Rule::ProductContentType), Status::NotChecked(reason));
     // Another scheme is reported once, even if no server answers.
     submission.replace(
         "PRODUCT.yaml",
@@ -132,7 +132,7 @@ fn urls_without_an_answer_are_not_checked() {
     );
     let answers = &mut submission.request.online.as_mut().unwrap().answers;
     answers.insert("ftp://yoyo.dyne".into(), UrlAnswer::Failed("no such scheme".into()));
-    let Status::Broken(findings) = of(&submission, Rule::ProductReachable) else {
+    let Status::Broken(findings) = status_of(&submission, Rule::ProductReachable) else {
         panic!("it holds")
     };
     assert_eq!(findings.len(), 1);
@@ -143,6 +143,6 @@ fn urls_without_an_answer_are_not_checked() {
 fn a_pull_request_without_files_is_reported() {
     let mut submission = Submission::good();
     submission.request.pull_request.files = Some(Vec::new());
-    let findings = found(&submission.verify());
+    let findings = finding_lines(&submission.verify());
     assert!(findings.iter().any(|line| line.contains("it changes no files")), "{findings:?}");
 }

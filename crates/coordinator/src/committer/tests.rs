@@ -1,6 +1,6 @@
 //! Tests for decisions that the ledger refuses or that have no effect.
 
-use multibeam_model::attachment::AttachmentSubject;
+use multibeam_model::attachment::AttachmentKey;
 use multibeam_model::command::{Report, SuiteNode};
 use multibeam_model::event::EventKind;
 use multibeam_model::measurement::{Measurement, SpecTiming};
@@ -81,25 +81,26 @@ impl Fixture {
     fn new() -> Self {
         let tasks = TaskGroup::new();
         let ledger = FakeLedger::default();
-        let client = Ledger::for_service(ledger.serve_at(&tasks.spawner()));
+        let client = Ledger::for_service(ledger.spawn_server(&tasks.spawner()));
         let (to, received) = mpsc::unbounded_channel();
         let (inbox, hub) = mpsc::channel(8);
         let mut committers = JoinSet::new();
-        let committer = committers.spawn(run(client, "r".into(), EPOCH, received, inbox));
+        let committer =
+            committers.spawn(commit_effects(client, "r".into(), EPOCH, received, inbox));
         let effects = EffectSender::new(to, committer);
-        let bench = Self { ledger, effects, hub, _tasks: tasks, _committers: committers };
+        let fixture = Self { ledger, effects, hub, _tasks: tasks, _committers: committers };
         let (coordinator, at) = ("c".to_owned(), Timestamp(1));
-        bench.ledger.apply(&Command::Claim { coordinator, at, take_over: false });
+        fixture.ledger.apply(&Command::Claim { coordinator, at, take_over: false });
         let create = Command::CreateRun { run: "r".into(), spec: b"{}".to_vec(), seed: 1, at };
-        assert_eq!(bench.ledger.apply(&create), Reply::Done);
+        assert_eq!(fixture.ledger.apply(&create), Reply::Done);
         let (digest, catalog) = ("d".to_owned(), vec![0]);
-        bench.decide(Decision::AdmitCatalog { target: TARGET, digest, catalog, at });
+        fixture.decide(Decision::AdmitCatalog { target: TARGET, digest, catalog, at });
         let (session, cluster) = (SessionId(1), ClusterId(0));
-        bench.decide(Decision::OpenSession { session, target: TARGET, cluster });
-        bench
+        fixture.decide(Decision::OpenSession { session, target: TARGET, cluster });
+        fixture
     }
 
-    /// What happens without this coordinator's committer.
+    /// Applies a change directly to the ledger, bypassing the committer.
     fn change(&self, change: Change) -> Reply {
         self.ledger.apply(&Command::Run { run: "r".into(), change })
     }
@@ -108,11 +109,11 @@ impl Fixture {
         assert_eq!(self.change(Change::Decide { epoch: EPOCH, decision }), Reply::Done);
     }
 
-    fn want(&self, decisions: Vec<Decision>) {
+    fn send_decisions(&self, decisions: Vec<Decision>) {
         self.effects.send(Effect { decisions, ..Effect::default() });
     }
 
-    async fn performed(&mut self) -> CommitOutcome {
+    async fn next_outcome(&mut self) -> CommitOutcome {
         match self.hub.recv().await {
             Some(HubMessage::Committed { outcome: performed, .. }) => performed,
             other => panic!("{other:?}"),
@@ -122,41 +123,41 @@ impl Fixture {
 
 #[tokio::test]
 async fn a_failed_step_of_a_lost_attempt_fails_its_target() {
-    let mut bench = Fixture::new();
+    let mut fixture = Fixture::new();
     let Decision::HandOut { attempt, process, worker, .. } = hand_out(attempt(0, 1)) else {
         unreachable!()
     };
-    bench.decide(Decision::HandOut { attempt, process, worker, reports: 2 });
-    bench.change(report(attempt, SpecState::Failed));
-    bench.decide(lose(attempt));
-    bench.effects.send(end_target(Verdict::Passed));
-    let events = bench.performed().await.events;
+    fixture.decide(Decision::HandOut { attempt, process, worker, reports: 2 });
+    fixture.change(report(attempt, SpecState::Failed));
+    fixture.decide(lose(attempt));
+    fixture.effects.send(end_target(Verdict::Passed));
+    let events = fixture.next_outcome().await.events;
     assert!(matches!(events[..], [EventKind::TargetEnded { verdict: Verdict::Failed, .. }]));
 }
 
 #[tokio::test]
 async fn an_unreported_failure_counts_if_its_loss_is_void() {
-    let mut bench = Fixture::new();
+    let mut fixture = Fixture::new();
     for (group, state) in [(0, SpecState::Failed), (1, SpecState::Passed)] {
-        bench.decide(hand_out(attempt(group, 1)));
-        assert_eq!(bench.change(report(attempt(group, 1), state)), Reply::Sealed);
+        fixture.decide(hand_out(attempt(group, 1)));
+        assert_eq!(fixture.change(report(attempt(group, 1), state)), Reply::Sealed);
     }
-    bench.want(vec![lose(attempt(0, 1)), Decision::Return { attempt: attempt(1, 1) }]);
-    let performed = bench.performed().await;
+    fixture.send_decisions(vec![lose(attempt(0, 1)), Decision::Return { attempt: attempt(1, 1) }]);
+    let outcome = fixture.next_outcome().await;
     let sealed = |group, failed| Input::LossVoided { attempt: attempt(group, 1), failed };
-    assert_eq!(performed.scheduler_inputs, [sealed(0, true), sealed(1, false)]);
-    assert!(performed.ended_attempts.is_empty());
+    assert_eq!(outcome.scheduler_inputs, [sealed(0, true), sealed(1, false)]);
+    assert!(outcome.ended_attempts.is_empty());
 }
 
 #[tokio::test]
 async fn a_seal_comes_before_the_hand_outs_that_were_refused_because_of_it() {
-    let mut bench = Fixture::new();
-    bench.decide(hand_out(attempt(0, 1)));
-    bench.change(report(attempt(0, 1), SpecState::Failed));
-    bench.want(vec![hand_out(attempt(0, 2))]);
+    let mut fixture = Fixture::new();
+    fixture.decide(hand_out(attempt(0, 1)));
+    fixture.change(report(attempt(0, 1), SpecState::Failed));
+    fixture.send_decisions(vec![hand_out(attempt(0, 2))]);
     let refused = vec![(attempt(0, 2), Refusal::GroupDone)];
     assert_eq!(
-        bench.performed().await.scheduler_inputs,
+        fixture.next_outcome().await.scheduler_inputs,
         [
             Input::LossVoided { attempt: attempt(0, 1), failed: true },
             Input::CommitRefused { refused },
@@ -166,13 +167,20 @@ async fn a_seal_comes_before_the_hand_outs_that_were_refused_because_of_it() {
 
 #[tokio::test]
 async fn the_run_record_is_read_only_if_the_ledger_has_unreported_results() {
-    let mut bench = Fixture::new();
-    bench.want(vec![hand_out(attempt(0, 1)), lose(attempt(0, 1)), hand_out(attempt(0, 7))]);
+    let mut fixture = Fixture::new();
+    fixture.send_decisions(vec![
+        hand_out(attempt(0, 1)),
+        lose(attempt(0, 1)),
+        hand_out(attempt(0, 7)),
+    ]);
     let wrong = Refusal::WrongNumber { expected: 2 };
     let refused = vec![(attempt(0, 7), wrong)];
     let taken = Input::EndsTaken { attempts: vec![attempt(0, 1)] };
-    assert_eq!(bench.performed().await.scheduler_inputs, [taken, Input::CommitRefused { refused }]);
-    assert_eq!(bench.ledger.run_read_count(), 0);
+    assert_eq!(
+        fixture.next_outcome().await.scheduler_inputs,
+        [taken, Input::CommitRefused { refused }]
+    );
+    assert_eq!(fixture.ledger.run_read_count(), 0);
 }
 
 #[tokio::test]
@@ -183,67 +191,66 @@ async fn a_verdict_is_no_better_than_what_the_ledger_has() {
         (suite_node(SpecState::Failed), false, Verdict::Failed),
         (suite_node(SpecState::Failed), true, Verdict::Passed),
     ] {
-        let mut bench = Fixture::new();
-        bench.decide(hand_out(attempt(0, 1)));
-        bench.change(change);
-        // Whether the session was lost is known only with this in the ledger.
-        bench.want(vec![Decision::CloseSession { session: SessionId(1), lost }]);
-        bench.effects.send(end_target(Verdict::Passed));
-        bench.effects.send(end_run(Verdict::Passed));
+        let mut fixture = Fixture::new();
+        fixture.decide(hand_out(attempt(0, 1)));
+        fixture.change(change);
+        // The ledger knows whether the session was lost only after this decision.
+        fixture.send_decisions(vec![Decision::CloseSession { session: SessionId(1), lost }]);
+        fixture.effects.send(end_target(Verdict::Passed));
+        fixture.effects.send(end_run(Verdict::Passed));
         let mut events = Vec::new();
         while events.len() < 2 {
-            events.extend(bench.performed().await.events);
+            events.extend(fixture.next_outcome().await.events);
         }
         let (target, cause, verdict) = (TARGET, None, expected);
-        let shown =
+        let expected_events =
             [EventKind::TargetEnded { target, verdict, cause }, EventKind::RunEnded { verdict }];
-        assert_eq!(events, shown);
-        let record = bench.ledger.record(&"r".into());
+        assert_eq!(events, expected_events);
+        let record = fixture.ledger.run_record(&"r".into());
         let end = record.targets[&TARGET].end.as_ref().map(|end| end.verdict);
         assert_eq!(end, Some(expected));
-        assert_eq!(bench.ledger.run_read_count(), 1, "one read serves both verdicts");
+        assert_eq!(fixture.ledger.run_read_count(), 1, "one read serves both verdicts");
     }
 }
 
 #[tokio::test]
 async fn a_verdict_worse_than_the_ledgers_is_kept() {
-    let mut bench = Fixture::new();
-    bench.decide(hand_out(attempt(0, 1)));
-    bench.change(report(attempt(0, 1), SpecState::Failed));
-    bench.effects.send(end_target(Verdict::Incomplete));
+    let mut fixture = Fixture::new();
+    fixture.decide(hand_out(attempt(0, 1)));
+    fixture.change(report(attempt(0, 1), SpecState::Failed));
+    fixture.effects.send(end_target(Verdict::Incomplete));
     let verdict = Verdict::Incomplete;
     let ended = EventKind::TargetEnded { target: TARGET, verdict, cause: None };
-    assert_eq!(bench.performed().await.events, [ended]);
+    assert_eq!(fixture.next_outcome().await.events, [ended]);
 }
 
 #[tokio::test]
 async fn durations_are_recorded_before_the_end_of_a_target_and_delay_nothing() {
-    for old in [false, true] {
-        let mut bench = Fixture::new();
-        if old {
-            bench.ledger.simulate_old_version();
+    for is_old_ledger in [false, true] {
+        let mut fixture = Fixture::new();
+        if is_old_ledger {
+            fixture.ledger.simulate_old_version();
         }
-        let took = SpecTiming { spec: "a".to_owned(), millis: 5 };
-        let measurement = Measurement { durations: vec![took], ..Measurement::default() };
+        let timing = SpecTiming { spec: "a".to_owned(), millis: 5 };
+        let measurement = Measurement { durations: vec![timing], ..Measurement::default() };
         let records = vec![Command::Learn(measurement)];
-        bench.effects.send(Effect { records, ..end_target(Verdict::Passed) });
+        fixture
+            .effects
+            .send(Effect { best_effort_commands: records, ..end_target(Verdict::Passed) });
         let ended =
             EventKind::TargetEnded { target: TARGET, verdict: Verdict::Passed, cause: None };
-        assert_eq!(bench.performed().await.events, [ended]);
-        assert_eq!(bench.ledger.specs_in_history(), usize::from(!old));
+        assert_eq!(fixture.next_outcome().await.events, [ended]);
+        assert_eq!(fixture.ledger.specs_in_history(), usize::from(!is_old_ledger));
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_timeline_is_stored_after_an_outage_of_minutes() {
-    let mut bench = Fixture::new();
-    bench.ledger.fail_next_proposals(50);
-    let plan = UncompressedAttachment {
-        subject: AttachmentSubject::Plan,
-        version: 0,
-        bytes: b"{}".to_vec(),
-    };
-    bench.effects.send(Effect { attachments: vec![plan], ..Effect::default() });
-    bench.performed().await;
-    assert_eq!(bench.ledger.attachment_count(), 1);
+    let mut fixture = Fixture::new();
+    fixture.ledger.fail_next_proposals(50);
+    let plan =
+        UncompressedAttachment { subject: AttachmentKey::Plan, version: 0, bytes: b"{}".to_vec() };
+    fixture.effects.send(Effect { attachments: vec![plan], ..Effect::default() });
+    fixture.next_outcome().await;
+    assert_eq!(fixture.ledger.attachment_count(), 1);
 }

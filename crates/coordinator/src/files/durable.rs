@@ -3,14 +3,14 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use multibeam_model::attachment::{
-    Attachment, AttachmentSubject, CLUSTER_JSON, LOST_FILES_JSON, OmittedFiles, QuotaCategory,
+    Attachment, AttachmentKey, CLUSTER_JSON, LOST_FILES_JSON, OmittedFiles, QuotaCategory,
 };
 use multibeam_model::remark::{Remark, WorkerNotice};
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::coordinator::v1::TargetFile;
 use tonic::Status;
 
-use super::folder::SUITE_FILES;
+use super::folder::SUITE_FILES_DIRECTORY;
 use crate::attachments::{
     AttachOutcome, UncompressedAttachment, attachment_read_error, decompress_attachment,
     parse_json_attachment,
@@ -25,19 +25,20 @@ const MAX_LISTED_PATHS: usize = 20;
 #[derive(Debug)]
 pub(super) struct LocalOnlyFiles {
     /// A random id that distinguishes this coordinator's list from those of other coordinators.
-    pub(super) holder: u64,
+    pub(super) holder_id: u64,
     omitted: OmittedFiles,
 }
 
 impl LocalOnlyFiles {
     pub(super) fn new() -> Self {
         Self {
-            holder: crate::service::random_seed().cast_unsigned(),
+            holder_id: crate::service::random_seed().cast_unsigned(),
             omitted: OmittedFiles::default(),
         }
     }
 
-    /// Adds a file to the list. The returned attachment tells the next coordinator which files it lacks.
+    /// Adds a file to the list, and returns the list as a ledger attachment. From that attachment, a later coordinator
+    /// learns which files were left out of the ledger.
     pub(super) fn add(&mut self, target: TargetId, file: &TargetFile) -> UncompressedAttachment {
         let paths = vec![file.path.clone()];
         merge_into(
@@ -45,7 +46,7 @@ impl LocalOnlyFiles {
             OmittedFiles { files: 1, bytes: file.data.len() as u64, paths },
         );
         UncompressedAttachment {
-            subject: AttachmentSubject::LeftOut { target, holder: self.holder },
+            subject: AttachmentKey::LeftOut { target, holder: self.holder_id },
             version: self.omitted.files,
             bytes: serde_json::to_vec(&self.omitted).unwrap_or_default(),
         }
@@ -67,7 +68,7 @@ pub(super) async fn store_in_ledger(
     file: &TargetFile,
 ) -> bool {
     let (quota, description) = match file.path.split_once('/') {
-        Some((SUITE_FILES, _)) => (QuotaCategory::SuiteFiles, "files of suites"),
+        Some((SUITE_FILES_DIRECTORY, _)) => (QuotaCategory::SuiteFiles, "files of suites"),
         _ if file.path == CLUSTER_JSON => (QuotaCategory::Evidence, "descriptions of clusters"),
         _ if file.path.ends_with("/evidence.json") => (QuotaCategory::Causes, "causes of failures"),
         _ => (QuotaCategory::Evidence, "objects and logs of failures"),
@@ -75,10 +76,12 @@ pub(super) async fn store_in_ledger(
     let bytes = [file.path.as_bytes(), b"\n", &file.data].concat();
     let mut hasher = DefaultHasher::new();
     bytes.hash(&mut hasher);
-    let subject = AttachmentSubject::File { target, share: quota, id: hasher.finish() };
-    let outcome =
-        hub.ledger.try_attach(run, UncompressedAttachment { subject, version: 0, bytes }).await;
-    if let (AttachOutcome::NoSpace, Ok(active)) = (outcome, hub.active()) {
+    let key = AttachmentKey::File { target, category: quota, id: hasher.finish() };
+    let outcome = hub
+        .ledger
+        .attach_with_timeout(run, UncompressedAttachment { subject: key, version: 0, bytes })
+        .await;
+    if let (AttachOutcome::NoSpace, Ok(active)) = (outcome, hub.require_active()) {
         let message = format!(
             "the ledger has no space for some {description} ({} MiB for each run, compressed): they will be lost when the coordinator restarts (hint: `multibeam results` fetches them)",
             quota.quota_bytes() >> 20
@@ -89,15 +92,15 @@ pub(super) async fn store_in_ledger(
     outcome == AttachOutcome::Stored
 }
 
-/// The files among a target's attachments. If a coordinator other than `local_holder` had local-only files, a final
-/// file lists them as lost.
+/// Decodes the files among a target's attachments, followed by a report of lost files, if any. `local_holder` is this
+/// coordinator's `holder_id`.
 pub(super) fn files_from_attachments(
     attachments: &[Attachment],
     local_holder: Option<u64>,
 ) -> impl Iterator<Item = Result<TargetFile, Status>> {
     let stored_files = attachments
         .iter()
-        .filter(|attachment| matches!(attachment.subject, AttachmentSubject::File { .. }));
+        .filter(|attachment| matches!(attachment.key, AttachmentKey::File { .. }));
     stored_files.map(decode_file).chain(lost_files_report(attachments, local_holder).transpose())
 }
 
@@ -111,13 +114,14 @@ fn decode_file(attachment: &Attachment) -> Result<TargetFile, Status> {
     Ok(TargetFile { path: String::from_utf8_lossy(&bytes[..end]).into_owned(), data })
 }
 
+/// Builds a JSON file that lists the lost files: those left out of the ledger and kept only by another coordinator.
 fn lost_files_report(
     attachments: &[Attachment],
     local_holder: Option<u64>,
 ) -> Result<Option<TargetFile>, Status> {
     let mut lost = OmittedFiles::default();
     for attachment in attachments {
-        if matches!(attachment.subject, AttachmentSubject::LeftOut { holder, .. } if Some(holder) != local_holder)
+        if matches!(attachment.key, AttachmentKey::LeftOut { holder, .. } if Some(holder) != local_holder)
         {
             merge_into(&mut lost, parse_json_attachment(attachment)?);
         }

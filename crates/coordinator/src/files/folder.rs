@@ -9,11 +9,13 @@ use std::path::{Path, PathBuf};
 use multibeam_proto::MAX_FILE_BYTES;
 use multibeam_rt::walk::files_below;
 
+pub use crate::compat::files_folder_names::*;
+
 /// The subdirectory for the files that a suite writes into its report directory.
-pub const SUITE_FILES: &str = "files";
+pub const SUITE_FILES_DIRECTORY: &str = "files";
 
 /// The subdirectories of a target that accept files.
-pub(super) const SUBDIRECTORIES: [&str; 2] = [SUITE_FILES, "evidence"];
+pub(super) const SUBDIRECTORIES: [&str; 2] = [SUITE_FILES_DIRECTORY, "evidence"];
 
 const MAX_BYTES_PER_SUBDIRECTORY: u64 = 1 << 30;
 
@@ -46,23 +48,24 @@ pub enum AddError {
     Disk(#[from] io::Error),
 }
 
-/// A target's results directory, with its usage so far.
+/// Writes files into a target's results directory, and tracks their number and size.
 #[derive(Debug)]
-pub struct TargetFolder {
+pub struct TargetFileWriter {
     directory: PathBuf,
     /// The number of files and bytes in each of [`SUBDIRECTORIES`].
     used: [(usize, u64); 2],
 }
 
-impl TargetFolder {
+impl TargetFileWriter {
     /// Opens the directory at this path. Existing files count towards the limits.
     #[must_use]
-    pub fn at(directory: PathBuf) -> Self {
+    #[doc(hidden)]
+    pub fn open(directory: PathBuf) -> Self {
         let used = SUBDIRECTORIES.map(|subdirectory| {
             let subdirectory = directory.join(subdirectory);
             let sizes =
                 files_below(&subdirectory).flat_map(|path| fs::metadata(subdirectory.join(path)));
-            sizes.fold((0, 0), |(files, bytes), size| (files + 1, bytes + size.len()))
+            sizes.fold((0, 0), |(files, bytes), metadata| (files + 1, bytes + metadata.len()))
         });
         Self { directory, used }
     }
@@ -79,7 +82,8 @@ impl TargetFolder {
         self.used.iter().map(|(files, _)| files).sum()
     }
 
-    /// Adds a file, unless an identical one exists. If a different file has its path, `a.txt` becomes `a.2.txt`.
+    /// Adds a file, unless an identical file exists. If the path is taken by different content, the new file gets a
+    /// numbered name: `a.txt` becomes `a.2.txt`.
     ///
     /// # Errors
     /// See [`AddError`].
@@ -138,13 +142,13 @@ mod tests {
     #[test]
     fn no_path_escapes_its_directory() {
         let root = tempfile::tempdir().unwrap();
-        let mut subdirectory = TargetFolder::at(root.path().join("target"));
+        let mut writer = TargetFileWriter::open(root.path().join("target"));
         let (long, deep) =
             (format!("files/{}", "x".repeat(MAX_PATH_BYTES)), "files/".repeat(12) + "x");
         let paths = ["", "files", "files/", "e2e.log", "/files/a", "files/../e2e.log", "other/a"];
         for path in paths.into_iter().chain(["files//a", "files/a\n", "files/..\\a", &long, &deep])
         {
-            assert!(matches!(subdirectory.add(path, b"x"), Err(AddError::Path { .. })), "{path}");
+            assert!(matches!(writer.add(path, b"x"), Err(AddError::Path { .. })), "{path}");
         }
         assert_eq!(files_below(root.path()).count(), 0);
     }
@@ -152,9 +156,9 @@ mod tests {
     #[test]
     fn a_file_is_kept_once_and_replaces_no_other() {
         let root = tempfile::tempdir().unwrap();
-        let mut subdirectory = TargetFolder::at(root.path().to_owned());
+        let mut writer = TargetFileWriter::open(root.path().to_owned());
         for data in ["one", "two", "one", "two", "three"] {
-            subdirectory.add("files/pod/logs.txt", data.as_bytes()).unwrap();
+            writer.add("files/pod/logs.txt", data.as_bytes()).unwrap();
         }
         let read =
             |name: &str| fs::read_to_string(root.path().join("files/pod").join(name)).unwrap();
@@ -170,8 +174,8 @@ mod tests {
             .unwrap()
             .set_len(MAX_BYTES_PER_SUBDIRECTORY)
             .unwrap();
-        let mut subdirectory = TargetFolder::at(root.path().to_owned());
-        assert!(matches!(subdirectory.add("files/a", b"x"), Err(AddError::Full)));
-        subdirectory.add("evidence/a", b"x").unwrap();
+        let mut writer = TargetFileWriter::open(root.path().to_owned());
+        assert!(matches!(writer.add("files/a", b"x"), Err(AddError::Full)));
+        writer.add("evidence/a", b"x").unwrap();
     }
 }

@@ -11,12 +11,14 @@ use multibeam_model::run::Limits;
 use multibeam_model::{Moment, RunId, WorkerId};
 
 use super::HubTask;
-use crate::election::CONFIRMATION_VALIDITY;
+use crate::election::ROLE_CONFIRMATION_TTL;
 use crate::run::ActiveRun;
 use crate::workers::{ShutdownAck, WorkerStreamSender};
 
 impl HubTask {
-    pub(super) fn connect(
+    /// Registers a worker's stream. If the worker is new, and not merely reconnecting, every run is told that it
+    /// joined.
+    pub(super) fn on_worker_connected(
         &mut self,
         hello: Hello,
         stream: u64,
@@ -37,6 +39,8 @@ impl HubTask {
         }
     }
 
+    /// Dispatches a worker's message. When a process ends, this also answers resume requests that waited for the
+    /// survivors (processes left from before the resume) to exit.
     pub(super) fn on_worker_message(
         &mut self,
         worker: &WorkerId,
@@ -44,19 +48,21 @@ impl HubTask {
         now: Moment,
     ) {
         match message {
-            // The first message of a stream comes as `Connected`.
+            // A stream's `Hello` is handled by `on_worker_connected`.
             WorkerMessage::Hello(_) => {}
             WorkerMessage::Heartbeat { sent_at, leaves: is_shutting_down } => {
                 let confirmed =
                     self.role_confirmed_at.as_ref().map(|confirmed| *confirmed.borrow());
-                // A lease is granted only while no other coordinator can be active.
-                if confirmed.is_none_or(|at| at.elapsed() < CONFIRMATION_VALIDITY) {
+                // Acknowledging a heartbeat renews the worker's lease, which is safe only while no other coordinator
+                // can be active.
+                if confirmed.is_none_or(|at| at.elapsed() < ROLE_CONFIRMATION_TTL) {
                     if is_shutting_down
                         && let Some(shutdown_ack) = self.workers.remove_on_shutdown(worker, sent_at)
                     {
                         return self.on_worker_shutdown(worker, shutdown_ack, now);
                     }
-                    self.workers.send_once(worker, CoordinatorMessage::HeartbeatAck { sent_at });
+                    self.workers
+                        .send_without_retry(worker, CoordinatorMessage::HeartbeatAck { sent_at });
                 }
             }
             WorkerMessage::Prepared { run, target, result } => {
@@ -68,7 +74,7 @@ impl HubTask {
             WorkerMessage::Process { run, process, news: update } => {
                 if matches!(update, ProcessEvent::Ended { .. }) {
                     self.workers.remove_process(worker, &run, process);
-                    self.pending_resumes.release_ready(now, &self.workers);
+                    self.pending_resumes.reply_if_survivors_exited(now, &self.workers);
                 }
                 self.with_run(&run, |run| run.on_process_update(process, update, now));
             }
@@ -97,7 +103,7 @@ impl HubTask {
         now: Moment,
     ) {
         self.workers.set_inventory(worker, &processes);
-        self.pending_resumes.release_ready(now, &self.workers);
+        self.pending_resumes.reply_if_survivors_exited(now, &self.workers);
         let mut by_run: BTreeMap<RunId, Vec<ListedProcess>> = BTreeMap::new();
         for (run, process) in processes {
             by_run.entry(run).or_default().push(process);
@@ -108,7 +114,7 @@ impl HubTask {
                 self.with_run(&run, |run| run.adopt_processes(worker, processes, now));
             }
         }
-        // These runs are over.
+        // The remaining processes belong to runs that have ended or are unknown, so the worker must drop those runs.
         for run in by_run.into_keys() {
             self.workers.send(worker, CoordinatorMessage::Forget { run }, Vec::new());
         }
@@ -116,7 +122,11 @@ impl HubTask {
 
     /// How long a worker may be unresponsive before it counts as lost: the maximum over all runs in progress.
     pub(super) fn worker_timeout(&self) -> Duration {
-        let active = self.runs.values().filter(|run| !run.is_over()).map(ActiveRun::worker_timeout);
+        let active = self
+            .runs
+            .values()
+            .filter(|run| !run.is_scheduling_finished())
+            .map(ActiveRun::worker_timeout);
         active.max().unwrap_or_else(|| Limits::default().worker_loss_timeout())
     }
 
@@ -130,7 +140,7 @@ impl HubTask {
 
     pub(super) fn expire_workers(&mut self) {
         let now = self.clock.now();
-        self.pending_resumes.release_ready(now, &self.workers);
+        self.pending_resumes.reply_if_survivors_exited(now, &self.workers);
         for lost in self.workers.remove_expired(self.worker_timeout(), now) {
             tracing::warn!(worker = %lost.worker, cluster = lost.cluster, "worker lost");
             self.metrics.count_lost_worker();
@@ -142,7 +152,7 @@ impl HubTask {
     /// end of its lease.
     fn on_worker_shutdown(&mut self, worker: &WorkerId, shutdown_ack: ShutdownAck, now: Moment) {
         tracing::info!(%worker, cluster = shutdown_ack.cluster(), "worker left");
-        self.pending_resumes.release_ready(now, &self.workers);
+        self.pending_resumes.reply_if_survivors_exited(now, &self.workers);
         let until = now + self.worker_timeout();
         let shutdown_ack = Arc::new(shutdown_ack);
         self.with_every_run(|run| {

@@ -1,8 +1,8 @@
 //! Tests that send messages to a hub without a ledger, and check the state of its runs.
 
 mod preparing;
-mod shown;
 mod waits;
+mod watcher_status;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use tonic::Code;
 use tonic::transport::Endpoint;
 
 use super::*;
-use crate::election::{CONFIRMATION_VALIDITY, Hub};
+use crate::election::{Hub, ROLE_CONFIRMATION_TTL};
 use crate::run::RunSubscription;
 use crate::service::CoordinatorService;
 
@@ -46,7 +46,7 @@ fn worker(name: &str) -> WorkerId {
     WorkerId(name.into())
 }
 
-fn a_hello(cluster: &str) -> Hello {
+fn sample_hello(cluster: &str) -> Hello {
     Hello {
         worker: worker("w"),
         cluster: cluster.into(),
@@ -60,7 +60,7 @@ fn a_hello(cluster: &str) -> Hello {
 
 fn connect(hub: &mut HubTask, name: &str, cluster: &str) {
     let (sender, _) = mpsc::channel(64);
-    let hello = Hello { worker: worker(name), ..a_hello(cluster) };
+    let hello = Hello { worker: worker(name), ..sample_hello(cluster) };
     hub.handle(HubMessage::Connected { hello, stream: 1, sender });
 }
 
@@ -70,13 +70,18 @@ fn listen(
     name: &str,
 ) -> mpsc::Receiver<Result<wire::CoordinatorMessage, Status>> {
     let (sender, stream) = mpsc::channel(64);
-    let hello = Hello { worker: worker(name), ..a_hello("a") };
+    let hello = Hello { worker: worker(name), ..sample_hello("a") };
     hub.handle(HubMessage::Connected { hello, stream: 1, sender });
     stream
 }
 
-fn say(hub: &mut HubTask, name: &str, number: u64, message: WorkerMessage) {
-    hub.handle(HubMessage::FromWorker { worker: worker(name), number, acknowledged: 0, message });
+fn send_from_worker(hub: &mut HubTask, name: &str, number: u64, message: WorkerMessage) {
+    hub.handle(HubMessage::FromWorker {
+        worker: worker(name),
+        sequence_number: number,
+        acknowledged: 0,
+        message,
+    });
 }
 
 fn sent(
@@ -89,7 +94,7 @@ fn sent(
     sent
 }
 
-fn a_process() -> ListedProcess {
+fn sample_process() -> ListedProcess {
     let (session, number) = (SessionId(1), ProcessNumber(1));
     ListedProcess::new(ProcessId { session, number, incarnation: 1 })
 }
@@ -103,13 +108,13 @@ async fn leases_are_granted_only_while_the_ledger_confirms_the_coordinator() {
     assert_eq!(sent(&mut stream), [welcome]);
     let beat = || WorkerMessage::Heartbeat { sent_at: Moment(7), leaves: false };
     let granted = || [CoordinatorMessage::HeartbeatAck { sent_at: Moment(7) }];
-    say(&mut hub, "w", 0, beat());
+    send_from_worker(&mut hub, "w", 0, beat());
     assert_eq!(sent(&mut stream), granted());
-    confirmed.send_replace(Instant::now().checked_sub(CONFIRMATION_VALIDITY).unwrap());
-    say(&mut hub, "w", 0, beat());
+    confirmed.send_replace(Instant::now().checked_sub(ROLE_CONFIRMATION_TTL).unwrap());
+    send_from_worker(&mut hub, "w", 0, beat());
     assert_eq!(sent(&mut stream), []);
     confirmed.send_replace(Instant::now());
-    say(&mut hub, "w", 0, beat());
+    send_from_worker(&mut hub, "w", 0, beat());
     assert_eq!(sent(&mut stream), granted());
 }
 
@@ -118,11 +123,11 @@ async fn an_order_that_a_worker_does_not_understand_is_not_sent() {
     let mut hub = hub();
     let mut stream = listen(&mut hub, "new");
     let (sender, mut older) = mpsc::channel(64);
-    let hello = Hello { worker: worker("old"), format: 0, ..a_hello("a") };
+    let hello = Hello { worker: worker("old"), format: 0, ..sample_hello("a") };
     hub.handle(HubMessage::Connected { hello, stream: 1, sender });
     let (target, group) = (TargetId(0), GroupId(3));
     let attempt = AttemptId { target, group, number: 1 };
-    let process = a_process().process;
+    let process = sample_process().process;
     let order = |order| CoordinatorMessage::Process { run: "r".into(), process, order };
     let orders = [ProcessOrder::HandOut { attempt }, ProcessOrder::TakeBack { attempt }].map(order);
     for (name, stream, understood) in
@@ -139,15 +144,15 @@ async fn an_order_that_a_worker_does_not_understand_is_not_sent() {
 #[tokio::test]
 async fn runs_that_are_over_are_forgotten_when_a_worker_connects() {
     let mut hub = hub();
-    begin(&mut hub, "here", &["a"]);
+    start_run(&mut hub, "here", &["a"]);
     let mut stream = listen(&mut hub, "w");
-    let processes = vec![("here".into(), a_process()), ("gone".into(), a_process())];
+    let processes = vec![("here".into(), sample_process()), ("gone".into(), sample_process())];
     let inventory = |epoch| WorkerMessage::Inventory { epoch, processes: processes.clone() };
     let _ = sent(&mut stream);
-    say(&mut hub, "w", 1, inventory(Epoch(7)));
+    send_from_worker(&mut hub, "w", 1, inventory(Epoch(7)));
     assert_eq!(sent(&mut stream), [], "it was for another coordinator");
     assert!(!hub.workers.has_inventory(&worker("w")));
-    say(&mut hub, "w", 2, inventory(Epoch(1)));
+    send_from_worker(&mut hub, "w", 2, inventory(Epoch(1)));
     assert_eq!(sent(&mut stream), [CoordinatorMessage::Forget { run: "gone".into() }]);
     assert!(hub.workers.has_inventory(&worker("w")));
 }
@@ -160,13 +165,18 @@ async fn a_worker_that_knows_a_newer_coordinator_is_refused() {
     assert_eq!(stream.try_recv().unwrap().unwrap_err().code(), Code::Unavailable);
 }
 
-fn ready(hub: &mut HubTask, name: &str, number: u64, ready: bool) {
+fn report_readiness(hub: &mut HubTask, name: &str, number: u64, ready: bool) {
     let message = WorkerMessage::ClusterReady { ready, detail: "refused".into() };
-    hub.handle(HubMessage::FromWorker { worker: worker(name), number, acknowledged: 0, message });
+    hub.handle(HubMessage::FromWorker {
+        worker: worker(name),
+        sequence_number: number,
+        acknowledged: 0,
+        message,
+    });
 }
 
 /// A run of one target on these clusters.
-fn a_run(run: &str, clusters: &[&str]) -> RunSetup {
+fn run_setup(run: &str, clusters: &[&str]) -> RunSetup {
     let suite = SuiteSpec {
         binary: "/suite".into(),
         args: Vec::new(),
@@ -221,18 +231,18 @@ fn a_run(run: &str, clusters: &[&str]) -> RunSetup {
     }
 }
 
-fn begin(hub: &mut HubTask, run: &str, clusters: &[&str]) {
-    begin_as(hub, a_run(run, clusters));
+fn start_run(hub: &mut HubTask, run: &str, clusters: &[&str]) {
+    start_run_with(hub, run_setup(run, clusters));
 }
 
-fn begin_as(hub: &mut HubTask, begin: RunSetup) {
+fn start_run_with(hub: &mut HubTask, setup: RunSetup) {
     let (reply, mut answer) = oneshot::channel();
-    hub.handle(HubMessage::StartRun(Box::new(begin), reply));
+    hub.handle(HubMessage::StartRun(Box::new(setup), reply));
     assert!(answer.try_recv().unwrap().is_ok());
 }
 
 /// The ledger's record of a run whose only target has this catalog.
-fn a_past(digest: &str) -> RunRecord {
+fn record_with_catalog(digest: &str) -> RunRecord {
     let (digest, payload, at) = (digest.to_owned(), PayloadRef { index: 1 }, Timestamp(5));
     let catalog = Some(CatalogRecord { digest, payload, at });
     RunRecord {
@@ -267,19 +277,19 @@ async fn a_new_run_knows_which_clusters_are_unreachable() {
     for (name, cluster) in [("a-1", "a"), ("a-2", "a"), ("b-1", "b")] {
         connect(&mut hub, name, cluster);
     }
-    ready(&mut hub, "a-2", 1, false);
-    ready(&mut hub, "b-1", 1, false);
-    ready(&mut hub, "b-1", 2, true);
-    begin(&mut hub, "r", &["a", "b"]);
+    report_readiness(&mut hub, "a-2", 1, false);
+    report_readiness(&mut hub, "b-1", 1, false);
+    report_readiness(&mut hub, "b-1", 2, true);
+    start_run(&mut hub, "r", &["a", "b"]);
     assert_eq!(unready(&mut hub, "r"), [true, false]);
-    ready(&mut hub, "a-2", 2, true);
+    report_readiness(&mut hub, "a-2", 2, true);
     assert_eq!(unready(&mut hub, "r"), [false, false]);
 }
 
 #[tokio::test]
-async fn a_warning_of_workers_is_shown_once_and_no_note_without_its_spec() {
+async fn worker_warnings_are_deduplicated_and_notes_for_unknown_specs_are_dropped() {
     let mut hub = hub();
-    begin(&mut hub, "r", &["a"]);
+    start_run(&mut hub, "r", &["a"]);
     let (run, target) = (RunId("r".into()), TargetId(0));
     let process = ProcessId { session: SessionId(1), number: ProcessNumber(1), incarnation: 1 };
     let attempt = AttemptId { target, group: GroupId(0), number: 1 };
@@ -300,19 +310,19 @@ async fn a_warning_of_workers_is_shown_once_and_no_note_without_its_spec() {
 async fn a_run_warns_of_clusters_without_a_worker() {
     let mut hub = hub();
     connect(&mut hub, "b-1", "b");
-    begin(&mut hub, "r", &["a", "b", "c"]);
+    start_run(&mut hub, "r", &["a", "b", "c"]);
     let now = hub.clock.now();
     let run = hub.runs.get_mut(&RunId("r".into())).unwrap();
     run.tick(now);
-    assert!(run.watch().status.warnings.is_empty(), "they may be on their way");
+    assert!(run.subscribe().status.warnings.is_empty(), "they may be on their way");
     for seconds in [6, 60] {
         run.tick(now + Duration::from_secs(seconds));
-        let said = ["waiting for a worker of cluster a, c"];
-        assert_eq!(run.watch().status.warnings, said, "the warning is given once");
+        let expected = ["waiting for a worker of cluster a, c"];
+        assert_eq!(run.subscribe().status.warnings, expected, "the warning is given once");
     }
     connect(&mut hub, "a-1", "a");
-    let left = hub.runs[&RunId("r".into())].watch().status.warnings;
-    assert_eq!(left, ["waiting for a worker of cluster c"]);
+    let remaining = hub.runs[&RunId("r".into())].subscribe().status.warnings;
+    assert_eq!(remaining, ["waiting for a worker of cluster c"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -322,7 +332,7 @@ async fn a_run_is_refused_while_no_aggregator_answers() {
     let active = ActiveHub { epoch: task.epoch, inbox };
     let hub = Hub::from_active(active, task.ledger.clone(), tasks.spawner());
     let service = CoordinatorService::new(hub, "h".to_owned());
-    let spec_json = serde_json::to_vec(&a_run("r", &["a"]).spec).unwrap().into();
+    let spec_json = serde_json::to_vec(&run_setup("r", &["a"]).spec).unwrap().into();
     let submit = wire::SubmitRequest { spec_json, ..wire::SubmitRequest::default() };
     let refused = service.submit(tonic::Request::new(submit)).await.unwrap_err();
     assert_eq!(refused.code(), Code::Unavailable);
@@ -333,20 +343,20 @@ async fn a_run_is_refused_while_no_aggregator_answers() {
 async fn a_run_that_waited_for_its_turn_also_knows_unready_clusters() {
     let mut hub = hub();
     connect(&mut hub, "a-1", "a");
-    begin(&mut hub, "r1", &["a"]);
-    begin(&mut hub, "r2", &["a"]);
-    ready(&mut hub, "a-1", 1, false);
+    start_run(&mut hub, "r1", &["a"]);
+    start_run(&mut hub, "r2", &["a"]);
+    report_readiness(&mut hub, "a-1", 1, false);
     assert_eq!(unready(&mut hub, "r2"), [false], "it does not use the cluster yet");
     hub.runs.remove(&RunId("r1".into()));
     let now = hub.clock.now();
-    hub.activate_runs(now);
+    hub.activate_queued_runs(now);
     assert_eq!(unready(&mut hub, "r2"), [true]);
 }
 
 #[tokio::test]
 async fn a_cancelled_run_that_is_taken_over_waits_for_no_cluster() {
     let mut hub = hub();
-    begin(&mut hub, "r1", &["a"]);
+    start_run(&mut hub, "r1", &["a"]);
     let taken = |run, cancelled| {
         let takeover = Takeover {
             patience: Duration::ZERO,
@@ -357,15 +367,15 @@ async fn a_cancelled_run_that_is_taken_over_waits_for_no_cluster() {
             resumed: false,
         };
         let recovered = RecoveredRun { takeover: Some(takeover), ..RecoveredRun::default() };
-        RunSetup { recovered: Some(recovered), ..a_run(run, &["a"]) }
+        RunSetup { recovered: Some(recovered), ..run_setup(run, &["a"]) }
     };
     hub.take_over(vec![taken("r2", Some(false)), taken("r3", None)]);
-    assert!(hub.runs[&RunId::from("r2")].is_over());
+    assert!(hub.runs[&RunId::from("r2")].is_scheduling_finished());
     assert!(hub.runs[&RunId::from("r3")].is_queued());
 }
 
 #[tokio::test]
-async fn a_worker_sends_catalogs_of_what_its_own_cluster_serves() {
+async fn a_worker_may_upload_catalogs_only_for_targets_of_its_cluster() {
     let tasks = TaskGroup::new();
     let (inbox, messages) = mpsc::channel(8);
     let task = HubTask { inbox: inbox.clone(), ..hub() };
@@ -374,7 +384,7 @@ async fn a_worker_sends_catalogs_of_what_its_own_cluster_serves() {
     let until = StopSignals { fenced: std::future::pending(), shutdown: std::future::pending() };
     spawner.spawn("hub", task.run(messages, until));
     let hub = Hub::from_active(active, ledger, spawner);
-    let run = Box::new(a_run("r", &["a", "b"]));
+    let run = Box::new(run_setup("r", &["a", "b"]));
     assert!(hub.ask(|reply| HubMessage::StartRun(run, reply)).await.unwrap().is_ok());
 
     let service = CoordinatorService::new(hub, "h".into());

@@ -24,7 +24,8 @@ impl ActiveRun {
         selected.map(|spec| durations.expected_duration(&catalog.full_text(*spec))).sum()
     }
 
-    /// Publishes the spec and suite node events that follow from a process update.
+    /// Publishes the spec and suite node events that follow from a process update. A skipped spec either called `Skip`
+    /// itself, or was `HeldBack` by a failure in its `Ordered` container.
     pub(super) fn show_process_update(&mut self, process: ProcessId, update: &ProcessEvent) {
         let Some((target, cluster)) = self.sessions.get(&process.session).copied() else { return };
         match update {
@@ -39,12 +40,12 @@ impl ActiveRun {
                 }
                 let text = catalog.full_text(spec);
                 let specs = specs_of_group(catalog, attempt.group);
-                let next =
+                let next_position =
                     specs.iter().position(|other| *other == spec).map_or(0, |index| index + 1);
                 let selected = catalog.spec(spec).is_selected();
                 let run_time = Duration::from_micros(*run_time_us);
                 if selected && should_record_duration(&text, *state, run_time) {
-                    self.measurements.add(*attempt, spec, run_time);
+                    self.measured_durations.add(*attempt, spec, run_time);
                 }
                 let skipped_itself = selected
                     && *state == SpecState::Skipped
@@ -67,21 +68,22 @@ impl ActiveRun {
                     skipped_itself,
                     event,
                 });
-                // After an unselected spec of an Ordered container, the next one has already been shown.
+                // Show the group's next selected spec as running. If the finished spec was unselected, that next spec
+                // is already shown.
                 if selected {
-                    self.show_spec_started(process, cluster, *attempt, next);
+                    self.show_spec_started(process, cluster, *attempt, next_position);
                 }
             }
             // `Sealed` means complete. If the attempt was meanwhile declared lost, or lacks reports, the ledger's reply
             // decides what is shown.
             ProcessEvent::Sealed { attempt, .. }
-                if !self.unconfirmed.contains(*attempt)
+                if !self.unconfirmed_losses.contains(*attempt)
                     && !self.scheduler.lacks_reports(*attempt) =>
             {
                 self.show_attempt_completed(*attempt);
             }
             ProcessEvent::SuiteNodeDone { node, state, message }
-                if state.is_failure() && self.scheduler.ignores_node_failures(process) =>
+                if state.is_failure() && self.scheduler.ignores_suite_node_failures(process) =>
             {
                 self.warn_once(format!(
                     "a {node} of target {} on cluster {} does not count, because Multibeam interrupted the suite or started it again: {}",
@@ -98,8 +100,8 @@ impl ActiveRun {
                     message: message.clone(),
                 });
             }
-            ProcessEvent::OutputCut(cut) => {
-                self.warn_of_truncated_output(process, target, cluster, cut)
+            ProcessEvent::OutputCut(truncation) => {
+                self.warn_of_truncated_output(process, target, cluster, truncation)
             }
             _ => {}
         }

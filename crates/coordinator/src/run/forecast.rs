@@ -24,17 +24,19 @@ use multibeam_sched::Scheduler;
 use super::ActiveRun;
 use crate::effects::Effect;
 use crate::plan::{
-    container_numbers, is_mostly_guessed, specs_of_group, target_hints, target_spread,
+    container_numbers, has_mostly_guessed_durations, relative_duration_spreads, specs_of_group,
+    target_hints,
 };
 
 /// The minimum interval between forecasts of the remaining time.
 const MIN_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The pause after a simulation is at least this multiple of its CPU time, so simulations use at most 1 % of a CPU.
-/// [`ForecastRequest::Plan`] needs no pause: it has a separate budget, 1 % of the run's expected time.
+/// [`ForecastRequest::TotalDuration`] needs no pause: it has a separate budget, 1 % of the run's expected time.
 const PAUSE_FACTOR: u32 = 100;
 
-/// Pauses between forecasts of the remaining time are doubled, but only up to this length.
+/// To save more CPU, the pause after a forecast of the remaining time is twice what [`PAUSE_FACTOR`] requires. The
+/// doubling never extends a pause beyond this length.
 const MAX_DOUBLED_PAUSE: Duration = Duration::from_secs(15);
 
 /// With this many groups, a forecast takes seconds.
@@ -43,10 +45,10 @@ const LARGE_RUN_GROUPS: usize = 50_000;
 /// A forecast to compute.
 #[derive(Debug)]
 pub(crate) enum ForecastRequest {
-    /// When each group should run. Needs only one simulation, so even short runs get it.
+    /// When each group of specs should run. Needs only one simulation, so it finishes in time even for a short run.
     Schedule(Arc<Scenario>, Environment),
     /// How long the whole run should take, with a range. Needs many simulations.
-    Plan(Arc<Scenario>, Environment, SimulatedRun),
+    TotalDuration(Arc<Scenario>, Environment, SimulatedRun),
     /// How long the run will still take.
     Remaining {
         /// A copy of the scheduler in its current state.
@@ -67,7 +69,7 @@ pub(crate) enum Forecast {
     /// When each group should run.
     Schedule(SimulatedRun),
     /// How long each target should take.
-    Plan(BTreeMap<TargetId, InitialForecast>),
+    TotalDuration(BTreeMap<TargetId, InitialForecast>),
     /// How long each target will still take.
     Remaining(BTreeMap<TargetId, Duration>),
 }
@@ -93,24 +95,25 @@ pub(super) struct Forecasts {
 #[derive(Debug)]
 enum InitialForecastStage {
     Schedule,
-    Plan(SimulatedRun),
+    TotalDuration(SimulatedRun),
 }
 
 // === impl ForecastRequest ===
 
 impl ForecastRequest {
-    /// The CPU priority at which to compute the forecast.
+    /// The CPU priority at which to compute the forecast. From highest to lowest, the priorities are `Tenth`,
+    /// `SmallShare`, and `Leftovers`.
     pub(crate) fn priority(&self) -> Priority {
         match self {
             Self::Schedule(scenario, _)
-            | Self::Plan(scenario, ..)
+            | Self::TotalDuration(scenario, ..)
             | Self::Remaining { scenario, .. }
-                if scenario.groups() >= LARGE_RUN_GROUPS =>
+                if scenario.group_count() >= LARGE_RUN_GROUPS =>
             {
                 Priority::Leftovers
             }
-            // The user waits for these, while the start of the run keeps the host busy.
-            Self::Schedule(..) | Self::Plan(..) => Priority::Tenth,
+            // The user is waiting for the initial forecasts, and they compete for CPU with the run's start-up.
+            Self::Schedule(..) | Self::TotalDuration(..) => Priority::Tenth,
             Self::Remaining { .. } => Priority::SmallShare,
         }
     }
@@ -121,7 +124,7 @@ impl ForecastRequest {
             Self::Schedule(scenario, environment) => {
                 Forecast::Schedule(environment.expected_run(&scenario).unwrap_or_default())
             }
-            Self::Plan(scenario, environment, schedule) => Forecast::Plan(
+            Self::TotalDuration(scenario, environment, schedule) => Forecast::TotalDuration(
                 environment.initial_forecasts_from(&scenario, &schedule).unwrap_or_default(),
             ),
             Self::Remaining { scheduler, scenario, throughput, targets, now } => {
@@ -138,8 +141,8 @@ impl ForecastRequest {
 // === impl Forecasts ===
 
 impl Forecasts {
-    /// Creates the state before any target has a plan. A `recovered` run gets no initial forecasts, because only part
-    /// of it is left.
+    /// Creates the state before any target has a plan. A `recovered` run (resumed or taken over) gets no initial
+    /// forecasts, because some of its specs have already run.
     pub(super) fn new(scenario: Scenario, environment: Environment, recovered: bool) -> Self {
         let (scenario, next_due) = (Arc::new(scenario), Moment::default());
         let next_initial = (!recovered).then_some(InitialForecastStage::Schedule);
@@ -161,8 +164,8 @@ impl Forecasts {
             InitialForecastStage::Schedule => {
                 ForecastRequest::Schedule(scenario, self.environment.clone())
             }
-            InitialForecastStage::Plan(schedule) => {
-                ForecastRequest::Plan(scenario, self.environment.clone(), schedule)
+            InitialForecastStage::TotalDuration(schedule) => {
+                ForecastRequest::TotalDuration(scenario, self.environment.clone(), schedule)
             }
         })
     }
@@ -180,15 +183,17 @@ impl Forecasts {
                 self.next_due = now + pause;
                 self.schedule.clone_from(&schedule.bars);
                 if !schedule.ends.keys().all(|id| self.guessed_targets.contains(id)) {
-                    self.next_initial = Some(InitialForecastStage::Plan(schedule));
+                    self.next_initial = Some(InitialForecastStage::TotalDuration(schedule));
                     return None;
                 }
                 // A range would be meaningless for guessed durations.
                 let planned =
                     |(id, end)| (id, InitialForecast { expected: end, low: end, high: end });
-                return Some(Forecast::Plan(schedule.ends.into_iter().map(planned).collect()));
+                return Some(Forecast::TotalDuration(
+                    schedule.ends.into_iter().map(planned).collect(),
+                ));
             }
-            Forecast::Plan(_) => {}
+            Forecast::TotalDuration(_) => {}
             Forecast::Remaining(_) => {
                 self.next_due = now + (pause * 2).clamp(MIN_INTERVAL, MAX_DOUBLED_PAUSE).max(pause)
             }
@@ -196,8 +201,8 @@ impl Forecasts {
         Some(forecast)
     }
 
-    /// Replaces the assumed load of a cluster with `processes: auto`. Only its capacity is kept, because forecasts
-    /// assume that overload is temporary.
+    /// Replaces the assumed load of a cluster with `processes: auto` by a measurement. Only the process count and
+    /// capacity are kept, because forecasts assume that overload is temporary.
     pub(super) fn set_load(&mut self, cluster: ClusterId, load: Load) {
         let Load { processes, room: capacity, .. } = load;
         self.environment
@@ -229,10 +234,10 @@ impl ActiveRun {
     /// Passes a target's plan and scheduling hints to the forecasts and the scheduler.
     pub(super) fn register_target_plan(&mut self, catalog: &Catalog, plan: &TargetPlan) {
         let durations = self.expected_durations.for_target(plan.target);
-        self.forecasts.set_target_plan(plan, target_spread(catalog, durations));
+        self.forecasts.set_target_plan(plan, relative_duration_spreads(catalog, durations));
         self.forecasts
             .guessed_targets
-            .extend(is_mostly_guessed(catalog, durations).then_some(plan.target));
+            .extend(has_mostly_guessed_durations(catalog, durations).then_some(plan.target));
         let hints = target_hints(catalog, durations);
         self.scheduler.set_hints(plan.target, hints.clone());
         self.scheduler.set_containers(plan.target, container_numbers(catalog, plan));
@@ -258,14 +263,14 @@ impl ActiveRun {
         Timeline { planned: planned.collect(), ..self.timeline_recorder.timeline().clone() }
     }
 
-    /// The forecast to make now, if one is due. The caller has to call [`ActiveRun::on_forecast_done`] when it
-    /// is done.
-    pub(crate) fn next_forecast(&mut self, now: Moment) -> Option<ForecastRequest> {
-        if self.queued || self.is_over() || self.forecasts.in_progress {
+    /// Returns the next forecast to compute, if one is due. The caller must pass the result to
+    /// [`ActiveRun::on_forecast_done`].
+    pub(crate) fn take_due_forecast(&mut self, now: Moment) -> Option<ForecastRequest> {
+        if self.queued || self.is_scheduling_finished() || self.forecasts.in_progress {
             return None;
         }
         let is_prepared_or_refused =
-            |target: &super::Target| target.catalog.is_some() || target.is_refused;
+            |target: &super::TargetState| target.catalog.is_some() || target.is_refused;
         let initial = self
             .targets
             .iter()
@@ -279,7 +284,8 @@ impl ActiveRun {
 
     fn next_remaining_forecast(&mut self, now: Moment) -> Option<ForecastRequest> {
         let Forecasts { next_due, guessed_targets: guessed, .. } = &self.forecasts;
-        // Guesses say nothing about the time left before some specs have ended.
+        // If a target's expected durations are mostly guesses, its remaining time is forecast only after enough of its
+        // specs have finished.
         let shown = (0..).map(TargetId).zip(&self.status.targets);
         let shown = shown.filter(|(id, status)| {
             status.prepared && (!guessed.contains(id) || status.has_enough_samples())
@@ -297,7 +303,8 @@ impl ActiveRun {
         Some(ForecastRequest::Remaining { scheduler, scenario, throughput, targets, now })
     }
 
-    /// Handles a finished forecast with its CPU time; `None` if it failed.
+    /// Publishes a finished forecast. `forecast` holds the result and the CPU time used, or `None` if the computation
+    /// failed.
     pub(crate) fn on_forecast_done(&mut self, forecast: Option<(Forecast, Duration)>, now: Moment) {
         self.forecasts.in_progress = false;
         let (forecast, cpu_time) =
@@ -308,7 +315,7 @@ impl ActiveRun {
             .on_finished(forecast, cpu_time, now)
             .filter(|_| !self.has_published_end())
         {
-            Some(Forecast::Plan(targets)) => self.show_plan(targets),
+            Some(Forecast::TotalDuration(targets)) => self.show_initial_forecasts(targets),
             Some(Forecast::Remaining(targets)) => {
                 for (target, remaining) in targets {
                     self.publish(EventKind::Outlook { target, left: remaining });
@@ -318,7 +325,7 @@ impl ActiveRun {
         }
     }
 
-    fn show_plan(&mut self, mut targets: BTreeMap<TargetId, InitialForecast>) {
+    fn show_initial_forecasts(&mut self, mut targets: BTreeMap<TargetId, InitialForecast>) {
         // A refused target has no plan, and no forecast.
         targets.retain(|id, _| self.catalog_of(*id).is_some());
         for (id, planned) in &mut targets {
@@ -327,7 +334,7 @@ impl ActiveRun {
         let plan_command =
             |target, planned| Command::Plan { run: self.id.clone(), target, planned };
         let records = targets.iter().map(|(id, planned)| plan_command(*id, *planned)).collect();
-        self.queue_effect(Effect { records, ..Effect::default() });
+        self.queue_effect(Effect { best_effort_commands: records, ..Effect::default() });
         for (target, planned) in targets {
             self.publish(EventKind::TargetPlanned { target, planned });
         }
@@ -336,7 +343,7 @@ impl ActiveRun {
 
 #[cfg(test)]
 mod tests {
-    use multibeam_forecast::{ClusterScenario, Costs, TargetScenario};
+    use multibeam_forecast::{ClusterScenario, ProcessOverheads, TargetScenario};
     use multibeam_model::GroupId;
     use multibeam_model::plan::GroupPlan;
     use multibeam_model::run::Concurrency;
@@ -357,7 +364,7 @@ mod tests {
         let plan = TargetPlan { target: TargetId(0), groups: (0..groups).map(group).collect() };
         let (name, clusters, spread) = ("t".to_owned(), vec![ClusterId(0)], BTreeMap::new());
         let targets = vec![TargetScenario { name, clusters, plan, spread }];
-        let (costs, concurrency) = (Costs::default(), Concurrency::default());
+        let (costs, concurrency) = (ProcessOverheads::default(), Concurrency::default());
         Scenario { targets, clusters: vec![ClusterScenario::new("c", 2)], costs, concurrency }
     }
 
@@ -380,8 +387,8 @@ mod tests {
         let schedule = forecasts.take_initial_request().unwrap().simulate();
         assert!(forecasts.on_finished(schedule, Duration::ZERO, at(0)).is_none());
         assert_eq!(forecasts.schedule.len(), 3);
-        let made = run_initial_forecasts(&mut forecasts);
-        let [Some(Forecast::Plan(targets))] = &made[..] else { panic!("{made:?}") };
+        let results = run_initial_forecasts(&mut forecasts);
+        let [Some(Forecast::TotalDuration(targets))] = &results[..] else { panic!("{results:?}") };
         assert!(targets[&TargetId(0)].low < targets[&TargetId(0)].high);
         let mut recovered = Forecasts::new(scenario_with_groups(3), Environment::default(), true);
         assert!(recovered.take_initial_request().is_none(), "only a part is left");
@@ -391,15 +398,22 @@ mod tests {
     fn guesses_are_simulated_once() {
         let mut forecasts = Forecasts::new(scenario_with_groups(3), Environment::default(), false);
         forecasts.guessed_targets.insert(TargetId(0));
-        let made = run_initial_forecasts(&mut forecasts);
-        assert!(matches!(&made[..], [Some(Forecast::Plan(of))] if of.len() == 1), "{made:?}");
+        let results = run_initial_forecasts(&mut forecasts);
+        assert!(
+            matches!(&results[..], [Some(Forecast::TotalDuration(of))] if of.len() == 1),
+            "{results:?}"
+        );
     }
 
     #[test]
     fn every_forecast_except_the_range_is_followed_by_a_pause() {
         let mut forecasts = Forecasts::new(scenario_with_groups(3), Environment::default(), false);
         assert_eq!(run_initial_forecasts(&mut forecasts).len(), 2);
-        forecasts.on_finished(Forecast::Plan(BTreeMap::new()), Duration::from_secs(1), at(0));
+        forecasts.on_finished(
+            Forecast::TotalDuration(BTreeMap::new()),
+            Duration::from_secs(1),
+            at(0),
+        );
         assert_eq!(forecasts.next_due, at(1));
         let next = [1, 50, 100, 2_000].map(|millis| {
             forecasts.on_finished(
@@ -416,7 +430,7 @@ mod tests {
     fn only_forecasts_of_large_runs_get_the_lowest_priority() {
         let priorities = |groups| {
             let scenario = Arc::new(scenario_with_groups(groups));
-            let scheduler = Box::new(Scheduler::new(scenario.shape(), None));
+            let scheduler = Box::new(Scheduler::new(scenario.scheduler_config(), None));
             let (throughput, targets, now) = Default::default();
             let schedule = ForecastRequest::Schedule(Arc::clone(&scenario), Environment::default());
             [schedule, ForecastRequest::Remaining { scheduler, scenario, throughput, targets, now }]

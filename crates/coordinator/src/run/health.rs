@@ -1,5 +1,5 @@
-//! Sets up the scheduler's detection of unhealthy clusters, and reports its findings. An unhealthy cluster is *set
-//! aside*: it gets only the work that no other cluster can do.
+//! Sets up the scheduler's detection of unhealthy clusters, and reports its findings. An unhealthy cluster is
+//! quarantined ("set aside" in messages): it gets only the work that no other cluster can do.
 
 use std::collections::BTreeSet;
 
@@ -16,14 +16,18 @@ impl ActiveRun {
         let mut known_failures = BTreeSet::new();
         if let Some(names) = self.known_failures.by_target.get(target.0 as usize) {
             let specs = catalog.spec_list();
-            let indices = names.iter().flat_map(|name| specs.resolve(name, NameSource::Person));
+            let indices = names.iter().flat_map(|name| specs.resolve(name, NameSource::User));
             known_failures
                 .extend(indices.filter_map(|index| u32::try_from(index).ok()).map(SpecIndex));
         }
-        self.scheduler.track_clusters(target, known_failures, self.prior_record.as_deref());
+        self.scheduler.enable_cluster_tracking(
+            target,
+            known_failures,
+            self.prior_record.as_deref(),
+        );
     }
 
-    /// Handles changes in cluster health, and the outcome of *offers*: retries of skipped specs on other clusters.
+    /// Handles changes in cluster health, and the outcome of retrying skipped specs on other clusters.
     pub(super) fn handle_scheduler_notices(&mut self) {
         for notice in self.scheduler.take_notices() {
             match notice {
@@ -31,16 +35,16 @@ impl ActiveRun {
                 SchedulerNotice::SkipRetryRefused => self.warn_once(
                     "skipped specs are not tried on other clusters while an aggregator is older than 0.7".to_owned(),
                 ),
-                SchedulerNotice::QuarantineLifted { target, cluster } => self.restore_cluster(target, cluster),
+                SchedulerNotice::QuarantineLifted { target, cluster } => self.lift_quarantine(target, cluster),
                 SchedulerNotice::SetAside { target, cluster, reason } => {
-                    self.set_aside(target, cluster, &reason);
+                    self.quarantine_cluster(target, cluster, &reason);
                 }
             }
         }
     }
 
     /// Shows and records that a cluster gets work again.
-    fn restore_cluster(&mut self, target: TargetId, cluster: ClusterId) {
+    fn lift_quarantine(&mut self, target: TargetId, cluster: ClusterId) {
         let mut workers = self.workers_of(cluster);
         let Some(state) = self.target_mut(target) else { return };
         state.unhealthy_clusters.remove(&cluster);
@@ -52,8 +56,8 @@ impl ActiveRun {
         self.warn_once(format!("for target {target}, cluster {cluster} is no longer set aside"));
     }
 
-    /// Shows and records that a cluster gets only the work that no other can do.
-    fn set_aside(&mut self, target: TargetId, cluster: ClusterId, reason: &str) {
+    /// Marks a cluster as quarantined, warns the user, and records the reason for each of the cluster's workers.
+    fn quarantine_cluster(&mut self, target: TargetId, cluster: ClusterId, reason: &str) {
         if let Some(state) = self.target_mut(target) {
             state.unhealthy_clusters.insert(cluster);
         }

@@ -11,17 +11,17 @@ use crate::effects::Effect;
 use crate::plan::{spec_timeout, specs_of_group};
 
 impl ActiveRun {
-    /// Warns that a process's output is truncated. The warning is shown when truncation starts; the amount is only
-    /// known at the end.
+    /// Records and warns that a process's output is truncated. The warning omits how much was lost, because it is shown
+    /// when truncation starts, before the amount is known.
     pub(super) fn warn_of_truncated_output(
         &mut self,
         process: ProcessId,
         target: TargetId,
         cluster: ClusterId,
-        cut: &OutputCut,
+        truncation: &OutputCut,
     ) {
-        self.record_incident(Incident::OutputCut { process, cut: cut.clone() });
-        let reason = match cut.error.as_str() {
+        self.record_incident(Incident::OutputCut { process, cut: truncation.clone() });
+        let reason = match truncation.error.as_str() {
             "" => format!("it is longer than {} bytes (limits.spoolLimit)", self.spec.limits.spool),
             error => error.to_owned(),
         };
@@ -31,8 +31,8 @@ impl ActiveRun {
         ));
     }
 
-    /// Warns that a spec is about to be interrupted for exceeding its timeout. The suite's report only says that it was
-    /// interrupted.
+    /// Warns that a spec is about to be interrupted for exceeding its timeout. The warning is needed because the
+    /// suite's own report does not say why the spec was interrupted.
     pub(super) fn warn_of_spec_timeout(&mut self, process: ProcessId) {
         let Some(session) = self.status.sessions.get(&process.session) else { return };
         let Some(running) = session.running.iter().find(|spec| spec.process == process) else {
@@ -61,8 +61,9 @@ impl ActiveRun {
         self.publish(EventKind::Warning { message });
     }
 
+    /// Adds an incident to the run's record in the ledger, on a best-effort basis.
     pub(super) fn record_incident(&self, incident: Incident) {
-        let records = vec![Command::Note { run: self.id.clone(), incident }];
-        self.queue_effect(Effect { records, ..Effect::default() });
+        let best_effort_commands = vec![Command::Note { run: self.id.clone(), incident }];
+        self.queue_effect(Effect { best_effort_commands, ..Effect::default() });
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
-use multibeam_ledger::merge::{Item, merge};
+use multibeam_ledger::merge::{MergedEntry, merge_target_reports};
 use multibeam_model::counted::LedgerCounts;
 use multibeam_model::event::EventKind;
 use multibeam_model::record::{AttemptRecord, AttemptState, RunRecord};
@@ -17,7 +17,7 @@ use super::skips::FinishedSpec;
 use crate::plan::specs_of_group;
 
 impl ActiveRun {
-    /// Shows the results of a target's specs as they are in its report, or would be if it were written now.
+    /// Publishes a target's result counts and failures, exactly as a report generated from `record` would list them.
     pub(super) fn show_ledger_counts(&mut self, target: TargetId, record: &RunRecord) {
         let Some(catalog) = self.catalog_of(target) else { return };
         let shown_failures = self.status.targets.get(target.0 as usize);
@@ -26,16 +26,18 @@ impl ActiveRun {
         self.publish(EventKind::TargetCounted { target, counted: counts });
     }
 
-    /// Shows the specs of an attempt that is complete in the ledger although no worker announced that. Skips specs that
-    /// were already shown.
+    /// Shows the specs of an attempt that is complete in the ledger, but whose worker never reported the completion.
+    /// Leaves out the specs that watchers have already seen, which the status lists under its `unsealed` (incomplete)
+    /// attempts.
     pub(super) fn show_attempt_from_ledger(&mut self, attempt: AttemptId, record: &AttemptRecord) {
         let process = record.process;
         let Some((_, cluster)) = self.sessions.get(&process.session).copied() else { return };
         let deferred = self.take_deferred_results(attempt);
         let Some(catalog) = self.catalog_of(attempt.target) else { return };
         let status = self.status.targets.get(attempt.target.0 as usize);
-        let shown =
-            status.and_then(|target| target.unsealed.iter().find(|open| open.attempt == attempt));
+        let shown = status.and_then(|target| {
+            target.unsealed.iter().find(|incomplete| incomplete.attempt == attempt)
+        });
         let seen_count = deferred.len() + shown.map_or(0, |unsealed| unsealed.states.len());
         let durations = self.expected_durations.for_target(attempt.target);
         let specs = specs_of_group(catalog, attempt.group).iter();
@@ -62,7 +64,10 @@ impl ActiveRun {
                 event,
             })
         }));
-        deferred.into_iter().chain(unannounced).for_each(|done| self.show_finished_spec(done));
+        deferred
+            .into_iter()
+            .chain(unannounced)
+            .for_each(|finished_spec| self.show_finished_spec(finished_spec));
         self.show_attempt_completed(attempt);
     }
 }
@@ -75,7 +80,7 @@ fn count_results(
     catalog: &Catalog,
     shown_failures: &[Failure],
 ) -> LedgerCounts {
-    let merged = merge(record, target, &catalog.planned());
+    let merged = merge_target_reports(record, target, &catalog.planned_groups());
     let messages = shown_failures
         .iter()
         .map(|failure| ((failure.attempt, failure.spec.as_str()), failure.message.as_str()));
@@ -83,12 +88,12 @@ fn count_results(
     let cluster = |process: &ProcessId| {
         record.sessions.get(&process.session).map_or(ClusterId(0), |session| session.cluster)
     };
-    let failure = |item: &Item| {
+    let failure = |item: &MergedEntry| {
         let (spec, attempt, process, state, cause) = match item {
-            Item::Spec { spec, attempt, process, state, .. } if state.is_failure() => {
+            MergedEntry::Spec { spec, attempt, process, state, .. } if state.is_failure() => {
                 (spec, attempt, process, *state, None)
             }
-            Item::Interrupted { spec, attempt, process, cause } => {
+            MergedEntry::Interrupted { spec, attempt, process, cause } => {
                 (spec, attempt, process, SpecState::Interrupted, Some(cause))
             }
             _ => return None,
@@ -107,7 +112,8 @@ fn count_results(
             spec: text,
         })
     };
-    // Failed suite nodes of a lost session do not count.
+    // A failure without an attempt is that of a suite node, such as `BeforeSuite`. Keep these failures only if the
+    // ledger also counts a suite failure: it ignores those of a Ginkgo session that was lost.
     let has_suite_failures = merged.failed_nodes + merged.failed_processes > 0;
     let suite_node_failures = shown_failures
         .iter()

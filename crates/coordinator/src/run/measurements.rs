@@ -1,4 +1,4 @@
-//! Collects a run's spec durations for the timing history. Only completed (sealed) attempts contribute.
+//! Collects a run's spec durations for the timing history. Only completed attempts contribute.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,8 +12,8 @@ use multibeam_model::{AttemptId, RunId, TargetId, Timestamp, idle_waits};
 #[derive(Debug, Default)]
 pub(super) struct SpecDurationCollector {
     /// The durations of attempts that may still be lost.
-    unsealed: BTreeMap<AttemptId, Vec<(SpecIndex, Duration)>>,
-    sealed: BTreeMap<TargetId, Vec<(SpecIndex, Duration)>>,
+    in_progress: BTreeMap<AttemptId, Vec<(SpecIndex, Duration)>>,
+    completed: BTreeMap<TargetId, Vec<(SpecIndex, Duration)>>,
 }
 
 // === impl SpecDurationCollector ===
@@ -21,22 +21,22 @@ pub(super) struct SpecDurationCollector {
 impl SpecDurationCollector {
     /// Adds a spec that has ended.
     pub(super) fn add(&mut self, attempt: AttemptId, spec: SpecIndex, duration: Duration) {
-        self.unsealed.entry(attempt).or_default().push((spec, duration));
+        self.in_progress.entry(attempt).or_default().push((spec, duration));
     }
 
     /// Keeps the durations of a completed attempt.
-    pub(super) fn on_sealed(&mut self, attempt: AttemptId) {
-        let durations = self.unsealed.remove(&attempt).unwrap_or_default();
-        self.sealed.entry(attempt.target).or_default().extend(durations);
+    pub(super) fn on_attempt_completed(&mut self, attempt: AttemptId) {
+        let durations = self.in_progress.remove(&attempt).unwrap_or_default();
+        self.completed.entry(attempt.target).or_default().extend(durations);
     }
 
     /// Discards the durations of a lost attempt.
-    pub(super) fn on_lost(&mut self, attempt: AttemptId) {
-        self.unsealed.remove(&attempt);
+    pub(super) fn on_attempt_lost(&mut self, attempt: AttemptId) {
+        self.in_progress.remove(&attempt);
     }
 
-    /// Removes and returns the durations of a target that has ended. Specs that were sped up by skipping their idle
-    /// waits are left out.
+    /// Removes and returns the durations of a target that has ended. If the run shortened idle waits (periods in which
+    /// a spec only waits for a timeout), the affected specs are left out.
     pub(super) fn take_for_target(
         &mut self,
         run: &RunId,
@@ -45,11 +45,12 @@ impl SpecDurationCollector {
         catalog: &Catalog,
         at: Timestamp,
     ) -> Measurement {
-        self.unsealed.retain(|attempt, _| attempt.target != id);
-        let sealed = self.sealed.remove(&id).unwrap_or_default();
-        // The history cannot tell specs of the same text apart, so each of them gets their mean.
+        self.in_progress.retain(|attempt, _| attempt.target != id);
+        let completed = self.completed.remove(&id).unwrap_or_default();
+        // The history identifies specs by their text, so specs with the same text are recorded once, with their mean
+        // duration.
         let mut by_text: BTreeMap<String, (Duration, u32)> = BTreeMap::new();
-        for (spec, duration) in sealed {
+        for (spec, duration) in completed {
             let (sum, count) = by_text.entry(catalog.full_text(spec)).or_default();
             *sum += duration;
             *count += 1;

@@ -15,7 +15,7 @@ use multibeam_model::load::AUTO;
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::run::TargetSpec;
 use multibeam_model::{ClusterId, GroupId, Moment, TargetId, Timestamp, WorkerId};
-use multibeam_text::release::Minor;
+use multibeam_text::release::MinorRelease;
 use multibeam_text::version::ClusterVersion;
 
 use super::ActiveRun;
@@ -23,10 +23,10 @@ use super::suite::SuiteDigests;
 use crate::catalog::ReceivedCatalog;
 use crate::clock::wall_time;
 use crate::effects::Effect;
-use crate::plan::{is_mostly_guessed, specs_of_group};
+use crate::plan::{has_mostly_guessed_durations, specs_of_group};
 
 /// The typical number of busy processes with `processes: auto`, for the first estimate.
-const AUTO_PROCESSES: u32 = 20;
+const TYPICAL_AUTO_PROCESSES: u32 = 20;
 
 /// Why a target cannot run on its clusters.
 #[derive(Debug, thiserror::Error)]
@@ -47,14 +47,14 @@ enum ClusterMismatch {
 
 impl ActiveRun {
     /// Asks a worker to list the specs of each target that its cluster serves.
-    pub(super) fn ask_to_prepare(&mut self, worker: &WorkerId, cluster: ClusterId) {
-        let served = (0u32..).zip(self.spec.targets.iter().zip(&self.targets));
-        let served = served.filter(|(_, (_, state))| !state.already_ended);
-        let served = served.map(|(index, (target, _))| (index, target));
-        let served = served.filter(|(_, target)| target.clusters.contains(&cluster.0));
-        let orders = served.map(|(index, target)| self.prepare_order(TargetId(index), target));
-        let sends: Vec<_> = orders.map(|order| (worker.clone(), order)).collect();
-        self.outgoing_messages.extend(sends);
+    pub(super) fn request_target_preparation(&mut self, worker: &WorkerId, cluster: ClusterId) {
+        let targets = (0u32..).zip(self.spec.targets.iter().zip(&self.targets));
+        let targets = targets.filter(|(_, (_, state))| !state.already_ended);
+        let targets = targets.map(|(index, (target, _))| (index, target));
+        let targets = targets.filter(|(_, target)| target.clusters.contains(&cluster.0));
+        let orders = targets.map(|(index, target)| self.prepare_order(TargetId(index), target));
+        let messages: Vec<_> = orders.map(|order| (worker.clone(), order)).collect();
+        self.outgoing_messages.extend(messages);
     }
 
     fn prepare_order(&self, id: TargetId, target: &TargetSpec) -> CoordinatorMessage {
@@ -86,7 +86,7 @@ impl ActiveRun {
                 return self.on_prepare_failed(target, worker, cluster, message, now);
             }
         };
-        // This refuses the whole target, because it is not known which of two clusters is wrong.
+        // Refuse the whole target: when two clusters conflict, there is no telling which is misconfigured.
         if let Err(reason) =
             self.check_cluster_identity(target, worker, cluster, prepared.cluster.as_ref())
         {
@@ -95,7 +95,7 @@ impl ActiveRun {
         let Some(state) = self.target_mut(target) else { return };
         state.prepare_errors.remove(worker);
         let digests =
-            SuiteDigests { suite: prepared.suite_digest, catalog: prepared.catalog_digest };
+            SuiteDigests { binary: prepared.suite_digest, catalog: prepared.catalog_digest };
         state.pending_suites.insert(worker.clone(), digests);
         self.try_choose_suite_binary(target, now);
     }
@@ -119,7 +119,8 @@ impl ActiveRun {
         let Some(state) = self.target_mut(target) else { return Ok(()) };
         let name = format!("cluster {name} (worker {worker})");
         let reported = ClusterVersion::parse(&identity.git_version);
-        let (first, version) = state.version.get_or_insert((name.clone(), reported.clone()));
+        let (first, version) =
+            state.first_cluster_version.get_or_insert((name.clone(), reported.clone()));
         if *version == reported {
             return Ok(());
         }
@@ -142,7 +143,7 @@ impl ActiveRun {
     pub(crate) fn cluster_version(&self, target: TargetId) -> Option<String> {
         self.targets
             .get(target.0 as usize)?
-            .version
+            .first_cluster_version
             .as_ref()
             .map(|(_, version)| version.to_string())
     }
@@ -175,8 +176,8 @@ impl ActiveRun {
         self.schedule_target(target, catalog, now);
     }
 
-    /// Tells the scheduler which groups start first. A target that runs one spec at a time keeps Ginkgo's order,
-    /// because no order is faster.
+    /// Tells the scheduler which groups of specs start first. A target that runs one spec at a time keeps Ginkgo's
+    /// order, because reordering would save no time.
     pub(super) fn set_priority_order(
         &mut self,
         target: TargetId,
@@ -209,10 +210,11 @@ impl ActiveRun {
         catalog: &Catalog,
         plan: &TargetPlan,
     ) {
-        let parallel_groups = || plan.groups.iter().filter(|group| !group.takes_cluster());
+        let parallel_groups =
+            || plan.groups.iter().filter(|group| !group.needs_exclusive_cluster());
         let specs = parallel_groups().flat_map(|group| specs_of_group(catalog, group.id));
         let specs = specs.filter(|spec| catalog.spec(**spec).is_selected());
-        let disruptive = specs.filter(|spec| catalog.takes_cluster(**spec)).count();
+        let disruptive = specs.filter(|spec| catalog.runs_exclusively(**spec)).count();
         let runs_one_at_a_time =
             parallel_groups().count() == 1 || self.spec.limits.concurrency.per_cluster == Some(1);
         if disruptive > 0 && !runs_one_at_a_time {
@@ -250,7 +252,8 @@ impl ActiveRun {
                 let request = CoordinatorMessage::SendCatalog { run: self.id.clone(), target: id };
                 self.outgoing_messages.push((next.clone(), request));
             }
-            // The suite is decided again by the next workers, so those that were refused get another chance.
+            // No remaining worker has the chosen suite. Discard the choice, and ask the workers that were refused for a
+            // different suite to prepare again.
             None => {
                 target.chosen_suite = None;
                 let mismatched = std::mem::take(&mut target.mismatched_workers);
@@ -271,10 +274,11 @@ impl ActiveRun {
         catalog: &Catalog,
     ) -> Result<(), ClusterMismatch> {
         let Some(suite) = catalog.suite_version.as_deref() else { return Ok(()) };
-        let cluster = self.target_mut(target).and_then(|target| target.version.clone());
+        let cluster =
+            self.target_mut(target).and_then(|target| target.first_cluster_version.clone());
         let cluster = cluster.map(|(_, version)| version);
         let Some(cluster) =
-            cluster.filter(|cluster| cluster.served_release() != Minor::parse(suite))
+            cluster.filter(|cluster| cluster.api_release() != MinorRelease::parse(suite))
         else {
             return Ok(());
         };
@@ -286,6 +290,8 @@ impl ActiveRun {
         Ok(())
     }
 
+    /// Builds the event that announces a prepared target, with its spec counts and a first time estimate. Groups that
+    /// were completed (`sealed`) or given up before a resume count as done.
     pub(super) fn target_prepared_event(
         &self,
         target: TargetId,
@@ -300,7 +306,7 @@ impl ActiveRun {
                 .is_some_and(|group| group.sealed.is_some() || group.given_up.is_some())
         });
         let has_estimate = !unfinished.is_empty()
-            && !is_mostly_guessed(catalog, self.expected_durations.for_target(target));
+            && !has_mostly_guessed_durations(catalog, self.expected_durations.for_target(target));
         let expected = if has_estimate { self.min_duration(target, plan) } else { Duration::ZERO };
         let mut work = Work::default();
         for group in unfinished {
@@ -309,10 +315,10 @@ impl ActiveRun {
         let done = done.into_iter().flat_map(|group| specs_of_group(catalog, group.id));
         let exclusive_specs = (0..count(catalog.specs.len()))
             .map(SpecIndex)
-            .filter(|spec| catalog.spec(*spec).is_selected() && catalog.takes_cluster(*spec));
+            .filter(|spec| catalog.spec(*spec).is_selected() && catalog.runs_exclusively(*spec));
         EventKind::TargetPrepared {
             target,
-            selected: count(catalog.selected_specs()),
+            selected: count(catalog.selected_spec_count()),
             total: count(catalog.specs.len()),
             serial: count(exclusive_specs.count()),
             done: count(done.filter(|spec| catalog.spec(**spec).is_selected()).count()),
@@ -322,7 +328,8 @@ impl ActiveRun {
         }
     }
 
-    /// The start of a target's elapsed time: when its catalog was stored, or the last resume.
+    /// The time from which a target's elapsed time counts: when its catalog was stored or, if later, when the
+    /// unfinished target was last resumed.
     pub(crate) fn target_start_time(&self, target: TargetId) -> Timestamp {
         let Some(state) = self.targets.get(target.0 as usize) else { return wall_time() };
         let resumed = self.resumed_at.filter(|_| !state.already_ended);
@@ -333,15 +340,16 @@ impl ActiveRun {
     /// How long the target takes if every cluster is busy to the end. This is a lower bound, which is soon
     /// corrected by the measured pace.
     fn min_duration(&self, target: TargetId, plan: &TargetPlan) -> Duration {
-        let groups =
-            |serial: bool| plan.groups.iter().filter(move |group| group.takes_cluster() == serial);
+        let groups = |serial: bool| {
+            plan.groups.iter().filter(move |group| group.needs_exclusive_cluster() == serial)
+        };
         let parallel: Duration = groups(false).map(|group| group.expected).sum();
         let serial: Duration = groups(true).map(|group| group.expected).sum();
         let clusters = &self.spec.targets[target.0 as usize].clusters;
         let slots = clusters.iter().map(|cluster| {
             let cluster = &self.spec.clusters[*cluster as usize];
             match cluster.processes {
-                AUTO => AUTO_PROCESSES,
+                AUTO => TYPICAL_AUTO_PROCESSES,
                 processes => cluster.workers.saturating_mul(processes),
             }
         });

@@ -1,5 +1,5 @@
-//! Queues runs that share clusters. A run waits until all its clusters are free, and releases each one when it is done
-//! with it.
+//! Queues runs that share clusters. A run waits until all its clusters are free, and releases each cluster as soon as
+//! the cluster is no longer needed.
 
 use multibeam_model::event::EventKind;
 use multibeam_model::{ClusterId, Moment, RunId, WorkerId};
@@ -8,21 +8,22 @@ use multibeam_sched::Input;
 use super::ActiveRun;
 
 impl ActiveRun {
-    /// Tells watchers, once, that this run is queued behind `run`. Also warns if that run has clusters without workers.
+    /// Tells watching clients, once, that this run is queued behind `blocking_run`. `clusters_without_workers` lists
+    /// the blocking run's clusters that have no worker; if it is not empty, a warning is added.
     pub(crate) fn report_queued_behind(
         &mut self,
-        run: &RunId,
+        blocking_run: &RunId,
         cluster: &str,
         clusters_without_workers: &str,
     ) {
         let Some(cluster) = self.cluster_named(cluster) else { return };
         let shown = self.status.queued.as_ref();
-        if shown.is_none_or(|shown| shown.behind != run.0 || shown.cluster != cluster) {
-            self.publish(EventKind::Queued { behind: run.clone(), cluster });
+        if shown.is_none_or(|shown| shown.behind != blocking_run.0 || shown.cluster != cluster) {
+            self.publish(EventKind::Queued { behind: blocking_run.clone(), cluster });
         }
         if !clusters_without_workers.is_empty() {
             self.warn_once(format!(
-                "run {run}, which comes first, has no worker for {clusters_without_workers}"
+                "run {blocking_run}, which comes first, has no worker for {clusters_without_workers}"
             ));
         }
     }
@@ -52,17 +53,18 @@ impl ActiveRun {
     }
 
     /// Removes and returns the workers of the clusters that the run no longer needs.
-    pub(crate) fn take_spare_workers(&mut self, now: Moment) -> Vec<WorkerId> {
-        let mut spare = self.workers.clone();
-        spare.retain(|_, cluster| !self.is_over() && !self.needs_cluster(*cluster));
-        for (worker, &cluster) in &spare {
+    pub(crate) fn take_unneeded_workers(&mut self, now: Moment) -> Vec<WorkerId> {
+        let mut unneeded = self.workers.clone();
+        unneeded
+            .retain(|_, cluster| !self.is_scheduling_finished() && !self.needs_cluster(*cluster));
+        for (worker, &cluster) in &unneeded {
             self.workers.remove(worker);
             self.unready_workers.remove(worker);
             self.stop_tracking_heartbeats(worker);
             self.feed_scheduler(Input::WorkerStopped { worker: worker.clone() }, now);
             self.feed_scheduler(Input::ClusterReady { cluster, ready: true }, now);
         }
-        spare.into_keys().collect()
+        unneeded.into_keys().collect()
     }
 
     /// Ends the run's wait for its clusters.

@@ -1,4 +1,5 @@
-//! Restores a run that an earlier coordinator has left, and adopts its processes.
+//! Restores a run from the ledger after a resume or a coordinator takeover, and adopts the suite processes that are
+//! still running.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,10 +14,11 @@ use multibeam_model::{AttemptId, Moment, ProcessId, SpecState, TargetId, WorkerI
 use multibeam_sched::Input;
 
 use super::ActiveRun;
-use crate::plan::{plan_in_run, specs_of_group};
+use crate::plan::{plan_with_built_in_limits, specs_of_group};
 
 impl ActiveRun {
-    /// Restores the state before a resume or a takeover from the ledger, for watchers and the scheduler.
+    /// Publishes the outcome of targets that had already ended, and hands the other targets that have a stored catalog
+    /// (list of specs) to the scheduler.
     pub(super) fn restore_from_ledger(&mut self, now: Moment) {
         let prior_record = self.prior_record.clone();
         if let Some(prior_record) = &prior_record {
@@ -57,7 +59,7 @@ impl ActiveRun {
     /// Shows which specs a target has, and how many of them are done, and returns its plan.
     fn plan_target(&mut self, target: TargetId, catalog: Catalog) -> TargetPlan {
         let durations = self.expected_durations.for_target(target);
-        let plan = plan_in_run(&self.spec, target, &catalog, durations);
+        let plan = plan_with_built_in_limits(&self.spec, target, &catalog, durations);
         self.warn_of_concurrent_disruptive_specs(&catalog, &plan);
         self.register_target_plan(&catalog, &plan);
         let prepared = self.target_prepared_event(target, &catalog, &plan);
@@ -71,7 +73,8 @@ impl ActiveRun {
         plan
     }
 
-    /// Adopts the processes of this run from a worker's inventory.
+    /// Adopts the suite processes that a worker started for this run under an earlier coordinator. Each process's past
+    /// updates (`news`) are replayed to the clients that watch the run.
     pub(crate) fn adopt_processes(
         &mut self,
         worker: &WorkerId,
@@ -85,7 +88,7 @@ impl ActiveRun {
         tracing::info!(run = %self.id, %worker, alive, "adopting the processes of a worker");
         for process in &processes {
             for update in &process.news {
-                self.replay(process.process, update);
+                self.replay_process_update(process.process, update);
             }
             for running in &process.running {
                 let started = ProcessEvent::Started { attempt: running.attempt };
@@ -96,9 +99,10 @@ impl ActiveRun {
     }
 
     /// Replays an earlier update of a process. Watchers only need results that the ledger lacked at the takeover.
-    fn replay(&mut self, process: ProcessId, update: &ProcessEvent) {
+    fn replay_process_update(&mut self, process: ProcessId, update: &ProcessEvent) {
         match update {
-            // If the scheduler needs the attempt's reports, it reads them from the ledger instead.
+            // `Sealed` means that the attempt is complete. An attempt whose reports the scheduler lacks is shown later,
+            // from the ledger.
             ProcessEvent::Sealed { attempt, failed }
                 if !self.was_sealed(*attempt) && !self.scheduler.lacks_reports(*attempt) =>
             {
@@ -114,11 +118,11 @@ impl ActiveRun {
     /// Whether the ledger already had the attempt's final result at the takeover.
     fn was_sealed(&self, attempt: AttemptId) -> bool {
         let prior_record = self.prior_record.as_ref().and_then(|record| record.attempt(attempt));
-        prior_record.is_some_and(AttemptRecord::is_result)
+        prior_record.is_some_and(AttemptRecord::counts_as_result)
     }
 
-    /// Shows the specs of an attempt that completed while no coordinator was active. All get the attempt's overall
-    /// state: only the report says which of them failed, and how.
+    /// Shows the specs of an attempt that completed while no coordinator was active. Every spec is shown with the
+    /// attempt's overall state, because the worker's update has no per-spec results.
     fn show_missed_attempt(&mut self, process: ProcessId, attempt: AttemptId, failed: bool) {
         let Some((_, cluster)) = self.sessions.get(&process.session).copied() else { return };
         let Some(catalog) = self.catalog_of(attempt.target) else { return };

@@ -45,7 +45,8 @@ impl SilentWorkers {
 // === impl ActiveRun ===
 
 impl ActiveRun {
-    /// After a takeover, starts waiting for the workers whose processes may be alive.
+    /// After a takeover, starts waiting for the workers whose processes may be alive. The takeover's `patience` is how
+    /// long those workers have to reconnect.
     pub(super) fn expect_workers_after_takeover(&mut self, now: Moment) {
         let takeover = self.recovered.as_ref().and_then(|recovered| recovered.takeover.as_ref());
         let Some(takeover) = takeover else { return };
@@ -68,7 +69,7 @@ impl ActiveRun {
         timeout: Duration,
         now: Moment,
     ) {
-        if self.queued || self.is_over() {
+        if self.queued || self.is_scheduling_finished() {
             return;
         }
         let limits = &self.spec.limits;
@@ -112,8 +113,8 @@ impl ActiveRun {
         }
     }
 
-    /// Notes that a worker has shut down cleanly. Usually it is started again, so its cluster is not yet
-    /// refused if the remaining workers cannot serve a target.
+    /// Records that a worker has shut down cleanly, and waits for its restart until `until`. During that wait, its
+    /// cluster is not excluded from a target for lack of usable workers.
     pub(super) fn expect_worker_restart(
         &mut self,
         worker: &WorkerId,

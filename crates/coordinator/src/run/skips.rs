@@ -1,4 +1,4 @@
-//! Shows each spec's result only once. A group in which specs skipped themselves is *offered* to the target's other
+//! Shows each spec's result only once. A group in which specs skipped themselves is retried on the target's other
 //! clusters, which may be able to run them. Watchers see a skip only when no other cluster can run the spec any more.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,12 +14,12 @@ const MAX_SKIP_WARNINGS: usize = 10;
 /// Spec results that are withheld from watchers until they are final.
 #[derive(Debug, Default)]
 pub(super) struct DeferredResults {
-    /// Withheld until their attempt ends: skips, and all results of an offered group.
-    held: BTreeMap<AttemptId, Vec<FinishedSpec>>,
-    /// Withheld until the group's offer ends: the skips of its first completed attempt.
-    offered: BTreeMap<(TargetId, GroupId), BTreeMap<SpecIndex, FinishedSpec>>,
+    /// Withheld until their attempt ends: skips, and all results of a retry on another cluster.
+    by_attempt: BTreeMap<AttemptId, Vec<FinishedSpec>>,
+    /// The skips of each group's first completed attempt, withheld until the group's retries end.
+    skips_being_retried: BTreeMap<(TargetId, GroupId), BTreeMap<SpecIndex, FinishedSpec>>,
     /// The skip reasons already shown in warnings, with their targets and clusters.
-    shown: BTreeSet<(TargetId, ClusterId, String)>,
+    shown_skip_reasons: BTreeSet<(TargetId, ClusterId, String)>,
 }
 
 /// A spec that has ended.
@@ -48,21 +48,23 @@ impl ActiveRun {
         let may_run_elsewhere =
             finished.skipped_itself && self.scheduler.note_skip(finished.attempt, finished.spec);
         if may_run_elsewhere || self.scheduler.is_skip_retry(finished.attempt) {
-            self.deferred_results.held.entry(finished.attempt).or_default().push(finished);
+            self.deferred_results.by_attempt.entry(finished.attempt).or_default().push(finished);
         } else {
             self.publish(finished.event);
         }
     }
 
-    /// Shows that an attempt is complete (sealed). Must be called before the scheduler learns of that.
+    /// Publishes that an attempt is complete (sealed), and resolves its withheld results: a first attempt's skips stay
+    /// withheld, and a retry's result replaces the withheld skip of the same spec. Must be called before the scheduler
+    /// learns of the completion.
     pub(super) fn show_attempt_completed(&mut self, attempt: AttemptId) {
-        let (group, is_offer) =
+        let (group, is_retry) =
             ((attempt.target, attempt.group), self.scheduler.is_skip_retry(attempt));
-        for finished in self.deferred_results.held.remove(&attempt).unwrap_or_default() {
-            let offered = self.deferred_results.offered.entry(group).or_default();
+        for finished in self.deferred_results.by_attempt.remove(&attempt).unwrap_or_default() {
+            let pending_skips = self.deferred_results.skips_being_retried.entry(group).or_default();
             if finished.is_skip() {
-                offered.extend((!is_offer).then_some((finished.spec, finished)));
-            } else if let Some(skip) = offered.remove(&finished.spec) {
+                pending_skips.extend((!is_retry).then_some((finished.spec, finished)));
+            } else if let Some(skip) = pending_skips.remove(&finished.spec) {
                 self.warn_of_skip(&skip);
                 self.publish(finished.event);
             } else if finished.is_failure() {
@@ -70,7 +72,7 @@ impl ActiveRun {
             }
         }
         self.publish(EventKind::AttemptSealed { attempt });
-        self.measurements.on_sealed(attempt);
+        self.measured_durations.on_attempt_completed(attempt);
     }
 
     /// Shows the withheld failures of an attempt that did not complete, and discards its other results.
@@ -80,13 +82,17 @@ impl ActiveRun {
     }
 
     pub(super) fn take_deferred_results(&mut self, attempt: AttemptId) -> Vec<FinishedSpec> {
-        self.deferred_results.held.remove(&attempt).unwrap_or_default()
+        self.deferred_results.by_attempt.remove(&attempt).unwrap_or_default()
     }
 
     /// Shows the skips of the specs that no other cluster ran.
     pub(super) fn show_final_skips(&mut self, target: TargetId, group: GroupId) {
-        for skip in
-            self.deferred_results.offered.remove(&(target, group)).unwrap_or_default().into_values()
+        for skip in self
+            .deferred_results
+            .skips_being_retried
+            .remove(&(target, group))
+            .unwrap_or_default()
+            .into_values()
         {
             self.publish(skip.event);
             self.publish(EventKind::AttemptSealed { attempt: skip.attempt });
@@ -96,11 +102,11 @@ impl ActiveRun {
     fn warn_of_skip(&mut self, skip: &FinishedSpec) {
         let EventKind::SpecDone { cluster, spec, message, .. } = &skip.event else { return };
         let (target, reason) = (skip.attempt.target, message.lines().next().unwrap_or_default());
-        let because = if reason.is_empty() { String::new() } else { format!(": {reason}") };
-        let shown = &mut self.deferred_results.shown;
+        let reason_suffix = if reason.is_empty() { String::new() } else { format!(": {reason}") };
+        let shown = &mut self.deferred_results.shown_skip_reasons;
         if shown.len() < MAX_SKIP_WARNINGS && shown.insert((target, *cluster, reason.to_owned())) {
             self.warn_once(format!(
-                "the clusters of target {} are not interchangeable: {} skipped \"{spec}\", which another one ran{because}",
+                "the clusters of target {} are not interchangeable: {} skipped \"{spec}\", which another one ran{reason_suffix}",
                 self.target_name(target),
                 self.cluster_name(*cluster),
             ));

@@ -9,7 +9,7 @@ use multibeam_model::link::{CoordinatorMessage, ProcessOrder};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::run::RunSpec;
 use multibeam_model::{AttemptId, ClusterId, ProcessId, RunId, SessionId, TargetId, WorkerId};
-use multibeam_rt::trace::{TARGET, to_text};
+use multibeam_rt::trace::{TRACE_TARGET, to_traceparent};
 use tracing::field::{Empty, display};
 use tracing::{Span, debug_span, info_span};
 
@@ -25,7 +25,7 @@ pub(super) struct Spans {
 impl Spans {
     pub(super) fn start(id: &RunId, spec: &RunSpec, resumed: bool) -> Self {
         let run = info_span!(
-            target: TARGET,
+            target: TRACE_TARGET,
             parent: None,
             "run",
             run = %id,
@@ -35,7 +35,7 @@ impl Spans {
         );
         let target = |index: u32, name: &str| {
             let span = info_span!(
-                target: TARGET,
+                target: TRACE_TARGET,
                 parent: &run,
                 "target",
                 run = %id,
@@ -54,7 +54,8 @@ impl Spans {
         &self.run
     }
 
-    /// Opens and closes the spans that a decision affects. An attempt's span closes later, with the ledger's reply.
+    /// Opens and closes the spans that a decision affects. `HandOut` assigns an attempt to a process, and opens the
+    /// attempt's span. That span is not closed here, but when the ledger has recorded the attempt's end.
     pub(super) fn on_decision(
         &mut self,
         decision: &Decision,
@@ -64,7 +65,7 @@ impl Spans {
             Decision::OpenSession { session, target, cluster: cluster_id } => {
                 let parent = self.targets.get(target).unwrap_or(&self.run);
                 let span = info_span!(
-                    target: TARGET,
+                    target: TRACE_TARGET,
                     parent: parent,
                     "session",
                     session = %session,
@@ -91,7 +92,7 @@ impl Spans {
     fn open_attempt_span(&mut self, attempt: AttemptId, process: ProcessId, worker: &WorkerId) {
         let parent = self.sessions.get(&process.session).unwrap_or(&self.run);
         let span = debug_span!(
-            target: TARGET,
+            target: TRACE_TARGET,
             parent: parent,
             "attempt",
             attempt = %attempt,
@@ -134,7 +135,7 @@ impl Spans {
         }
     }
 
-    /// Closes the span of an attempt that the ledger has marked as lost or returned.
+    /// Closes the span of an attempt that the ledger has marked as lost, or as returned without having started.
     pub(super) fn on_attempt_ended(&mut self, decision: &Decision) {
         match decision {
             Decision::Lose { attempt, cause } => {
@@ -168,8 +169,8 @@ impl Spans {
     }
 
     /// The trace contexts for a message; none if traces are not exported.
-    pub(super) fn contexts(&self, message: &CoordinatorMessage) -> Vec<String> {
-        let context_of = |span: Option<&Span>| span.and_then(to_text).into_iter().collect();
+    pub(super) fn trace_contexts(&self, message: &CoordinatorMessage) -> Vec<String> {
+        let context_of = |span: Option<&Span>| span.and_then(to_traceparent).into_iter().collect();
         match message {
             CoordinatorMessage::Prepare(prepare) => context_of(self.targets.get(&prepare.target)),
             CoordinatorMessage::SendCatalog { target, .. } => context_of(self.targets.get(target)),
@@ -178,7 +179,7 @@ impl Spans {
                 ProcessOrder::Start(_) => context_of(self.sessions.get(&process.session)),
                 ProcessOrder::HandOut { attempt } => context_of(self.attempts.get(attempt)),
                 ProcessOrder::SerialPhase { attempts } if !self.attempts.is_empty() => {
-                    let context = |attempt| self.attempts.get(attempt).and_then(to_text);
+                    let context = |attempt| self.attempts.get(attempt).and_then(to_traceparent);
                     attempts.iter().map(|attempt| context(attempt).unwrap_or_default()).collect()
                 }
                 _ => Vec::new(),

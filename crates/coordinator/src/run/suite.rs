@@ -1,6 +1,6 @@
-//! Chooses a target's suite binary. If workers have different ones, only those with the chosen one serve the target. A
-//! resumed or taken-over run keeps the suite that it started with. Otherwise the digest in the run file decides, or
-//! else the majority of workers.
+//! Chooses a target's suite binary. Workers with a different binary cannot serve the target. A resumed or taken-over
+//! run keeps the binary that it started with. A new run uses the digest in its run file or, if there is none, the
+//! binary that most workers have.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +8,13 @@ use multibeam_model::link::CoordinatorMessage;
 use multibeam_model::{ClusterId, Moment, TargetId, WorkerId};
 use multibeam_sched::Input;
 
-use super::{ActiveRun, Target};
+use super::{ActiveRun, TargetState};
 
 /// The digests that identify a worker's suite.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct SuiteDigests {
     /// The suite's binary.
-    pub(super) suite: String,
+    pub(super) binary: String,
     /// The catalog: the specs that the suite lists.
     pub(super) catalog: String,
 }
@@ -55,7 +55,8 @@ enum SuiteMismatch {
 // === impl ActiveRun ===
 
 impl ActiveRun {
-    /// Decides which suite a target has, if enough workers have answered.
+    /// Chooses a target's suite binary, if enough workers have reported their digests. Then accepts or refuses each
+    /// worker that has reported.
     pub(super) fn try_choose_suite_binary(&mut self, id: TargetId, now: Moment) {
         let voters = self.voter_count(id);
         let run = self.id.clone();
@@ -109,8 +110,8 @@ impl ActiveRun {
         self.targets[id.0 as usize].chosen_suite.is_some()
     }
 
-    /// Decides the suite of each target for which enough workers have answered. Called when fewer answers are expected
-    /// than before.
+    /// Retries the choice for every target. Called when the number of voters may have dropped, for example because a
+    /// worker left, so that the votes already cast may suffice.
     pub(super) fn try_choose_suite_binaries(&mut self, now: Moment) {
         self.target_ids().for_each(|target| self.try_choose_suite_binary(target, now));
     }
@@ -151,21 +152,21 @@ impl ActiveRun {
     }
 }
 
-// === impl Target ===
+// === impl TargetState ===
 
-impl Target {
+impl TargetState {
     /// Checks a worker's suite against the one that the run started with or that the run file specifies.
     fn check_pinned_suite(
         &self,
         expected: Option<&str>,
         digests: &SuiteDigests,
     ) -> Result<(), SuiteMismatch> {
-        let suite = short_digest(&digests.suite).to_owned();
+        let suite = short_digest(&digests.binary).to_owned();
         if self.stored_catalog.as_ref().is_some_and(|stored| stored.digest != digests.catalog) {
             return Err(SuiteMismatch::Changed(suite));
         }
         match expected
-            .filter(|expected| *expected != digests.suite && self.stored_catalog.is_none())
+            .filter(|expected| *expected != digests.binary && self.stored_catalog.is_none())
         {
             Some(expected) => {
                 Err(SuiteMismatch::NotRequested { suite, expected: short_digest(expected).into() })
@@ -182,11 +183,11 @@ impl Target {
     ) -> Result<(), SuiteMismatch> {
         self.check_pinned_suite(expected, digests)?;
         match &self.chosen_suite {
-            Some((first, chosen)) if chosen.suite != digests.suite => {
+            Some((first, chosen)) if chosen.binary != digests.binary => {
                 Err(SuiteMismatch::OtherBinary {
-                    suite: short_digest(&digests.suite).into(),
+                    suite: short_digest(&digests.binary).into(),
                     first: first.clone(),
-                    known: short_digest(&chosen.suite).into(),
+                    known: short_digest(&chosen.binary).into(),
                 })
             }
             Some((first, chosen)) if chosen.catalog != digests.catalog => {
@@ -197,8 +198,8 @@ impl Target {
     }
 }
 
-/// The suite that more than half of the workers have, or, once all have answered, the one that most of them
-/// have.
+/// A suite wins as soon as it has an absolute majority of `voters`. Once all voters have answered, a plurality is
+/// enough.
 fn tally_votes(answers: &BTreeMap<WorkerId, SuiteDigests>, voters: usize) -> SuiteVote {
     let count =
         |candidate: &SuiteDigests| answers.values().filter(|digests| *digests == candidate).count();
@@ -226,7 +227,7 @@ fn explain_tie(
     first: &WorkerId,
     second: &WorkerId,
 ) -> String {
-    let digest = |worker| answers.get(worker).map_or("", |digests| short_digest(&digests.suite));
+    let digest = |worker| answers.get(worker).map_or("", |digests| short_digest(&digests.binary));
     if digest(first) == digest(second) {
         return format!(
             "the suite lists other specs on worker {second} than on worker {first}, and most of the workers decide (hint: do arguments or environment differ?)"
@@ -250,25 +251,25 @@ mod tests {
     /// Builds the workers' answers from pairs of worker name and suite digest.
     fn answers(pairs: &[(&str, &str)]) -> BTreeMap<WorkerId, SuiteDigests> {
         let digests =
-            |suite: &str| SuiteDigests { suite: suite.to_owned(), catalog: suite.to_owned() };
+            |suite: &str| SuiteDigests { binary: suite.to_owned(), catalog: suite.to_owned() };
         pairs.iter().map(|(worker, suite)| (WorkerId::from(*worker), digests(suite))).collect()
     }
 
     #[test]
     fn the_majority_of_workers_decides() {
-        let of = |worker: &str| SuiteVote::Winner(WorkerId::from(worker));
+        let winner = |worker: &str| SuiteVote::Winner(WorkerId::from(worker));
         let cases = [
-            // No answer, the only worker, one of two, and both.
+            // Cases: no votes; one vote of one voter; one vote of two voters; two votes of two voters.
             (&[][..], 1, SuiteVote::Undecided),
-            (&[("a", "x")], 1, of("a")),
+            (&[("a", "x")], 1, winner("a")),
             (&[("a", "x")], 2, SuiteVote::Undecided),
-            (&[("a", "x"), ("b", "x")], 2, of("a")),
+            (&[("a", "x"), ("b", "x")], 2, winner("a")),
             // The first worker's suite differs from the others'.
             (&[("a", "x"), ("b", "y")], 3, SuiteVote::Undecided),
-            (&[("a", "x"), ("b", "y"), ("c", "y")], 3, of("b")),
+            (&[("a", "x"), ("b", "y"), ("c", "y")], 3, winner("b")),
             (&[("a", "x"), ("b", "y"), ("c", "y")], 9, SuiteVote::Undecided),
             // Not more than half, but more than any other suite.
-            (&[("a", "x"), ("b", "y"), ("c", "y"), ("d", "z")], 4, of("b")),
+            (&[("a", "x"), ("b", "y"), ("c", "y"), ("d", "z")], 4, winner("b")),
             (&[("a", "x"), ("b", "y")], 2, SuiteVote::Tie("a".into(), "b".into())),
         ];
         for (digests, voters, expected) in cases {

@@ -1,7 +1,8 @@
-//! Records the timeline of a run, and copies it to the ledger, so that it outlives the coordinator.
+//! Records a run's timeline (its planned schedule and its incidents), and copies it to the ledger, so that it outlives
+//! the coordinator.
 
 use multibeam_model::Timestamp;
-use multibeam_model::attachment::AttachmentSubject;
+use multibeam_model::attachment::AttachmentKey;
 use multibeam_model::event::Event;
 use multibeam_model::timeline::{self, Timeline};
 
@@ -12,17 +13,17 @@ use crate::effects::Effect;
 
 /// The timeline that this coordinator has observed, and the version last sent to the ledger.
 #[derive(Debug, Default)]
-pub(super) struct Recorder {
-    observed: timeline::Recorder,
-    /// When this recorder first had changes to send. It identifies the attachment, because each resume has a new
-    /// recorder.
-    since: Option<Timestamp>,
+pub(super) struct DurableRecorder {
+    observed: timeline::TimelineRecorder,
+    /// When this recorder first sent changes. The time is the key of the recorder's ledger attachment, so that the new
+    /// recorder of a resumed run does not overwrite the earlier timeline.
+    first_sent_at: Option<Timestamp>,
     sent: Timeline,
     version: u64,
     has_sent_plan: bool,
 }
 
-impl Recorder {
+impl DurableRecorder {
     pub(super) fn apply(&mut self, event: &Event) {
         self.observed.apply(event);
     }
@@ -33,8 +34,8 @@ impl Recorder {
 }
 
 impl ActiveRun {
-    /// Sends the timeline to the ledger if it has changed. Incidents come in bursts, so this is called on a tick, not
-    /// for each one.
+    /// Sends the timeline to the ledger if it has changed. Called periodically rather than after each incident, because
+    /// incidents come in bursts.
     pub(crate) fn store_timeline(&mut self) {
         let mut attachments = Vec::new();
         if !self.timeline_recorder.has_sent_plan {
@@ -42,17 +43,18 @@ impl ActiveRun {
             if !planned.is_empty() {
                 self.timeline_recorder.has_sent_plan = true;
                 let plan = Timeline { run, planned, ..Timeline::default() };
-                attachments.push(timeline_attachment(AttachmentSubject::Plan, 0, &plan));
+                attachments.push(timeline_attachment(AttachmentKey::Plan, 0, &plan));
             }
         }
-        let Recorder { observed, since, sent, version, .. } = &mut self.timeline_recorder;
+        let DurableRecorder { observed, first_sent_at: since, sent, version, .. } =
+            &mut self.timeline_recorder;
         let observed = observed.timeline();
         if (&observed.lost_attempts, &observed.troubles) != (&sent.lost_attempts, &sent.troubles) {
             sent.clone_from(observed);
             *version += 1;
             let since = *since.get_or_insert_with(wall_time);
             attachments.push(timeline_attachment(
-                AttachmentSubject::Timeline { since },
+                AttachmentKey::Timeline { since },
                 *version,
                 observed,
             ));
@@ -64,12 +66,12 @@ impl ActiveRun {
 }
 
 fn timeline_attachment(
-    subject: AttachmentSubject,
+    key: AttachmentKey,
     version: u64,
     timeline: &Timeline,
 ) -> UncompressedAttachment {
     UncompressedAttachment {
-        subject,
+        subject: key,
         version,
         bytes: serde_json::to_vec(timeline).unwrap_or_default(),
     }

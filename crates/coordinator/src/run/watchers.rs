@@ -14,8 +14,15 @@ use crate::plan::specs_of_group;
 const MAX_WARNINGS: usize = 200;
 
 impl ActiveRun {
-    /// Shows a worker's warning or "waiting for" note, unless it is a duplicate or out of date.
-    pub(crate) fn show_remark(&mut self, target: TargetId, remark: Remark, is_cause: bool) {
+    /// Shows a worker's remark: a warning, or a note on what a running spec is waiting for. Duplicate and outdated
+    /// remarks are dropped. `names_cause` marks a note that explains the wait; such a note is shown even under
+    /// overload.
+    pub(crate) fn show_worker_remark(
+        &mut self,
+        target: TargetId,
+        remark: Remark,
+        names_cause: bool,
+    ) {
         let status = &self.status;
         match remark {
             _ if self.has_published_end() => {}
@@ -27,13 +34,13 @@ impl ActiveRun {
             Remark::Waiting(wait) | Remark::WaitingIfLate(wait) => {
                 let running = status.running(wait.process, wait.attempt);
                 let Some(since) = running.map(|spec| spec.since) else { return };
-                if wait.attempt.target != target || status.note_of(wait.process) == wait.note {
+                if wait.attempt.target != target || status.wait_reason(wait.process) == wait.note {
                     return;
                 }
-                // Under overload every pod is slow, so one such note on a spec is enough.
-                let is_repeat = !is_cause
+                // On an overloaded cluster every pod is slow, so show only one unexplained wait per spec.
+                let is_repeat = !names_cause
                     && !wait.note.is_empty()
-                    && self.last_noted_spec.insert(wait.process, since) == Some(since);
+                    && self.last_noted_spec_start.insert(wait.process, since) == Some(since);
                 let session = self.sessions.get(&wait.process.session);
                 if !(is_repeat && session.is_some_and(|ids| self.scheduler.is_overloaded(ids.1))) {
                     self.publish(EventKind::SpecWaiting(wait));
@@ -88,7 +95,7 @@ impl ActiveRun {
     }
 
     pub(crate) fn trace_contexts(&self, message: &CoordinatorMessage) -> Vec<String> {
-        self.spans.contexts(message)
+        self.spans.trace_contexts(message)
     }
 
     /// Closes the spans of attempts whose loss or return is in the ledger.
@@ -98,6 +105,7 @@ impl ActiveRun {
         }
     }
 
+    /// Updates an attempt's span when the attempt starts or completes (`Sealed`).
     pub(super) fn trace_process_update(&mut self, update: &ProcessEvent) {
         match update {
             ProcessEvent::Started { attempt } => {

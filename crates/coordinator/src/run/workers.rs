@@ -7,7 +7,7 @@ use multibeam_model::event::EventKind;
 use multibeam_model::link::{CoordinatorMessage, Hello};
 use multibeam_model::load::Load;
 use multibeam_model::remark::ClusterFinding;
-use multibeam_model::status::waiting_for;
+use multibeam_model::status::missing_workers_warning;
 use multibeam_model::{ClusterId, Moment, TargetId, WorkerId};
 use multibeam_sched::Input;
 
@@ -24,7 +24,10 @@ impl ActiveRun {
         now: Moment,
     ) {
         let cluster = self.cluster_named(&hello.cluster);
-        let Some(cluster) = cluster.filter(|_| !self.queued && !self.is_over()) else { return };
+        let Some(cluster) = cluster.filter(|_| !self.queued && !self.is_scheduling_finished())
+        else {
+            return;
+        };
         if !self.needs_cluster(cluster) {
             // An earlier coordinator may have exited before it released this worker.
             let forget = CoordinatorMessage::Forget { run: self.id.clone() };
@@ -42,20 +45,20 @@ impl ActiveRun {
         let joined =
             Input::WorkerJoined { worker: hello.worker.clone(), cluster, slots: hello.slots };
         self.feed_scheduler(joined, now);
-        self.ask_to_prepare(&hello.worker, cluster);
+        self.request_target_preparation(&hello.worker, cluster);
     }
 
     /// Handles a load measurement from a worker with `processes: auto`.
     pub(crate) fn on_load_measured(&mut self, worker: &WorkerId, load: Load, now: Moment) {
         let Some(cluster) = self.workers.get(worker).copied() else { return };
         self.forecasts.set_load(cluster, load);
-        let mut out = Vec::new();
-        self.scheduler.observe(now, worker.clone(), load, &mut out);
-        self.execute_scheduler_outputs(out);
+        let mut outputs = Vec::new();
+        self.scheduler.handle_load_sample(now, worker.clone(), load, &mut outputs);
+        self.execute_scheduler_outputs(outputs);
     }
 
-    /// Handles a worker's finding about its cluster.
-    pub(crate) fn on_finding(
+    /// Passes on what a worker has observed about its cluster, such as the host that runs the cluster's nodes.
+    pub(crate) fn on_cluster_finding(
         &mut self,
         target: TargetId,
         cluster_name: &str,
@@ -63,7 +66,10 @@ impl ActiveRun {
         now: Moment,
     ) {
         let cluster = self.cluster_named(cluster_name);
-        let Some(cluster) = cluster.filter(|_| !self.queued && !self.is_over()) else { return };
+        let Some(cluster) = cluster.filter(|_| !self.queued && !self.is_scheduling_finished())
+        else {
+            return;
+        };
         if let ClusterFinding::Host(host) = &finding {
             self.forecasts.set_host(cluster, host.clone());
         }
@@ -90,11 +96,11 @@ impl ActiveRun {
             .collect()
     }
 
-    /// Warns of clusters without a worker. A run may have to wait for them for a long time.
+    /// Warns of clusters without a worker, because the run may wait a long time for those workers to connect.
     pub(super) fn warn_of_missing_workers(&mut self) {
         let absent = self.clusters_without_workers();
         if !absent.is_empty() {
-            self.publish(EventKind::Warning { message: waiting_for(&absent) });
+            self.publish(EventKind::Warning { message: missing_workers_warning(&absent) });
         }
     }
 
@@ -111,7 +117,10 @@ impl ActiveRun {
     /// Delays acknowledging a worker's shutdown until the ledger has recorded which attempts the worker gave back. The
     /// coordinator may exit right after its workers, and a resumed run would otherwise count those attempts as lost.
     pub(crate) fn delay_shutdown_ack(&self, ack: &Arc<ShutdownAck>) {
-        if !self.queued && !self.is_over() && self.cluster_named(ack.cluster()).is_some() {
+        if !self.queued
+            && !self.is_scheduling_finished()
+            && self.cluster_named(ack.cluster()).is_some()
+        {
             self.queue_effect(Effect { shutdown_ack: Some(Arc::clone(ack)), ..Effect::default() });
         }
     }
@@ -162,7 +171,8 @@ impl ActiveRun {
         self.try_choose_suite_binaries(now);
     }
 
-    /// A cluster is ready if all its workers can reach it, because any of them may be assigned a group.
+    /// Recomputes and publishes a cluster's readiness. A cluster is ready only if all its workers can reach it, because
+    /// specs may be assigned to any of those workers.
     fn update_readiness(&mut self, cluster: ClusterId, detail: &str, now: Moment) {
         let ready =
             !self.unready_workers.iter().any(|worker| self.workers.get(worker) == Some(&cluster));

@@ -7,11 +7,11 @@ use multibeam_model::command::{Change, Command};
 use multibeam_proto::coordinator::v1::{CancelRequest, CancelResponse};
 use tonic::Status;
 
-use super::{CoordinatorService, check_replies};
+use super::{CoordinatorService, fail_on_refusal};
 use crate::clock::wall_time;
 use crate::messages::HubMessage;
 
-/// How long a forced cancellation waits for the ledger before it continues without it.
+/// How long a forced cancellation waits for the ledger. After this timeout, the run's processes are killed anyway.
 const LEDGER_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl CoordinatorService {
@@ -19,7 +19,7 @@ impl CoordinatorService {
         &self,
         request: CancelRequest,
     ) -> Result<CancelResponse, Status> {
-        let _ = self.hub.active()?;
+        let _ = self.hub.require_active()?;
         let CancelRequest { run, force, by } = request;
         let run = RunId(run);
         if self.has_ended(&run).await? {
@@ -29,19 +29,19 @@ impl CoordinatorService {
             run: run.clone(),
             change: Change::Cancel { by, force, at: wall_time() },
         };
-        let accepted = async { check_replies(self.hub.ledger.propose(&[cancel]).await?) };
+        let accepted = async { fail_on_refusal(self.hub.ledger.propose(&[cancel]).await?) };
         if !force {
             self.fail_on_ledger_outage(accepted).await?;
         } else if let Ok(accepted) = tokio::time::timeout(LEDGER_TIMEOUT, accepted).await {
             accepted?;
         } else {
-            // Without the ledger nothing can be decided, but the processes can be killed.
-            self.hub.active()?.send(HubMessage::Abandon { run: run.clone() }).await?;
+            // The cancellation cannot be recorded, but the processes can still be killed.
+            self.hub.require_active()?.send(HubMessage::Abandon { run: run.clone() }).await?;
             return Err(Status::unavailable(format!(
                 "the ledger cannot be reached; the processes are killed, and the run stays open (hint: `multibeam run --resume {run}` continues it)"
             )));
         }
-        self.hub.active()?.send(HubMessage::Cancel { run, force }).await?;
+        self.hub.require_active()?.send(HubMessage::Cancel { run, force }).await?;
         Ok(CancelResponse::default())
     }
 

@@ -22,10 +22,10 @@ impl CoordinatorService {
             ))
         })?;
         if let WorkerNotice::Finding { cluster, .. } = &notice
-            && !peer.is_some_and(|peer| peer.may_serve(cluster))
+            && !peer.is_some_and(|peer| peer.may_serve_cluster(cluster))
         {
             return Err(Status::permission_denied("this certificate is for another cluster"));
         }
-        self.hub.active()?.send(HubMessage::Notice { run, target, notice }).await
+        self.hub.require_active()?.send(HubMessage::Notice { run, target, notice }).await
     }
 }

@@ -1,4 +1,4 @@
-//! Resumes a run that has ended incomplete, or that an earlier coordinator has left.
+//! Resumes a run that ended incomplete, or whose coordinator exited before the run ended.
 
 use std::sync::Arc;
 
@@ -9,56 +9,59 @@ use multibeam_model::{LossCause, RunId};
 use multibeam_sched::RecoveredRun;
 use tonic::Status;
 
-use super::{CoordinatorService, check_replies};
+use super::{CoordinatorService, fail_on_refusal};
 use crate::clock::wall_time;
 use crate::compat;
 use crate::expected_durations::ExpectedDurations;
 use crate::messages::HubMessage;
 use crate::run::RunSetup;
-use crate::spec::{read_known_failures, read_spec};
+use crate::spec::{parse_known_failures, parse_run_spec};
 use crate::survivors::SurvivingProcesses;
 use crate::takeover::load_catalogs;
 
 impl CoordinatorService {
-    pub(super) async fn resume(&self, run: RunId, force: bool) -> Result<RunId, Status> {
+    /// Waits until the run's old suite processes must have exited, closes its unfinished attempts and sessions (Ginkgo
+    /// runs) in the ledger, and starts the run again.
+    pub(super) async fn resume_run(&self, run: RunId, force: bool) -> Result<RunId, Status> {
         self.ensure_not_running(&run).await?;
         let mut record = self.hub.ledger.read_run_record(&run).await?;
         ensure_resumable(&record, force, self.resumes_complete_runs)?;
         if self.has_predecessors {
-            let timeout = read_spec(&record.spec)?.limits.worker_loss_timeout();
+            let timeout = parse_run_spec(&record.spec)?.limits.worker_loss_timeout();
             let survivors = SurvivingProcesses::from_record(&record, timeout);
-            self.hub.ask(|reply| HubMessage::AwaitSurvivors { survivors, reply }).await?;
+            self.hub.ask(|reply| HubMessage::AwaitSurvivorsExit { survivors, reply }).await?;
             // The run may have changed during the wait.
             self.ensure_not_running(&run).await?;
             record = self.hub.ledger.read_run_record(&run).await?;
             ensure_resumable(&record, force, self.resumes_complete_runs)?;
         }
         // Do the slow work first: once the ledger has resumed the run, it must start at once.
-        let mut spec = self.with_secrets(read_spec(&record.spec)?);
+        let mut spec = self.restore_secrets(parse_run_spec(&record.spec)?);
         let expected_durations =
             ExpectedDurations::load(&self.hub.ledger, &self.extra_history, &spec).await;
         let mut catalogs = load_catalogs(&self.hub.ledger, &record, |_| true).await?;
         compat::enable_version_queries(&mut spec, &catalogs);
-        // Only complete targets keep their catalogs. The others are discovered again, because their suites may have
-        // changed.
+        // Only complete targets keep their catalogs (lists of specs). The specs of other targets are listed again,
+        // because their suites may have changed.
         catalogs.retain(|id, _| record.targets[id].end.as_ref().is_some_and(is_complete));
-        let epoch = self.hub.active()?.epoch;
+        let epoch = self.hub.require_active()?.epoch;
         let to_command = |decision| Command::Run {
             run: run.clone(),
             change: Change::Decide { epoch, decision },
         };
         let queued = record.queued();
-        let end_live_attempts = record.live().map(|(attempt, live)| {
+        let end_live_attempts = record.live_attempts().map(|(attempt, live)| {
             let worker = live.worker.0.clone();
             to_command(if queued.contains(&attempt) {
-                // The attempt never started, so it does not count towards the group's limit.
+                // The attempt never started, so return it to the queue without using up a retry.
                 Decision::Return { attempt }
             } else {
                 Decision::Lose { attempt, cause: LossCause::WorkerLost { worker } }
             })
         });
         let open_sessions = record.sessions.iter().filter(|(_, session)| session.closed.is_none());
-        // Suite nodes of a lost session are ignored, so a session with a failed one must not be marked as lost.
+        // A session in which a suite node (such as `BeforeSuite`) failed is not marked as lost, because that would hide
+        // the failure.
         let close_sessions = open_sessions.map(|(id, _)| {
             to_command(Decision::CloseSession {
                 session: *id,
@@ -68,14 +71,14 @@ impl CoordinatorService {
         let resume_command = to_command(Decision::Resume { at: wall_time() });
         let commands: Vec<Command> =
             end_live_attempts.chain(close_sessions).chain([resume_command]).collect();
-        let stored = async { check_replies(self.hub.ledger.propose(&commands).await?) };
+        let stored = async { fail_on_refusal(self.hub.ledger.propose(&commands).await?) };
         self.fail_on_ledger_outage(stored).await?;
         let record = self.hub.ledger.read_run_record(&run).await?;
         self.start_run(RunSetup {
             run: run.clone(),
             spec,
             expected_durations,
-            known_failures: read_known_failures(&record.spec),
+            known_failures: parse_known_failures(&record.spec),
             seed: record.seed,
             created_at: record.created,
             resumed_at: record.resumed.last().copied(),
@@ -108,7 +111,7 @@ fn ensure_resumable(record: &RunRecord, force: bool, allow_complete: bool) -> Re
             record.run
         ));
     }
-    let spec = read_spec(&record.spec)?;
+    let spec = parse_run_spec(&record.spec)?;
     let ended = record.targets.values().filter_map(|target| target.end.as_ref());
     if !allow_complete
         && record.ended.is_some()
@@ -119,7 +122,7 @@ fn ensure_resumable(record: &RunRecord, force: bool, allow_complete: bool) -> Re
     Ok(())
 }
 
-/// Whether a target stays as it is when its run is resumed.
+/// Whether a target passed or failed. A resume does not run such a target again.
 fn is_complete(end: &TargetEnd) -> bool {
     end.verdict <= Verdict::Failed
 }

@@ -28,7 +28,7 @@ fn process(session: u32) -> ProcessId {
     ProcessId { session: SessionId(session), number, incarnation: 1 }
 }
 
-/// Another process of session 1, on this worker.
+/// Adds a process of session 1 on the worker `name`.
 fn start(record: &mut RunRecord, number: u32, name: &str, ended: Option<bool>) {
     let id = ProcessId { number: ProcessNumber(number), ..process(1) };
     let process = ProcessRecord { worker: worker(name), total: 2, share: Vec::new(), ended };
@@ -93,82 +93,85 @@ fn connect(workers: &mut Workers, name: &str, now: Moment) {
     workers.connect(hello(name), 1, sender, Epoch(2), now).unwrap();
 }
 
-/// Whether nothing of this run can be alive, as the hub would decide.
-fn are_gone(record: &RunRecord, workers: &Workers, now: Moment) -> bool {
+/// Whether the hub would consider all suite processes of this run exited.
+fn have_exited(record: &RunRecord, workers: &Workers, now: Moment) -> bool {
     let (reply, mut answer) = oneshot::channel();
     let mut pending = PendingResumes::default();
     pending.add(SurvivingProcesses::from_record(record, SURVIVOR_TIMEOUT), reply);
-    pending.release_ready(now, workers);
+    pending.reply_if_survivors_exited(now, workers);
     answer.try_recv().is_ok()
 }
 
 #[test]
 fn without_open_sessions_there_are_no_survivors() {
-    let left = record(&[(1, false)], &[(1, "a", AttemptState::Sealed)]);
-    assert!(are_gone(&left, &Workers::default(), at(0)));
+    let run_record = record(&[(1, false)], &[(1, "a", AttemptState::Sealed)]);
+    assert!(have_exited(&run_record, &Workers::default(), at(0)));
 }
 
 #[test]
 fn processes_of_a_worker_that_never_reconnects_live_until_its_lease_expires() {
-    let left = record(&[(1, true)], &[(1, "a", AttemptState::Live)]);
+    let run_record = record(&[(1, true)], &[(1, "a", AttemptState::Live)]);
     let workers = Workers::default();
-    assert!(!are_gone(&left, &workers, at(0)));
-    assert!(!are_gone(&left, &workers, at(10)));
-    assert!(are_gone(&left, &workers, at(11)));
+    assert!(!have_exited(&run_record, &workers, at(0)));
+    assert!(!have_exited(&run_record, &workers, at(10)));
+    assert!(have_exited(&run_record, &workers, at(11)));
 }
 
 #[test]
 fn a_worker_that_comes_back_is_waited_for_until_its_inventory_comes() {
-    let left = record(&[(1, true)], &[(1, "a", AttemptState::Live)]);
+    let run_record = record(&[(1, true)], &[(1, "a", AttemptState::Live)]);
     let mut workers = Workers::default();
     connect(&mut workers, "a", at(2));
     workers.accept_message(&worker("a"), 0, 0, at(9));
-    assert!(!are_gone(&left, &workers, at(19)), "its lease was renewed");
+    assert!(!have_exited(&run_record, &workers, at(19)), "its lease was renewed");
     workers.set_inventory(&worker("a"), &[]);
-    assert!(are_gone(&left, &workers, at(9)));
+    assert!(have_exited(&run_record, &workers, at(9)));
 }
 
 #[test]
 fn a_worker_that_falls_silent_again_has_another_lease() {
-    let left = record(&[(1, true)], &[(1, "a", AttemptState::Live)]);
+    let run_record = record(&[(1, true)], &[(1, "a", AttemptState::Live)]);
     let mut workers = Workers::default();
     connect(&mut workers, "a", at(5));
     // Given up early, because of the limits of another run.
     assert_eq!(workers.remove_expired(Duration::from_secs(1), at(7)).len(), 1);
-    assert!(!are_gone(&left, &workers, at(15)));
-    assert!(are_gone(&left, &workers, at(16)));
+    assert!(!have_exited(&run_record, &workers, at(15)));
+    assert!(have_exited(&run_record, &workers, at(16)));
 }
 
 #[test]
 fn a_process_without_an_attempt_is_waited_for_as_well() {
-    let mut left = record(&[(1, true)], &[(1, "a", AttemptState::Live)]);
+    let mut run_record = record(&[(1, true)], &[(1, "a", AttemptState::Live)]);
     // It may be running its before-suite.
-    start(&mut left, 2, "b", None);
-    start(&mut left, 3, "c", Some(true));
+    start(&mut run_record, 2, "b", None);
+    start(&mut run_record, 3, "c", Some(true));
     let mut workers = Workers::default();
     for name in ["a", "d"] {
         connect(&mut workers, name, at(1));
         workers.set_inventory(&worker(name), &[]);
     }
-    assert!(!are_gone(&left, &workers, at(1)));
+    assert!(!have_exited(&run_record, &workers, at(1)));
     connect(&mut workers, "b", at(2));
     workers.set_inventory(&worker("b"), &[]);
-    assert!(are_gone(&left, &workers, at(2)), "c has reported the end of its process");
+    assert!(have_exited(&run_record, &workers, at(2)), "c has reported the end of its process");
 }
 
 #[test]
 fn a_process_whose_attempts_are_sealed_may_be_in_its_after_suite() {
-    let mut left = record(&[(1, true)], &[(1, "a", AttemptState::Sealed)]);
-    start(&mut left, 1, "a", None);
-    assert!(!are_gone(&left, &Workers::default(), at(10)));
-    assert!(are_gone(&left, &Workers::default(), at(11)));
-    left.sessions.get_mut(&SessionId(1)).unwrap().closed = Some(false);
-    assert!(are_gone(&left, &Workers::default(), at(0)), "a session closes after its processes");
+    let mut run_record = record(&[(1, true)], &[(1, "a", AttemptState::Sealed)]);
+    start(&mut run_record, 1, "a", None);
+    assert!(!have_exited(&run_record, &Workers::default(), at(10)));
+    assert!(have_exited(&run_record, &Workers::default(), at(11)));
+    run_record.sessions.get_mut(&SessionId(1)).unwrap().closed = Some(false);
+    assert!(
+        have_exited(&run_record, &Workers::default(), at(0)),
+        "a session closes after its processes"
+    );
 }
 
 #[test]
 fn processes_that_this_coordinator_started_count_as_well() {
-    let left = record(&[(1, true)], &[(1, "a", AttemptState::Live)]);
+    let run_record = record(&[(1, true)], &[(1, "a", AttemptState::Live)]);
     let mut workers = Workers::default();
     connect(&mut workers, "a", at(0));
     workers.set_inventory(&worker("a"), &[]);
@@ -177,7 +180,7 @@ fn processes_that_this_coordinator_started_count_as_well() {
     let (run, order) = (RunId("run".into()), ProcessOrder::Start(start));
     let start = CoordinatorMessage::Process { run: run.clone(), process: process(1), order };
     workers.send(&worker("a"), start, Vec::new());
-    assert!(!are_gone(&left, &workers, at(1)));
+    assert!(!have_exited(&run_record, &workers, at(1)));
     workers.remove_process(&worker("a"), &run, process(1));
-    assert!(are_gone(&left, &workers, at(1)));
+    assert!(have_exited(&run_record, &workers, at(1)));
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use serde::Serialize;
 
-use super::Coverage;
+use super::OperationCoverage;
 use crate::store::{Store, StoreError, decode_release};
 
 /// An operation that tests use in only one of two runs or releases.
@@ -15,27 +15,29 @@ pub struct Change {
     pub operation: String,
     /// Whether the later run or release gained coverage of the operation, rather than lost it.
     pub gained: bool,
-    /// Whether this is about conformance tests, and not about tests in general.
+    /// Whether the change is in coverage by conformance tests. If false, it is in coverage by any test.
     pub conformance: bool,
-    /// Whether only one of the two releases has the operation.
+    /// Whether the operation itself was added to or removed from the API between the two releases.
     pub only_there: bool,
 }
 
 /// The operations that tests use in only one of `before` and `after`. A change in conformance coverage is not listed
 /// again as a change in general coverage.
 #[must_use]
-pub fn changes(before: &[Coverage], after: &[Coverage]) -> Vec<Change> {
-    let mut sides: BTreeMap<&str, [Option<&Coverage>; 2]> = BTreeMap::new();
+pub fn changes(before: &[OperationCoverage], after: &[OperationCoverage]) -> Vec<Change> {
+    let mut sides: BTreeMap<&str, [Option<&OperationCoverage>; 2]> = BTreeMap::new();
     for (side, coverage) in [before, after].into_iter().enumerate() {
         for row in coverage {
             sides.entry(&row.operation).or_default()[side] = Some(row);
         }
     }
-    let change = |(operation, sides): (&str, [Option<&Coverage>; 2])| {
-        let uses = |is_used: fn(&Coverage) -> bool| sides.map(|side| side.is_some_and(is_used));
-        let differ = |[before, after]: [bool; 2]| (before != after).then_some(after);
-        let conformance = differ(uses(|side| side.conformance));
-        let gained = conformance.or_else(|| differ(uses(|side| side.tested)))?;
+    let change = |(operation, sides): (&str, [Option<&OperationCoverage>; 2])| {
+        let used_before_and_after =
+            |is_used: fn(&OperationCoverage) -> bool| sides.map(|side| side.is_some_and(is_used));
+        let gained_if_changed = |[before, after]: [bool; 2]| (before != after).then_some(after);
+        let conformance = gained_if_changed(used_before_and_after(|side| side.conformance));
+        let gained =
+            conformance.or_else(|| gained_if_changed(used_before_and_after(|side| side.tested)))?;
         Some(Change {
             operation: operation.to_owned(),
             gained,
@@ -48,13 +50,20 @@ pub fn changes(before: &[Coverage], after: &[Coverage]) -> Vec<Change> {
 
 /// The stable operations that a release added, and that need a conformance test.
 #[must_use]
-pub fn new_operations(coverage: &[Coverage], release: Minor) -> Vec<&Coverage> {
-    coverage.iter().filter(|row| row.since == release && row.is_eligible()).collect()
+pub fn new_operations(
+    coverage: &[OperationCoverage],
+    release: MinorRelease,
+) -> Vec<&OperationCoverage> {
+    coverage.iter().filter(|row| row.since == release && row.needs_conformance_test()).collect()
 }
 
-/// The new operations that fail the CI coverage gate: they need a conformance test now, and have none.
+/// The new operations that fail the CI coverage gate: they have no conformance test, and no temporary exemption
+/// (`pending`).
 #[must_use]
-pub fn gate(coverage: &[Coverage], release: Minor) -> Vec<&Coverage> {
+pub fn gate_failures(
+    coverage: &[OperationCoverage],
+    release: MinorRelease,
+) -> Vec<&OperationCoverage> {
     new_operations(coverage, release)
         .into_iter()
         .filter(|row| !row.conformance && !row.pending)
@@ -66,7 +75,7 @@ pub fn gate(coverage: &[Coverage], release: Minor) -> Vec<&Coverage> {
 #[serde(rename_all = "camelCase")]
 pub struct Progress {
     /// The release.
-    pub release: Minor,
+    pub release: MinorRelease,
     /// Operations that the release added.
     pub new: i64,
     /// New operations that are covered by a test that the same release promoted.
@@ -75,9 +84,9 @@ pub struct Progress {
     pub covered_by_old_tests: i64,
     /// New operations that a test of a later release covers.
     pub covered_later: i64,
-    /// Older operations that still had no test in this release.
+    /// Operations from earlier releases that still had no test as of this release.
     pub old_debt: i64,
-    /// Older operations that a test of this release covered first.
+    /// Operations from earlier releases that got their first test in this release.
     pub old_debt_paid: i64,
     /// New operations that still have no test.
     pub still_untested: i64,
@@ -85,7 +94,7 @@ pub struct Progress {
     pub new_tests: i64,
     /// All operations up to this release.
     pub total: i64,
-    /// Operations up to this release that a test covered by then.
+    /// How many of the `total` operations had a test as of this release.
     pub total_tested: i64,
 }
 

@@ -10,25 +10,26 @@ use crate::store::{Store, StoreError, encode_release};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename = "Touch")]
 pub struct OperationUsage {
-    /// The test, or an empty text outside of tests.
+    /// The test's name. Empty for requests that the suite sent outside of any test.
     pub test: String,
     /// The operation.
     pub operation: String,
     /// How many requests there were.
     pub requests: u64,
-    /// The client that sent the requests on the test's behalf; `None` if the test sent them itself. The text
-    /// `its process` means that the suite process sent them without naming the test.
+    /// The client, such as a controller, that sent the requests on the test's behalf; `None` if the test sent them
+    /// itself. The special value `"its process"` means that the suite process sent them with a user agent that does not
+    /// name the test.
     pub by: Option<String>,
 }
 
 /// Selects the rows that [`Store::operation_usage`] returns.
 #[derive(Clone, Copy, Debug)]
 pub enum UsageFilter<'a> {
-    /// By the operation.
+    /// Only the operation with this name, or with this unique part of a name.
     Operation(&'a str),
-    /// By a part of the test's text.
+    /// Only tests whose name contains this text, ignoring case.
     Test(&'a str),
-    /// All.
+    /// No filter.
     Any,
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::{Coverage, Scope};
+use super::{OperationCoverage, Scope};
 
 /// Numbers of operations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -12,19 +12,21 @@ use super::{Coverage, Scope};
 pub struct Counts {
     /// All operations.
     pub operations: usize,
-    /// Operations that a suite uses.
+    /// Operations that any test uses directly.
     pub tested: usize,
     /// Operations that a conformance test uses.
     pub conformance: usize,
-    /// Operations that a suite uses, directly or through another client.
+    /// Operations that any test uses, directly or through a helper: another client, such as a controller, whose
+    /// requests are credited to the test.
     pub tested_with_helpers: usize,
-    /// Operations that a conformance test uses, directly or through another client.
+    /// Operations that a conformance test uses, directly or through a helper.
     pub conformance_with_helpers: usize,
 }
 
 /// The counts for one API category or object kind.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Part {
+#[serde(rename = "Part")]
+pub struct NamedCounts {
     /// Its name.
     pub name: String,
     /// Its counts.
@@ -49,15 +51,15 @@ pub struct Summary {
     pub alpha: Counts,
     /// Operations of custom resources and aggregated APIs.
     pub custom: Counts,
-    /// Stable operations by the part of the API.
-    pub categories: Vec<Part>,
+    /// Stable operations by API category, such as `core`.
+    pub categories: Vec<NamedCounts>,
     /// Stable operations by the kind of their objects.
-    pub kinds: Vec<Part>,
+    pub kinds: Vec<NamedCounts>,
 }
 
 impl Counts {
-    /// Counts some operations.
-    pub fn of<'a>(coverage: impl IntoIterator<Item = &'a Coverage>) -> Self {
+    /// Counts the given operations, and how many of them are covered.
+    pub fn from_operations<'a>(coverage: impl IntoIterator<Item = &'a OperationCoverage>) -> Self {
         let mut counts = Self::default();
         for row in coverage {
             counts.operations += 1;
@@ -73,28 +75,31 @@ impl Counts {
 
 /// Counts the operations of a release.
 #[must_use]
-pub fn summary(scope: Scope, coverage: &[Coverage]) -> Summary {
-    let level =
-        |level: &str| Counts::of(coverage.iter().filter(|row| row.level == level && !row.custom));
-    let parts = |name: fn(&Coverage) -> &str| {
-        let mut parts: BTreeMap<&str, Vec<&Coverage>> = BTreeMap::new();
+pub fn summary(scope: Scope, coverage: &[OperationCoverage]) -> Summary {
+    let level = |level: &str| {
+        Counts::from_operations(coverage.iter().filter(|row| row.level == level && !row.custom))
+    };
+    let groups = |name: fn(&OperationCoverage) -> &str| {
+        let mut groups: BTreeMap<&str, Vec<&OperationCoverage>> = BTreeMap::new();
         for row in coverage.iter().filter(|row| row.is_stable()) {
-            parts.entry(name(row)).or_default().push(row);
+            groups.entry(name(row)).or_default().push(row);
         }
-        let part = |(name, rows): (&str, Vec<&Coverage>)| Part {
+        let count_group = |(name, rows): (&str, Vec<&OperationCoverage>)| NamedCounts {
             name: if name.is_empty() { "(discovery)" } else { name }.to_owned(),
-            counts: Counts::of(rows),
+            counts: Counts::from_operations(rows),
         };
-        parts.into_iter().map(part).collect()
+        groups.into_iter().map(count_group).collect()
     };
     Summary {
-        eligible: Counts::of(coverage.iter().filter(|row| row.is_eligible())),
+        eligible: Counts::from_operations(
+            coverage.iter().filter(|row| row.needs_conformance_test()),
+        ),
         stable: level("stable"),
         beta: level("beta"),
         alpha: level("alpha"),
-        custom: Counts::of(coverage.iter().filter(|row| row.custom)),
-        categories: parts(|row| &row.category),
-        kinds: parts(|row| &row.kind),
+        custom: Counts::from_operations(coverage.iter().filter(|row| row.custom)),
+        categories: groups(|row| &row.category),
+        kinds: groups(|row| &row.kind),
         scope,
     }
 }

@@ -1,22 +1,22 @@
 //! Suggests how a test could cover an untested Kubernetes API operation.
 
-use super::Coverage;
+use super::OperationCoverage;
 
 /// Describes the request that a test must send to cover the operation.
 #[must_use]
-pub fn suggest_test(operation: &Coverage) -> String {
+pub fn suggest_test(operation: &OperationCoverage) -> String {
     let kind = match operation.kind.as_str() {
         "" => return format!("ask for {}", operation.path),
         kind => with_article(kind),
     };
-    let parts: Vec<&str> = operation.path.rsplit('/').collect();
+    let reversed_segments: Vec<&str> = operation.path.rsplit('/').collect();
     let is_namespaced = operation.path.contains("/namespaces/{namespace}/");
     // The path segment after an object's name is a subresource.
-    let part = match parts[..] {
+    let part = match reversed_segments[..] {
         [part, "{name}", ..] if part != "proxy" => Some(part),
         _ => None,
     };
-    let parent_resource = parts.iter().skip_while(|part| **part != "{name}").nth(1);
+    let parent_resource = reversed_segments.iter().skip_while(|part| **part != "{name}").nth(1);
     let parent_resource = parent_resource
         .map(|parent_resource| parent_resource.trim_end_matches('s'))
         .unwrap_or_default();
@@ -55,7 +55,7 @@ fn with_article(kind: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use multibeam_conformance::Minor;
+    use multibeam_conformance::MinorRelease;
 
     use super::*;
     use crate::store::Store;
@@ -63,7 +63,7 @@ mod tests {
     #[test]
     fn each_operation_has_an_instruction() {
         let store = Store::empty().unwrap();
-        let scope = store.scope(Some(Minor::new(1, 36)), None).unwrap();
+        let scope = store.resolve_scope(Some(MinorRelease::new(1, 36)), None).unwrap();
         let all = store.coverage(&scope).unwrap();
         let of =
             |name: &str| suggest_test(all.iter().find(|row| row.operation == name).expect(name));

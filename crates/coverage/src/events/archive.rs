@@ -47,7 +47,8 @@ pub(crate) fn is_log_or_archive(path: &Path) -> bool {
     })
 }
 
-/// Visits a file as a log. If it is an archive, visits its files instead, as `ARCHIVE/NAME`.
+/// Calls `visit` for the file. If the file is an archive, calls `visit` for each member instead, with the path
+/// `ARCHIVE/NAME`.
 ///
 /// # Errors
 /// The outer error means that the file cannot be opened. The inner error comes from `visit`.

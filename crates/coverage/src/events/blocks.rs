@@ -8,7 +8,7 @@ const BLOCK_BYTES: usize = 1 << 20;
 /// The longest line that is read. Only events with the bodies of large lists are longer.
 const MAX_LINE_BYTES: usize = 32 << 20;
 
-/// Input with a longer line than this is not a log, and may be infinite.
+/// The limit for skipping an overlong line. Beyond it, reading fails: the input is not a log, and may never end.
 const MAX_SKIPPED_LINE_BYTES: usize = 1 << 30;
 
 /// Consecutive whole lines.
@@ -20,7 +20,7 @@ pub(super) struct Block {
 }
 
 impl Block {
-    /// Whether the block has a line that is much longer than usual blocks.
+    /// Whether a very long line has made this block several times the usual size.
     pub(super) fn is_large(&self) -> bool {
         self.text.len() > 4 * BLOCK_BYTES
     }
@@ -68,7 +68,7 @@ impl<R: Read> BlockReader<R> {
         Ok((!block.text.is_empty() || block.skipped_lines > 0).then_some(block))
     }
 
-    /// Reads to the end of a line, and returns the beginning of the next one.
+    /// Discards the rest of the current line. Returns the bytes that were read beyond its newline.
     fn skip_line(&mut self) -> io::Result<Vec<u8>> {
         let mut text = Vec::with_capacity(BLOCK_BYTES);
         for _ in 0..MAX_SKIPPED_LINE_BYTES / BLOCK_BYTES {

@@ -1,7 +1,9 @@
-//! A fast parser for audit events in the API server's exact format: fixed key order, and no whitespace. Half of such a
-//! line repeats values from recent lines, and comparing is faster than parsing.
+//! A fast parser for audit events in the API server's exact format: fixed key order, and no whitespace. About half of a
+//! typical line repeats values from recent lines, such as the user. Those values are cached, because comparing text is
+//! faster than parsing it.
 //!
-//! Any other line is left to the general parser. Unlike that parser, this one accepts control characters in strings.
+//! For any other line, callers fall back to `serde_json`. The fast parser differs from it in one way: it accepts
+//! control characters in strings.
 
 use std::borrow::Cow;
 
@@ -63,8 +65,8 @@ impl<'a> FastEventParser<'a> {
     }
 }
 
-/// Each method consumes a key and its value, or nothing at all. They are inlined, so that keys are compared as
-/// constants.
+/// Each method consumes `key` and the value after it, or consumes nothing and returns `None`. The methods are inlined
+/// so that the compiler can compare against constant keys.
 impl<'a> LineCursor<'a> {
     #[inline(always)]
     fn value<T: Deserialize<'a>>(&mut self, key: &str) -> Option<(&'a str, T)> {

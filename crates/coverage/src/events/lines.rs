@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde_json::json;
 
 use super::fast_path::FastEventParser;
-use super::record::{AuditRecord, Problem};
+use super::record::{AuditRecord, LineError};
 use super::wrapped::{extract_events, start_of_object};
 use crate::request::redact_uri;
 
@@ -25,7 +25,7 @@ pub(crate) fn for_each_event<'a>(
     line: &'a [u8],
     fast_path: &mut FastEventParser<'a>,
     mut on_event: impl FnMut(&AuditRecord<'_>),
-) -> Result<(), Problem> {
+) -> Result<(), LineError> {
     let line = line.trim_ascii();
     if line.is_empty() {
         return Ok(());
@@ -44,12 +44,12 @@ pub(crate) fn for_each_event<'a>(
     Ok(())
 }
 
-/// Converts an audit webhook's request body to log lines that give the same coverage, and are safe to store: they have
-/// no bodies, queries, or proxied paths.
+/// Converts an audit webhook's request body to log lines that are safe to store. Only the fields needed to compute API
+/// coverage are kept: no request or response bodies, query strings, or paths behind `/proxy/`.
 ///
 /// # Errors
 /// If the body is neither an event nor a list with at least one valid event. An empty list is accepted.
-pub fn redact_to_log_lines(body: &[u8]) -> Result<String, Problem> {
+pub fn redact_to_log_lines(body: &[u8]) -> Result<String, LineError> {
     let mut lines = String::new();
     let result = for_each_event(body, &mut FastEventParser::default(), |record| {
         let addresses =

@@ -52,7 +52,7 @@ pub(super) fn peek_head(mut input: BoxedReader) -> io::Result<(Vec<u8>, BoxedRea
     let replay = io::Cursor::new(head.clone());
     let stream: BoxedReader = match read_result {
         Ok(_) => Box::new(replay.chain(input)),
-        // A file that is truncated this early may still have events.
+        // The bytes before the error may contain events, so return them first and the error afterwards.
         Err(error) if !head.is_empty() => Box::new(replay.chain(DeferredError(Some(error)))),
         Err(error) => return Err(error),
     };

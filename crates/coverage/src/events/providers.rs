@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::record::Status;
 
-/// The keys of an object, with their JSON.
+/// The fields of a JSON object, with their values still unparsed.
 pub(super) type Fields<'a> = BTreeMap<String, &'a RawValue>;
 
 /// The `protoPayload` of an entry in Google's Cloud Audit Logs.
@@ -17,9 +17,10 @@ pub(super) type Fields<'a> = BTreeMap<String, &'a RawValue>;
 #[serde(default, rename_all = "camelCase")]
 struct Payload {
     service_name: String,
-    /// As in `io.k8s.core.v1.pods.exec.create`, and `io.k8s.get` outside of resources.
+    /// For example `io.k8s.core.v1.pods.exec.create`, or `io.k8s.get` for a non-resource URL.
     method_name: String,
-    /// As in `core/v1/namespaces/a/pods/b/exec`. It also names the object that is created or watched.
+    /// For example `core/v1/namespaces/a/pods/b/exec`. Unlike a request URI, this includes the object's name even for
+    /// `create` and `watch`.
     resource_name: String,
     authentication_info: Sender,
     request_metadata: Sender,
@@ -68,7 +69,8 @@ pub(super) fn from_google(fields: &Fields<'_>) -> Option<Value> {
     }))
 }
 
-/// The URI and the object of a request for a resource. `None` if method and name do not fit together.
+/// Rebuilds the `requestURI` and `objectRef` of an audit event from GKE's method name and resource name. `None` if the
+/// two names are inconsistent.
 fn resource_uri_and_object(method: &str, verb: &str, name: &str) -> Option<(String, Value)> {
     let parts: Vec<&str> = name.split('/').collect();
     let [group, version, rest @ ..] = parts.as_slice() else { return None };
@@ -76,7 +78,7 @@ fn resource_uri_and_object(method: &str, verb: &str, name: &str) -> Option<(Stri
     let (resource, subresource) = kind.split_once('.').unwrap_or((kind, ""));
     let (namespace, rest) = match rest {
         ["namespaces", namespace, rest @ ..] if rest.first() == Some(&resource) => {
-            // A namespace object may be listed as inside itself.
+            // GKE may name a Namespace object `namespaces/a/namespaces/a`, although it is cluster-scoped.
             (Some(*namespace).filter(|_| resource != "namespaces"), rest)
         }
         _ => (None, rest),
@@ -88,7 +90,8 @@ fn resource_uri_and_object(method: &str, verb: &str, name: &str) -> Option<(Stri
     uri.push(resource);
     if !subresource.is_empty() {
         uri.extend([*after_resource.first()?, subresource]);
-        // Only `proxy` is followed by a path. Other subresources are followed by the name of the created object.
+        // After `proxy` comes the proxied path, which is part of the URI. After any other subresource, GKE appends the
+        // name of the created object, which is not.
         uri.extend(after_resource.iter().skip(2).filter(|_| subresource == "proxy"));
     } else if !matches!(verb, "create" | "list" | "watch" | "deletecollection") {
         uri.push(after_resource.first()?);
@@ -100,7 +103,7 @@ fn resource_uri_and_object(method: &str, verb: &str, name: &str) -> Option<(Stri
 /// Converts a row of Azure's `AKSAudit` or `AKSAuditAdmin` table to an audit event.
 pub(super) fn from_azure(fields: &Fields<'_>) -> Option<Value> {
     let text = |key| field::<String>(fields, key);
-    // Azure's client prints objects as text.
+    // The Azure CLI encodes nested objects as JSON strings.
     let object = |key| match text(key) {
         Some(text) => serde_json::from_str::<Box<RawValue>>(&text).ok(),
         None => field(fields, key),

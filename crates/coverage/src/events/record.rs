@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 
 /// Why a line is not an audit event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Problem {
+pub enum LineError {
     /// It is incomplete: the log was truncated, or is still being written.
     Cut,
     /// It is not JSON.
@@ -20,7 +20,7 @@ pub enum Problem {
     Long,
 }
 
-impl fmt::Display for Problem {
+impl fmt::Display for LineError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Cut => "the line ends too early",
@@ -84,9 +84,9 @@ pub(crate) struct ObjectRef<'a> {
 }
 
 impl AuditRecord<'_> {
-    /// Whether this is an audit event, and not one of the other things that logs contain.
+    /// Whether the parsed JSON object really is an audit event. All fields have defaults, so other objects parse too.
     pub(crate) fn is_event(&self) -> bool {
-        // The items of a list do not repeat its version.
+        // Events inside an `EventList` have no `apiVersion` of their own.
         let is_item = self.api_version.is_empty() && !self.audit_id.is_empty();
         (self.api_version.starts_with("audit.k8s.io/") || is_item) && !self.request_uri.is_empty()
     }
@@ -120,8 +120,8 @@ impl AuditRecord<'_> {
         Some(&*object.name).filter(|name| created && is_namespace && !name.is_empty())
     }
 
-    /// A hash that all events of one request share, and other requests practically never. It includes the timestamp,
-    /// because clients can choose the audit id.
+    /// A hash that identifies a request: all audit events of one request have the same hash. The audit ID alone would
+    /// not be unique, because clients can choose it, so the timestamp is included.
     pub(crate) fn identity_hash(&self) -> u64 {
         // FNV-1a, with MurmurHash3's finalizer to mix all bits. The hashes are stored, so this must not change.
         let bytes = self.audit_id.bytes().chain(self.request_received_timestamp.bytes());
@@ -134,7 +134,7 @@ impl AuditRecord<'_> {
         hash ^ (hash >> 33)
     }
 
-    /// The minute in which the request arrived, as a number such as 202612181739; 0 if the event does not say it.
+    /// The minute in which the request arrived, as the decimal number `YYYYMMDDhhmm`; 0 if the event has no timestamp.
     pub(crate) fn minute(&self) -> i64 {
         let digits = self.request_received_timestamp.bytes().take("2026-12-18T17:39".len());
         digits.filter(u8::is_ascii_digit).fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0'))

@@ -1,7 +1,7 @@
 use std::fs;
 use std::io::Write as _;
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 
 use super::open::{decompress, open_decoded};
 use super::*;
@@ -15,18 +15,18 @@ fn event(number: usize) -> String {
     )
 }
 
-/// What a log says: events, and problems with the numbers of their lines.
-fn found(bytes: &[u8]) -> (u64, Vec<(u64, Problem)>, bool) {
+/// Parses a log. Returns its event count, its errors with their line numbers, and whether it was read to the end.
+fn parse_bytes(bytes: &[u8]) -> (u64, Vec<(u64, LineError)>, bool) {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("log");
     fs::write(&path, bytes).unwrap();
-    let router = Router::new(&built_in(Minor::new(1, 36)));
+    let router = Router::new(&built_in(MinorRelease::new(1, 36)));
     let (mut events, mut lines, mut problems) = (0, 0, Vec::new());
     let Ok((_, input)) = open_decoded(Box::new(fs::File::open(&path).unwrap())) else {
         return (0, Vec::new(), false);
     };
-    let look = |text: &[u8], too_long| summarize_block(&router, None, text, too_long);
-    let ended = parse_log_in_parallel::<_, ()>(input, look, |digest| {
+    let summarize = |text: &[u8], too_long| summarize_block(&router, None, text, too_long);
+    let ended = parse_log_in_parallel::<_, ()>(input, summarize, |digest| {
         events += digest.events;
         problems.extend(digest.problems.iter().map(|(line, problem)| (lines + line, *problem)));
         lines += digest.lines;
@@ -50,15 +50,22 @@ fn all_log_formats_give_the_same_result() {
     let list = list.replace("\"kind\":\"Event\",\"apiVersion\":\"audit.k8s.io/v1\",", "");
     let spread = list.replace(',', ",\n  ");
     let short = format!("{{\"items\":[{},{}]}}\n", event(1).trim_end(), event(2).trim_end());
-    assert_eq!(found(short.as_bytes()), (2, vec![], true));
+    assert_eq!(parse_bytes(short.as_bytes()), (2, vec![], true));
     for text in [&lines, &list, &spread, &lines.replace(',', " ,\n ")] {
-        assert_eq!(found(text.as_bytes()), (5000, vec![], true), "{}", &text[..200]);
-        assert_eq!(found(&gzip(text)), (5000, vec![], true));
-        assert_eq!(found(&zstd::encode_all(text.as_bytes(), 1).unwrap()), (5000, vec![], true));
+        assert_eq!(parse_bytes(text.as_bytes()), (5000, vec![], true), "{}", &text[..200]);
+        assert_eq!(parse_bytes(&gzip(text)), (5000, vec![], true));
+        assert_eq!(
+            parse_bytes(&zstd::encode_all(text.as_bytes(), 1).unwrap()),
+            (5000, vec![], true)
+        );
     }
     let (first, second) = lines.split_at(lines.find("\n{").unwrap() + 1);
-    assert_eq!(found(&[gzip(first), gzip(second)].concat()), (5000, vec![], true), "two members");
-    assert_eq!(found(b""), (0, vec![], true));
+    assert_eq!(
+        parse_bytes(&[gzip(first), gzip(second)].concat()),
+        (5000, vec![], true),
+        "two members"
+    );
+    assert_eq!(parse_bytes(b""), (0, vec![], true));
 }
 
 #[test]
@@ -76,7 +83,7 @@ fn logs_are_read_as_windows_and_pzstd_write_them() {
             units().flat_map(u16::to_be_bytes).collect(),
             [&skipped[..], &zstd::encode_all(text.as_bytes(), 1).unwrap()].concat(),
         ] {
-            assert_eq!(found(&bytes), (2, vec![], true), "{:?}", &bytes[..4]);
+            assert_eq!(parse_bytes(&bytes), (2, vec![], true), "{:?}", &bytes[..4]);
         }
     }
     let error = decompress(Box::new(&b"\xfd7zXZ\0"[..])).err().unwrap();
@@ -88,24 +95,24 @@ fn broken_lines_are_reported_and_the_rest_is_counted() {
     let other = "{\"kind\":\"Event\",\"apiVersion\":\"v1\"}\n";
     let [first, second, third] = [1, 2, 3].map(event);
     let text = format!("{first}I1218 a log line\n{other}{second}\n{}", &third[..50]);
-    let problems = vec![(1, Problem::Syntax), (2, Problem::Other), (5, Problem::Cut)];
-    assert_eq!(found(text.as_bytes()), (2, problems, true));
-    assert_eq!(found(format!("[INFO] hello\n{first}").as_bytes()).0, 1);
+    let problems = vec![(1, LineError::Syntax), (2, LineError::Other), (5, LineError::Cut)];
+    assert_eq!(parse_bytes(text.as_bytes()), (2, problems, true));
+    assert_eq!(parse_bytes(format!("[INFO] hello\n{first}").as_bytes()).0, 1);
     let large = second.replace("kubectl", &"x".repeat(6 << 20));
     assert_eq!(
-        found(format!("{first}{large}?\n{third}").as_bytes()),
-        (3, vec![(2, Problem::Syntax)], true)
+        parse_bytes(format!("{first}{large}?\n{third}").as_bytes()),
+        (3, vec![(2, LineError::Syntax)], true)
     );
-    let begun = format!("{}\n{second}", &first[..50]);
-    assert_eq!(found(begun.as_bytes()), (1, vec![(0, Problem::Cut)], true));
+    let truncated = format!("{}\n{second}", &first[..50]);
+    assert_eq!(parse_bytes(truncated.as_bytes()), (1, vec![(0, LineError::Cut)], true));
 }
 
 #[test]
 fn a_truncated_archive_yields_its_readable_events() {
     let text: String = (0..50_000).map(event).collect();
     let whole = gzip(&text);
-    let (events, problems, ended) = found(&whole[..whole.len() / 2]);
+    let (events, problems, ended) = parse_bytes(&whole[..whole.len() / 2]);
     assert!((10_000..50_000).contains(&events), "{events}");
     assert!(!ended && problems.len() <= 1, "{problems:?}");
-    assert!(!found(&whole[..7]).2, "not even its head");
+    assert!(!parse_bytes(&whole[..7]).2, "not even its head");
 }

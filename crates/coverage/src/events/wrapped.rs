@@ -6,15 +6,15 @@ use serde_json::error::Category;
 use serde_json::value::RawValue;
 
 use super::providers::{Fields, from_azure, from_google};
-use super::record::{AuditRecord, Problem};
+use super::record::{AuditRecord, LineError};
 
 /// The keys that hold lists of events in audit webhooks, CloudWatch (including subscriptions and queries), Azure Event
 /// Hubs, and Google's API.
 pub(super) const LIST_KEYS: [&str; 6] =
     ["items", "events", "logEvents", "results", "records", "entries"];
 
-/// The keys that hold one event, as an object or a string, in Azure storage accounts and Log Analytics, CloudWatch,
-/// Docker and Fluent Bit files, and Google's entries for non-GKE clusters.
+/// The keys that hold a single event, as an object or a JSON string. They are used by Azure (storage accounts and Log
+/// Analytics), CloudWatch, Docker, Fluent Bit, and Google Cloud Logging for non-GKE clusters.
 const WRAPPER_KEYS: [&str; 7] =
     ["properties", "log_s", "message", "@message", "log", "jsonPayload", "textPayload"];
 
@@ -27,7 +27,10 @@ type EventCallback<'t> = dyn FnMut(&AuditRecord<'_>) + 't;
 ///
 /// # Errors
 /// For the first value that is not an event. The other events are still passed on.
-pub(super) fn extract_events(line: &str, on_event: &mut EventCallback<'_>) -> Result<(), Problem> {
+pub(super) fn extract_events(
+    line: &str,
+    on_event: &mut EventCallback<'_>,
+) -> Result<(), LineError> {
     extract_from_text(line, MAX_NESTING, on_event)
 }
 
@@ -37,16 +40,17 @@ pub(super) fn start_of_object(text: &str) -> Option<usize> {
     braces.find(|at| text[at + 1..].trim_start().starts_with('"'))
 }
 
+/// Parses the text as one JSON value or, failing that, extracts events from each JSON object embedded in it.
 fn extract_from_text(
     mut rest: &str,
     remaining_depth: usize,
     on_event: &mut EventCallback<'_>,
-) -> Result<(), Problem> {
+) -> Result<(), LineError> {
     let whole_text_problem = match serde_json::from_str(rest) {
         Ok(json) => return extract_from_value(json, remaining_depth, on_event),
         Err(error) => classify_error(&error),
     };
-    let mut combined = None;
+    let mut combined_result = None;
     while let Some(at) = start_of_object(rest) {
         let mut values = serde_json::Deserializer::from_str(&rest[at..]).into_iter();
         let Some(json) = values.next() else { break };
@@ -55,22 +59,23 @@ fn extract_from_text(
             remaining_depth,
             on_event,
         );
-        combined = Some(combined.unwrap_or(Ok(())).and(result));
+        combined_result = Some(combined_result.unwrap_or(Ok(())).and(result));
         rest = &rest[at + values.byte_offset()..];
     }
-    // A list that is truncated between two events is still an error, because the later events are lost.
-    if whole_text_problem == Problem::Cut {
+    // `Cut` means truncated JSON. Report it even if every event found was complete, because the events after the cut
+    // are lost.
+    if whole_text_problem == LineError::Cut {
         Err(whole_text_problem)
     } else {
-        combined.unwrap_or(Err(whole_text_problem))
+        combined_result.unwrap_or(Err(whole_text_problem))
     }
 }
 
-fn classify_error(error: &serde_json::Error) -> Problem {
+fn classify_error(error: &serde_json::Error) -> LineError {
     match error.classify() {
-        Category::Eof => Problem::Cut,
-        Category::Data => Problem::Other,
-        Category::Syntax | Category::Io => Problem::Syntax,
+        Category::Eof => LineError::Cut,
+        Category::Data => LineError::Other,
+        Category::Syntax | Category::Io => LineError::Syntax,
     }
 }
 
@@ -78,9 +83,9 @@ fn extract_from_value(
     json: &RawValue,
     remaining_depth: usize,
     on_event: &mut EventCallback<'_>,
-) -> Result<(), Problem> {
+) -> Result<(), LineError> {
     let (json, remaining_depth) =
-        (json.get(), remaining_depth.checked_sub(1).ok_or(Problem::Other)?);
+        (json.get(), remaining_depth.checked_sub(1).ok_or(LineError::Other)?);
     let to_problem = |error| classify_error(&error);
     match json.as_bytes().first() {
         Some(b'"') => extract_from_text(
@@ -103,20 +108,21 @@ fn extract_from_value(
     }
 }
 
-fn emit_event(json: &str, on_event: &mut EventCallback<'_>) -> Result<(), Problem> {
+fn emit_event(json: &str, on_event: &mut EventCallback<'_>) -> Result<(), LineError> {
     let record = serde_json::from_str(json).ok().filter(AuditRecord::is_event);
-    record.map(|record| on_event(&record)).ok_or(Problem::Other)
+    record.map(|record| on_event(&record)).ok_or(LineError::Other)
 }
 
 fn extract_from_object(
     fields: &Fields<'_>,
     remaining_depth: usize,
     on_event: &mut EventCallback<'_>,
-) -> Result<(), Problem> {
+) -> Result<(), LineError> {
     if let Some(converted) = from_google(fields).or_else(|| from_azure(fields)) {
         return emit_event(&converted.to_string(), on_event);
     }
-    // A row of CloudWatch Logs Insights is a list of its fields.
+    // CloudWatch Logs Insights returns a row as a list of `{"field": ..., "value": ...}` objects. Only `@message` holds
+    // the event.
     if let (Some(name), Some(content)) = (fields.get("field"), fields.get("value")) {
         return if name.get() == "\"@message\"" {
             extract_from_value(content, remaining_depth, on_event)
@@ -128,7 +134,7 @@ fn extract_from_object(
         fields.get("apiVersion").is_none_or(|version| version.get().contains("audit.k8s.io"));
     let inner = LIST_KEYS.iter().chain(&WRAPPER_KEYS).find_map(|key| fields.get(*key));
     extract_from_value(
-        inner.filter(|_| may_hold_events).ok_or(Problem::Other)?,
+        inner.filter(|_| may_hold_events).ok_or(LineError::Other)?,
         remaining_depth,
         on_event,
     )

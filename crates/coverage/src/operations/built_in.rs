@@ -3,18 +3,19 @@
 
 use std::collections::BTreeSet;
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 
 use super::{Method, Operation, group_version};
 
-/// Tab-separated columns: a path, the releases that serve it (`1.25-1.27,1.31`; 1.25 means 1.25 or earlier), the
-/// kind of its objects, and the name of the operation for each method. Up to v1.36 they are facts from
-/// Kubernetes' `swagger.json`.
+/// Tab-separated columns: a path, the releases that serve it (such as `1.25-1.27,1.31`), the kind of its objects, and
+/// the name of the operation for each method. The table starts at v1.25, so a path listed from 1.25 may be older. Up to
+/// v1.36, the data comes from Kubernetes' `swagger.json`.
 ///
-/// Later releases follow APISnoop (kubernetes-sigs/apisnoop), which describes Kubernetes' main branch, not a tag. v1.37
-/// uses its data of 2026-09-05 (the start of v1.38), and v1.38 its data of 2026-11-23. New resources have the usual
-/// operations, and the totals match APISnoop's: 971 and 951. APISnoop has no `/watch/` paths, so these are derived from
-/// the others.
+/// The data for v1.37 and v1.38 is inferred from APISnoop (kubernetes-sigs/apisnoop), which tracks Kubernetes' main
+/// branch instead of release tags. v1.37 uses APISnoop's snapshot of 2026-09-05, when work on v1.38 had just started,
+/// and v1.38 uses the snapshot of 2026-11-23. New resources are assumed to have the standard set of operations. With
+/// that assumption, the operation counts equal APISnoop's: 971 for v1.37, and 951 for v1.38. APISnoop omits `/watch/`
+/// paths, so those are derived from the other paths of each resource.
 const TABLE: &str = include_str!("../../data/operations.tsv");
 
 /// A built-in operation, and the releases that have it.
@@ -23,7 +24,7 @@ pub struct BuiltInOperation {
     /// The operation.
     pub operation: Operation,
     /// The releases, the oldest first.
-    pub releases: Vec<Minor>,
+    pub releases: Vec<MinorRelease>,
 }
 
 /// The operations of all releases that are built in.
@@ -34,7 +35,7 @@ pub fn all_built_in() -> Vec<BuiltInOperation> {
 
 /// The operations of a release; none if it is not built in.
 #[must_use]
-pub fn built_in(release: Minor) -> Vec<Operation> {
+pub fn built_in(release: MinorRelease) -> Vec<Operation> {
     let mut entries = all_built_in();
     entries.retain(|entry| entry.releases.contains(&release));
     entries.into_iter().map(|entry| entry.operation).collect()
@@ -42,7 +43,7 @@ pub fn built_in(release: Minor) -> Vec<Operation> {
 
 /// The releases that are built in, the oldest first.
 #[must_use]
-pub fn releases() -> Vec<Minor> {
+pub fn built_in_releases() -> Vec<MinorRelease> {
     let release_cells = TABLE.lines().skip(1).filter_map(|line| line.split('\t').nth(1));
     release_cells.flat_map(parse_release_ranges).collect::<BTreeSet<_>>().into_iter().collect()
 }
@@ -60,13 +61,15 @@ fn parse_row(line: &'static str) -> Vec<BuiltInOperation> {
 }
 
 /// The releases in a list such as `1.25-1.27,1.31`.
-pub(super) fn parse_release_ranges(text: &str) -> Vec<Minor> {
+pub(super) fn parse_release_ranges(text: &str) -> Vec<MinorRelease> {
     let ranges = text.split(',').filter_map(|range| {
         let (from, to) = range.split_once('-').unwrap_or((range, range));
-        Some((Minor::parse(from)?, Minor::parse(to)?))
+        Some((MinorRelease::parse(from)?, MinorRelease::parse(to)?))
     });
     ranges
-        .flat_map(|(from, to)| (from.minor..=to.minor).map(move |m| Minor::new(from.major, m)))
+        .flat_map(|(from, to)| {
+            (from.minor..=to.minor).map(move |m| MinorRelease::new(from.major, m))
+        })
         .collect()
 }
 
@@ -141,36 +144,38 @@ mod tests {
     fn releases_have_the_published_number_of_operations() {
         let expected = [777, 833, 845, 865, 878, 944, 944, 947, 1041, 1062, 1067, 1123, 1202, 1175];
         let lengths: Vec<usize> =
-            releases().into_iter().map(|release| built_in(release).len()).collect();
+            built_in_releases().into_iter().map(|release| built_in(release).len()).collect();
         assert_eq!(lengths, expected);
         for (minor, of_apisnoop) in [(37, 971), (38, 951)] {
-            let all = built_in(Minor::new(1, minor));
+            let all = built_in(MinorRelease::new(1, minor));
             assert_eq!(all.iter().filter(|operation| !operation.deprecated).count(), of_apisnoop);
         }
-        assert_eq!(releases().first(), Some(&Minor::new(1, 25)));
-        assert!(built_in(Minor::new(1, 24)).is_empty());
+        assert_eq!(built_in_releases().first(), Some(&MinorRelease::new(1, 25)));
+        assert!(built_in(MinorRelease::new(1, 24)).is_empty());
     }
 
     #[test]
     fn stable_operations_are_those_of_versions_without_alpha_and_beta() {
-        let stable: Vec<usize> = releases()
+        let stable: Vec<usize> = built_in_releases()
             .into_iter()
             .map(|release| {
                 let all = built_in(release);
-                let levels = Levels::of(all.iter().map(|operation| operation.path.as_str()));
+                let levels =
+                    Levels::from_paths(all.iter().map(|operation| operation.path.as_str()));
                 let is_stable = |operation: &&Operation| {
                     !operation.deprecated && levels.level(&operation.path) == Level::Stable
                 };
                 all.iter().filter(is_stable).count()
             })
             .collect();
-        // The two operations of OpenID are stable, and the discovery of groups without a stable version is not.
+        // The counts include the two OpenID operations. They exclude the discovery operation of any group that has no
+        // stable version.
         assert_eq!(stable, [551, 551, 551, 549, 571, 588, 588, 591, 608, 650, 650, 664, 707, 710]);
     }
 
     #[test]
     fn fields_that_the_table_omits_are_derived_from_the_path() {
-        let all = built_in(Minor::new(1, 36));
+        let all = built_in(MinorRelease::new(1, 36));
         let of = |name: &str| {
             let actual = all.iter().find(|operation| operation.name == name).expect(name);
             format!("{} {} {}", actual.category, actual.object.join("/"), actual.action)

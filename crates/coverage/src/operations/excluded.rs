@@ -1,14 +1,16 @@
-//! Stable operations that conformance tests cannot cover, as Kubernetes lists them.
+//! Kubernetes' lists of stable API operations that are exempt from needing a conformance test.
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 
 use super::built_in::parse_release_ranges;
 
-/// Tab-separated columns: operation, list, the releases whose list has it, reason, link.
+/// Tab-separated columns: the operation, the kind of exemption (`pending` if it is temporary), the releases in which it
+/// applies, the reason, and a link.
 ///
-/// The lists of v1.37 and v1.38 are inferred: the list of v1.36, plus the new stable subresources that no test uses.
-/// This leaves as many eligible operations as APISnoop counted on 2026-09-05 and 2026-11-23 (602, plus two for OpenID).
-/// For the new entries, Kubernetes' reasons and the pending status are unknown.
+/// The lists of v1.37 and v1.38 are inferred: they are the list of v1.36, plus the new stable subresources that no test
+/// uses. As a cross-check, the number of operations that are not exempt equals the 602 that Kubernetes' coverage tool
+/// APISnoop counted on 2026-09-05 and 2026-11-23, plus the two OpenID operations. For the inferred entries, it is
+/// unknown why Kubernetes exempts them, and whether only temporarily.
 const TABLE: &str = include_str!("../../data/not-eligible.tsv");
 
 /// An operation that needs no conformance test.
@@ -16,7 +18,7 @@ const TABLE: &str = include_str!("../../data/not-eligible.tsv");
 pub struct ExcludedOperation {
     /// Its name.
     pub operation: &'static str,
-    /// Whether it will need one, but not yet.
+    /// Whether the exemption is only temporary.
     pub pending: bool,
     /// The reason for the exclusion.
     pub reason: &'static str,
@@ -24,10 +26,10 @@ pub struct ExcludedOperation {
     pub link: &'static str,
 }
 
-/// The operations that need no conformance test in a release. Not every release has a list of its own: others use
-/// the next newer one, or else the newest.
+/// The operations that need no conformance test in a release. A release without its own list uses the list of the next
+/// newer release that has one, or else the newest list.
 #[must_use]
-pub fn excluded(release: Minor) -> Vec<ExcludedOperation> {
+pub fn excluded_operations(release: MinorRelease) -> Vec<ExcludedOperation> {
     let Some(list) = exclusion_list_release(release) else { return Vec::new() };
     let entries = rows().filter_map(|row| match row[..] {
         [operation, kind, releases, reason, link]
@@ -41,7 +43,7 @@ pub fn excluded(release: Minor) -> Vec<ExcludedOperation> {
 }
 
 /// The release whose exclusion list applies to `release`.
-pub(crate) fn exclusion_list_release(release: Minor) -> Option<Minor> {
+pub(crate) fn exclusion_list_release(release: MinorRelease) -> Option<MinorRelease> {
     let lists = || {
         rows().flat_map(|row| row.get(2).map(|cell| parse_release_ranges(cell)).unwrap_or_default())
     };
@@ -59,7 +61,7 @@ mod tests {
     #[test]
     fn each_release_has_a_list() {
         let lengths = |minor| {
-            let all = excluded(Minor::new(1, minor));
+            let all = excluded_operations(MinorRelease::new(1, minor));
             let pending = all.iter().filter(|entry| entry.pending).count();
             (all.len() - pending, pending)
         };

@@ -2,7 +2,7 @@
 
 /// Extracts operation names from plain lines, the first column of a table, or Kubernetes' YAML lists, whose entries are
 /// `- NAME` or `- endpoint: NAME`.
-pub fn names_in(text: &str) -> impl Iterator<Item = &str> {
+pub fn parse_operation_names(text: &str) -> impl Iterator<Item = &str> {
     let names = text.split(['\n', '\r']).filter_map(|line| {
         let line = line.split(" #").next()?.trim();
         let line = line.strip_prefix("- ").unwrap_or(line).trim_start();
@@ -27,7 +27,11 @@ mod tests {
             "Endpoint,reason\r\n\"listA\",later\r\nlistB,\r\n",
             "listA;\rlistB\tlater",
         ] {
-            assert_eq!(names_in(text).collect::<Vec<_>>(), ["listA", "listB"], "{text}");
+            assert_eq!(
+                parse_operation_names(text).collect::<Vec<_>>(),
+                ["listA", "listB"],
+                "{text}"
+            );
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use multibeam_conformance::text::decode;
 use serde::de::{Error as _, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
@@ -29,9 +29,9 @@ const MAX_ENTRY_BYTES: usize = 1 << 20;
 
 /// The release and operations of an OpenAPI description.
 #[derive(Debug)]
-pub struct Description {
+pub struct OpenApiDescription {
     /// The release, if the description names one.
-    pub release: Option<Minor>,
+    pub release: Option<MinorRelease>,
     /// The operations, custom resources included.
     pub operations: Vec<Operation>,
 }
@@ -44,7 +44,7 @@ pub enum DescriptionError {
         "expected an OpenAPI description of version 2 (hint: `kubectl get --raw /openapi/v2` prints that of a cluster)"
     )]
     Json(#[source] serde_json::Error),
-    /// It is OpenAPI 3 or later, which has a separate document for each group.
+    /// It is OpenAPI 3 or later. That is unsupported, because Kubernetes splits it into one document per API group.
     #[error(
         "expected an OpenAPI description of version 2, found version {0} (hint: `kubectl get --raw /openapi/v2` prints that of a cluster)"
     )]
@@ -67,7 +67,7 @@ struct Document {
 #[derive(Default)]
 struct Paths {
     operations: Vec<Operation>,
-    /// The groups with objects that Kubernetes defines.
+    /// The API groups that belong to Kubernetes itself, recognised by operations that return a built-in type.
     built_in_groups: BTreeSet<String>,
 }
 
@@ -78,18 +78,18 @@ struct Info {
 }
 
 #[derive(Deserialize)]
-struct Path {
-    get: Option<Entry>,
-    post: Option<Entry>,
-    put: Option<Entry>,
-    patch: Option<Entry>,
-    delete: Option<Entry>,
-    head: Option<Entry>,
-    options: Option<Entry>,
+struct PathItem {
+    get: Option<OperationEntry>,
+    post: Option<OperationEntry>,
+    put: Option<OperationEntry>,
+    patch: Option<OperationEntry>,
+    delete: Option<OperationEntry>,
+    head: Option<OperationEntry>,
+    options: Option<OperationEntry>,
 }
 
 #[derive(Deserialize)]
-struct Entry {
+struct OperationEntry {
     #[serde(rename = "operationId", default)]
     name: String,
     #[serde(default)]
@@ -99,14 +99,14 @@ struct Entry {
     #[serde(rename = "x-kubernetes-action", default)]
     action: String,
     #[serde(rename = "x-kubernetes-group-version-kind", default)]
-    object: Object,
+    object: GroupVersionKind,
     #[serde(default)]
     responses: BTreeMap<String, Response>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Object {
+struct GroupVersionKind {
     group: String,
     version: String,
     kind: String,
@@ -123,7 +123,7 @@ struct Schema {
     reference: Option<String>,
 }
 
-impl Description {
+impl OpenApiDescription {
     /// Reads a description.
     ///
     /// # Errors
@@ -135,7 +135,7 @@ impl Description {
         if let Some(version) = document.openapi {
             return Err(DescriptionError::Version(version));
         }
-        let release = Minor::parse(document.info.version.trim_start_matches("release-"));
+        let release = MinorRelease::parse(document.info.version.trim_start_matches("release-"));
         let Paths { mut operations, mut built_in_groups } = document.paths;
         built_in_groups
             .extend(all_built_in().iter().map(|entry| group(&entry.operation.path).to_owned()));
@@ -150,8 +150,8 @@ impl Description {
     }
 }
 
-impl Path {
-    fn by_method(self) -> impl Iterator<Item = (Method, Option<Entry>)> {
+impl PathItem {
+    fn by_method(self) -> impl Iterator<Item = (Method, Option<OperationEntry>)> {
         let Self { get, post, put, patch, delete, head, options } = self;
         Method::ALL.into_iter().zip([get, post, put, patch, delete, head, options])
     }
@@ -184,7 +184,7 @@ impl<'de> Visitor<'de> for Paths {
             paths.insert(path, text);
         }
         for (path, text) in paths {
-            let entries: Path = serde_json::from_str(text.get()).map_err(A::Error::custom)?;
+            let entries: PathItem = serde_json::from_str(text.get()).map_err(A::Error::custom)?;
             for (method, entry) in
                 entries.by_method().filter_map(|(method, entry)| Some((method, entry?)))
             {
@@ -201,7 +201,7 @@ impl<'de> Visitor<'de> for Paths {
     }
 }
 
-impl Entry {
+impl OperationEntry {
     fn returns_built_in_type(&self) -> bool {
         let mut objects = self
             .responses
@@ -211,14 +211,14 @@ impl Entry {
     }
 }
 
-/// The group of a path; empty outside of groups, as for the core group.
+/// The API group of a path. Empty for the core group, and for paths such as `/version` that are in no group.
 fn group(path: &str) -> &str {
     group_version(path).map_or("", |(group, _)| group)
 }
 
-fn operation(method: Method, path: &str, entry: Entry) -> Operation {
+fn operation(method: Method, path: &str, entry: OperationEntry) -> Operation {
     let tag = entry.tags.first().map(String::as_str).unwrap_or_default();
-    let Object { group, version, kind } = entry.object;
+    let GroupVersionKind { group, version, kind } = entry.object;
     Operation {
         name: entry.name,
         method,
@@ -257,8 +257,8 @@ mod tests {
 
     #[test]
     fn custom_resources_of_a_cluster_are_told_apart() {
-        let parsed = Description::parse(CLUSTER.as_bytes()).unwrap();
-        assert_eq!(parsed.release, Some(Minor::new(1, 36)));
+        let parsed = OpenApiDescription::parse(CLUSTER.as_bytes()).unwrap();
+        assert_eq!(parsed.release, Some(MinorRelease::new(1, 36)));
         let of = |operation: &Operation| {
             (
                 operation.name.clone(),
@@ -283,7 +283,7 @@ mod tests {
     fn a_description_is_read_as_powershell_saves_it() {
         let text = format!("\u{feff}{CLUSTER}");
         let bytes: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        assert_eq!(Description::parse(&bytes).unwrap().operations.len(), 4);
+        assert_eq!(OpenApiDescription::parse(&bytes).unwrap().operations.len(), 4);
     }
 
     #[test]
@@ -292,7 +292,7 @@ mod tests {
         let long =
             format!("\"/a\":{{\"get\":{{\"tags\":[{}\"\"]}}}}", "\"\",".repeat(MAX_ENTRY_BYTES));
         for paths in [many.join(","), long, format!("\"{}\":{{}}", "/a".repeat(MAX_PATH_BYTES))] {
-            let error = Description::parse(format!("{{\"paths\":{{{paths}}}}}").as_bytes());
+            let error = OpenApiDescription::parse(format!("{{\"paths\":{{{paths}}}}}").as_bytes());
             assert!(format!("{error:?}").contains("expected at most 50000 paths"), "{error:?}");
         }
     }
@@ -300,9 +300,12 @@ mod tests {
     #[test]
     fn other_files_are_refused() {
         let third = CLUSTER.replace("\"swagger\": \"2.0\"", "\"openapi\": \"3.0.0\"");
-        assert!(matches!(Description::parse(third.as_bytes()), Err(DescriptionError::Version(_))));
+        assert!(matches!(
+            OpenApiDescription::parse(third.as_bytes()),
+            Err(DescriptionError::Version(_))
+        ));
         for text in ["", "{", "{}", "[]", "{\"paths\": 1}", "{\"paths\": {}}"] {
-            Description::parse(text.as_bytes()).unwrap_err();
+            OpenApiDescription::parse(text.as_bytes()).unwrap_err();
         }
     }
 }

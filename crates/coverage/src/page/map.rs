@@ -1,10 +1,11 @@
 //! Renders the coverage report's icicle chart of the Kubernetes API: stability levels, groups, and operations.
 
-use multibeam_pages::{Column, Markup, State, badge, html, more, table, visible};
+use multibeam_pages::{Column, Markup, State, badge, collapsible, escape_unprintable, html, table};
 
-use crate::answers::{Counts, Coverage};
+use crate::answers::{Counts, OperationCoverage};
 
-/// The colours of operations, and what they mean.
+/// The colour and legend text for each degree of coverage, best first. The test result states are used only for their
+/// colours. "Helpers" are other clients, such as controllers, whose requests are credited to a test.
 const STATES: [(State, &str); 5] = [
     (State::Passed, "conformance test"),
     (State::Flaky, "other tests"),
@@ -13,16 +14,20 @@ const STATES: [(State, &str); 5] = [
     (State::Skipped, "untested, not required"),
 ];
 
-/// The colour of an operation, and what it means.
-pub(super) fn state_and_legend(coverage: &Coverage) -> (State, &'static str) {
-    let reasons =
-        [coverage.conformance, coverage.tested, coverage.credited, coverage.is_eligible()];
-    STATES[reasons.iter().position(|holds| *holds).unwrap_or(reasons.len())]
+/// The first entry of [`STATES`] that applies to an operation.
+pub(super) fn state_and_legend(coverage: &OperationCoverage) -> (State, &'static str) {
+    let conditions = [
+        coverage.conformance,
+        coverage.tested,
+        coverage.credited,
+        coverage.needs_conformance_test(),
+    ];
+    STATES[conditions.iter().position(|holds| *holds).unwrap_or(conditions.len())]
 }
 
 /// Renders the chart of sorted operations, and its counts as a table. Each operation links to its row in the report.
-pub(super) fn render_map(sorted_operations: &[&Coverage]) -> Markup {
-    let mut rows = 0..;
+pub(super) fn render_map(sorted_operations: &[&OperationCoverage]) -> Markup {
+    let mut row_numbers = 0..;
     html! {
         p.key { @for (state, legend) in STATES { (badge(state, legend)) " " } }
         div.map role="group" aria-label="Operations by level and group" {
@@ -33,7 +38,7 @@ pub(super) fn render_map(sorted_operations: &[&Coverage]) -> Markup {
                         @for part in level.chunk_by(|a, b| a.category == b.category) {
                             div.part {
                                 (group_button(&part[0].category, part))
-                                div { @for (covered, row) in part.iter().zip(&mut rows) { (operation_link(covered, row)) } }
+                                div { @for (covered, row) in part.iter().zip(&mut row_numbers) { (operation_link(covered, row)) } }
                             }
                         }
                     }
@@ -41,30 +46,32 @@ pub(super) fn render_map(sorted_operations: &[&Coverage]) -> Markup {
             }
         }
         p #pointed .muted {}
-        (more("The same figures as a table", &counts_table(sorted_operations)))
+        (collapsible("The same figures as a table", &counts_table(sorted_operations)))
     }
 }
 
-fn group_button(name: &str, members: &[&Coverage]) -> Markup {
-    let Counts { operations, tested, conformance, .. } = Counts::of(members.iter().copied());
-    let name = visible(name);
+fn group_button(name: &str, members: &[&OperationCoverage]) -> Markup {
+    let Counts { operations, tested, conformance, .. } =
+        Counts::from_operations(members.iter().copied());
+    let name = escape_unprintable(name);
     let title =
         format!("{name}: {tested} of {operations} tested, {conformance} by conformance tests");
     html! { button type="button" tabindex="-1" title=(title) { span { (name) } } }
 }
 
-fn operation_link(covered: &Coverage, row: usize) -> Markup {
-    let ((state, legend), name) = (state_and_legend(covered), visible(&covered.operation));
+fn operation_link(covered: &OperationCoverage, row: usize) -> Markup {
+    let ((state, legend), name) =
+        (state_and_legend(covered), escape_unprintable(&covered.operation));
     html! { a class=(state.class()) href={ "#o" (row) } tabindex="-1" title={ (name) ": " (legend) } { span { (name) } } }
 }
 
-fn counts_table(sorted_operations: &[&Coverage]) -> Markup {
+fn counts_table(sorted_operations: &[&OperationCoverage]) -> Markup {
     let mut columns = vec![Column::Text("Level and group"), Column::Number("operations")];
     columns.extend(STATES.map(|(_, legend)| Column::Number(legend)));
-    let row = |name: &str, members: &[&Coverage]| {
+    let row = |name: &str, members: &[&OperationCoverage]| {
         html! {
             tr {
-                th scope="row" { (members[0].level) ", " (visible(name)) }
+                th scope="row" { (members[0].level) ", " (escape_unprintable(name)) }
                 td.number { (members.len()) }
                 @for (_, legend) in STATES { td.number { (members.iter().filter(|row| state_and_legend(row).1 == legend).count()) } }
             }

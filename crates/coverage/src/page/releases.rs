@@ -10,7 +10,8 @@ const MAX_COLUMN_HEIGHT: i64 = 180;
 /// The height of the labels above and below the columns, in pixels.
 const LABEL_HEIGHT: i64 = 22;
 
-/// The parts of a column, from the bottom. "Old debt" means operations of earlier releases that are still untested.
+/// The segments of a stacked column, from the bottom. The test result states are used only for their colours. "Old
+/// debt" means operations of earlier releases that are still untested.
 const PARTS: [(State, &str); 4] = [
     (State::Passed, "covered before"),
     (State::Running, "covered in this release"),
@@ -23,7 +24,8 @@ pub(super) fn render_release_progress(progress: &[Progress]) -> Markup {
     html! { @if !progress.is_empty() { (chart(progress)) (progress_table(progress)) } }
 }
 
-/// The sizes of the [`PARTS`].
+/// The number of operations in each of the [`PARTS`]. `old_debt_paid` counts older operations that got their first test
+/// in this release.
 fn parts(row: &Progress) -> [i64; 4] {
     let newly_covered = row.covered + row.covered_by_old_tests + row.old_debt_paid;
     [
@@ -36,7 +38,8 @@ fn parts(row: &Progress) -> [i64; 4] {
 
 fn chart(progress: &[Progress]) -> Markup {
     let max_total = progress.iter().map(|release| release.total).fold(1, i64::max);
-    let top = |sum: i64| LABEL_HEIGHT + MAX_COLUMN_HEIGHT - sum * MAX_COLUMN_HEIGHT / max_total;
+    let y_for_count =
+        |sum: i64| LABEL_HEIGHT + MAX_COLUMN_HEIGHT - sum * MAX_COLUMN_HEIGHT / max_total;
     html! {
         p { "A release counts as covering an operation if it promoted a conformance test that uses it in the logs." }
         p.key { @for (state, legend) in PARTS { (badge(state, legend)) " " } }
@@ -46,12 +49,12 @@ fn chart(progress: &[Progress]) -> Markup {
                     @let sizes = parts(row);
                     @for (at, (state, legend)) in PARTS.iter().enumerate() {
                         @let below: i64 = sizes[..at].iter().sum();
-                        @let y = top(below + sizes[at]);
-                        rect class=(state.class()) width="100%" y=(y) height=(top(below) - y) {
+                        @let y = y_for_count(below + sizes[at]);
+                        rect class=(state.class()) width="100%" y=(y) height=(y_for_count(below) - y) {
                             title { (row.release) ", " (legend) ": " (sizes[at]) }
                         }
                     }
-                    text x="50%" y=(top(row.total) - 6) { (100 * row.total_tested / row.total.max(1)) "%" }
+                    text x="50%" y=(y_for_count(row.total) - 6) { (100 * row.total_tested / row.total.max(1)) "%" }
                     text x="50%" y=(MAX_COLUMN_HEIGHT + 2 * LABEL_HEIGHT - 5) { (row.release) }
                 }
             }

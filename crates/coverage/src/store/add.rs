@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use rusqlite::{OptionalExtension as _, Transaction, params};
 
 use super::api::{add_release_with_borrowed_operations, load_router};
@@ -12,39 +12,39 @@ use super::seen::SeenRequests;
 use super::tally::RequestTally;
 use super::{Store, StoreError, decode_release, encode_release};
 use crate::events::{
-    BlockSummary, LogCandidate, Problem, for_each_log, parse_log_in_parallel, summarize_block,
+    BlockSummary, LineError, LogCandidate, for_each_log, parse_log_in_parallel, summarize_block,
 };
 use crate::matching::Router;
 use crate::schedule::{AlignedSchedule, ProcessActivity, Schedule};
-use crate::spec;
+use crate::user_agent;
 
 /// How many invalid lines are reported individually.
 const MAX_REPORTED_LINES: usize = 5;
 
 /// Audit logs that belong together: of one cluster, or of one job.
 #[derive(Clone, Debug)]
-pub struct Log {
+pub struct AuditLogSet {
     /// Log files, or directories that contain them.
     pub paths: Vec<PathBuf>,
     /// The run name under which the requests are stored.
     pub run: String,
     /// The release of the API server. If `None`, it is inferred from the user agents in the log.
-    pub release: Option<Minor>,
+    pub release: Option<MinorRelease>,
 }
 
 /// The result of adding audit logs to a store.
 #[derive(Debug, Default)]
 pub struct ImportSummary {
-    /// The audit events in the logs.
+    /// The number of audit events in the logs.
     pub events: u64,
-    /// The requests in the logs that the store did not have.
+    /// The number of requests that were new to the store.
     pub requests: u64,
-    /// The files that were read.
+    /// The number of files that were read.
     pub files: usize,
     /// The release of the API server.
-    pub release: Option<Minor>,
+    pub release: Option<MinorRelease>,
     /// The first few lines that are not audit events: file, line number, and problem.
-    pub lines: Vec<(PathBuf, u64, Problem)>,
+    pub lines: Vec<(PathBuf, u64, LineError)>,
     /// The total number of lines that are not audit events.
     pub problems: u64,
     /// Files that could not be read to their end.
@@ -52,7 +52,7 @@ pub struct ImportSummary {
     /// Files in directories and archives that are named like audit logs, but have other content.
     pub skipped: Vec<PathBuf>,
     /// The release that the control plane reports in the log, if it differs from the given one.
-    pub other_release: Option<Minor>,
+    pub other_release: Option<MinorRelease>,
     /// Whether the store had a run of this name before.
     pub had_run: bool,
 }
@@ -66,8 +66,9 @@ pub struct TruncatedFile {
     pub error: io::Error,
 }
 
-/// The most reliable release seen in a user agent so far, with its weight.
-type ReleaseHint = Option<(u8, Minor)>;
+/// The best guess so far at the API server's release, from the versions in user agents. The `u8` ranks how reliable
+/// that user agent is.
+type ReleaseHint = Option<(u8, MinorRelease)>;
 
 /// The state of a transaction that adds logs.
 struct LogImport<'s> {
@@ -88,7 +89,7 @@ impl Store {
     ///
     /// # Errors
     /// When there is no log, its release is unknown, or the store cannot be written.
-    pub fn add(&mut self, log: &Log) -> Result<ImportSummary, StoreError> {
+    pub fn add(&mut self, log: &AuditLogSet) -> Result<ImportSummary, StoreError> {
         self.add_files(log, &find_log_files(&log.paths)?, None)
     }
 
@@ -96,13 +97,18 @@ impl Store {
     ///
     /// # Errors
     /// As [`Store::add`].
-    pub fn add_run(&mut self, log: &Log, schedule: Schedule) -> Result<ImportSummary, StoreError> {
+    pub fn add_run(
+        &mut self,
+        log: &AuditLogSet,
+        schedule: Schedule,
+    ) -> Result<ImportSummary, StoreError> {
         let paths: Vec<PathBuf> =
             log.paths.iter().flat_map(|path| with_rotated_files(path)).collect();
         let files = find_log_files(&paths)?;
         let mut activity = ProcessActivity::default();
         for path in &files.logs {
-            // Truncated and skipped files are reported in the second pass.
+            // This first pass only collects timing data. `add_files` reads the logs again, and reports truncated and
+            // skipped files.
             each_file(path, |_, item| {
                 let LogCandidate::Log(input) = item else { return Ok(()) };
                 let merge = |item| {
@@ -120,7 +126,11 @@ impl Store {
     ///
     /// # Errors
     /// As [`Store::add`].
-    pub fn add_lines(&mut self, log: &Log, lines: &[u8]) -> Result<ImportSummary, StoreError> {
+    pub fn add_lines(
+        &mut self,
+        log: &AuditLogSet,
+        lines: &[u8],
+    ) -> Result<ImportSummary, StoreError> {
         self.import_with(log, |router, import| {
             import.add_block(summarize_block(router, None, lines, 0))
         })
@@ -128,7 +138,7 @@ impl Store {
 
     fn add_files(
         &mut self,
-        log: &Log,
+        log: &AuditLogSet,
         files: &LogFiles,
         schedule: Option<&AlignedSchedule>,
     ) -> Result<ImportSummary, StoreError> {
@@ -146,12 +156,12 @@ impl Store {
     ///
     /// # Errors
     /// When there is no such run, or the store cannot be written.
-    pub fn remove(&mut self, run: &str) -> Result<Vec<String>, StoreError> {
-        self.scope(None, Some(run))?;
+    pub fn remove_run(&mut self, run: &str) -> Result<Vec<String>, StoreError> {
+        self.resolve_scope(None, Some(run))?;
         let transaction = self.write_transaction()?;
         let matching_runs = "runs where instr(name || '/', ?1 || '/') = 1";
-        // Runs that were migrated from format 1 share rows. Delete those rows for all runs, or else the log could not
-        // be added again.
+        // The table `seen` keeps requests from being counted twice. In a store migrated from schema version 1, several
+        // runs have copies of the same `seen` row. Delete all copies, or the log could not be added again.
         let seen_rows = format!(
             "select minute, requests from seen where run in (select id from {matching_runs})"
         );
@@ -172,10 +182,11 @@ impl Store {
         Ok(names)
     }
 
+    /// Runs an import in one transaction. `add_events` feeds it the parsed log blocks.
     fn import_with(
         &mut self,
-        log: &Log,
-        fill: impl FnOnce(&Router, &mut LogImport<'_>) -> Result<(), StoreError>,
+        log: &AuditLogSet,
+        add_events: impl FnOnce(&Router, &mut LogImport<'_>) -> Result<(), StoreError>,
     ) -> Result<ImportSummary, StoreError> {
         let (operations, router) = load_router(&self.database)?;
         let may_borrow_operations = self.may_borrow_operations;
@@ -193,7 +204,7 @@ impl Store {
             release_hint,
             time_range: times,
         };
-        fill(&router, &mut import)?;
+        add_events(&router, &mut import)?;
         let summary = import.finish(log, previous_release, may_borrow_operations)?;
         if summary.requests > 0 {
             self.mark_used();
@@ -202,8 +213,8 @@ impl Store {
     }
 }
 
-/// Whether an error means corruption, so that the data before it may be wrong, rather than truncation. The gzip, zstd,
-/// zip, and tar decoders have no error kind for this.
+/// Whether a read error means corruption rather than truncation. After corruption, the data read so far cannot be
+/// trusted. This checks the message text, because the decoders have no distinct error kind for corruption.
 fn is_corruption(error: &io::Error) -> bool {
     let text = error.to_string().to_lowercase();
     text.contains("checksum") || text.contains("corrupt")
@@ -262,17 +273,19 @@ impl LogImport<'_> {
         Ok(())
     }
 
-    /// Stores the counts and commits. `previous_release` is the release of the run's earlier logs.
+    /// Stores the counts and commits. Fails if the logs had no events, if their release is unknown, or if it differs
+    /// from `previous_release`, the release of the run's earlier logs.
     fn finish(
         mut self,
-        log: &Log,
-        previous_release: Option<Minor>,
+        log: &AuditLogSet,
+        previous_release: Option<MinorRelease>,
         may_borrow_operations: bool,
     ) -> Result<ImportSummary, StoreError> {
         if self.summary.events == 0 {
-            let is_refused = |cut: &TruncatedFile| cut.error.kind() == io::ErrorKind::InvalidData;
+            let is_invalid_format =
+                |truncated: &TruncatedFile| truncated.error.kind() == io::ErrorKind::InvalidData;
             if let Some(TruncatedFile { path, error }) =
-                self.summary.cut.into_iter().find(is_refused)
+                self.summary.cut.into_iter().find(is_invalid_format)
             {
                 return Err(StoreError::Read { path, source: error });
             }
@@ -284,8 +297,8 @@ impl LogImport<'_> {
             log.release.or(self.release_hint.map(|(_, release)| release)).or(previous_release);
         let log_release =
             log_release.ok_or_else(|| StoreError::Release(display_paths(&log.paths)))?;
-        let differs = |(weight, release): &(u8, Minor)| {
-            *weight >= spec::CONTROL_PLANE_WEIGHT && *release != log_release
+        let differs = |(weight, release): &(u8, MinorRelease)| {
+            *weight >= user_agent::CONTROL_PLANE_WEIGHT && *release != log_release
         };
         let summary = ImportSummary {
             requests: self.tally.requests,
@@ -294,7 +307,8 @@ impl LogImport<'_> {
             had_run: previous_release.is_some(),
             ..self.summary
         };
-        // The response to an already counted request can still reveal who owns a namespace.
+        // Even with no new requests, the log may add the response to a namespace creation that was counted earlier.
+        // That response shows which test owns the namespace.
         let owners_changed = previous_release == Some(log_release)
             && self.tally.save_namespace_owners(&self.transaction, self.run_id)?;
         if summary.requests == 0 && !owners_changed {
@@ -346,8 +360,8 @@ impl ImportSummary {
 /// Updates the hint from the user agents that reveal the API server's release.
 fn update_release_hint(release_hint: &mut ReleaseHint, block: &BlockSummary) {
     for agent in block.interner.texts() {
-        let Some((weight, version)) = spec::weighted_version(agent) else { continue };
-        if let Some(release) = Minor::parse(version)
+        let Some((weight, version)) = user_agent::weighted_version(agent) else { continue };
+        if let Some(release) = MinorRelease::parse(version)
             && release_hint.is_none_or(|best| best < (weight, release))
         {
             *release_hint = Some((weight, release));
@@ -363,7 +377,7 @@ fn display_paths(paths: &[PathBuf]) -> String {
 fn find_or_create_run(
     transaction: &Transaction<'_>,
     name: &str,
-) -> rusqlite::Result<(i64, Option<Minor>)> {
+) -> rusqlite::Result<(i64, Option<MinorRelease>)> {
     let existing = "select id, release from runs where name = ?";
     let existing = transaction
         .query_row(existing, [name], |row| Ok((row.get(0)?, Some(decode_release(row.get(1)?)))));
@@ -378,7 +392,7 @@ fn find_or_create_run(
 /// the previous release's operations.
 fn ensure_operations(
     transaction: &Transaction<'_>,
-    log_release: Minor,
+    log_release: MinorRelease,
     may_borrow_operations: bool,
 ) -> Result<(), StoreError> {
     let served = "select exists (select 1 from served where release = ?)";
@@ -394,7 +408,7 @@ fn ensure_operations(
 fn update_run(
     transaction: &Transaction<'_>,
     run: i64,
-    log_release: Minor,
+    log_release: MinorRelease,
     requests: u64,
     [earliest, latest]: [String; 2],
 ) -> Result<(), StoreError> {

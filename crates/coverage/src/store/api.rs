@@ -3,24 +3,26 @@
 
 use std::collections::BTreeSet;
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use multibeam_conformance::catalog::Catalog;
 use rusqlite::{Connection, params};
 
 use super::fallback::{borrow_from_previous, borrowed_from, remove_borrowed};
 use super::{Store, StoreError, encode_release};
 use crate::matching::Router;
-use crate::operations::{Levels, Method, Operation, all_built_in, built_in, excluded, releases};
+use crate::operations::{
+    Levels, Method, Operation, all_built_in, built_in, built_in_releases, excluded_operations,
+};
 
-/// Adds the built-in operations and tests, for releases that the store does not know yet or that have so far borrowed
-/// an earlier release's operations.
+/// Adds the built-in operations and tests of releases that the store lacks. Also replaces *borrowed* operations: the
+/// copy of an earlier release's operations that the store uses while a release's own are unknown.
 pub(super) fn add_built_in(database: &Connection) -> rusqlite::Result<()> {
     let stored_releases: BTreeSet<i64> = database
         .prepare("select release from releases")?
         .query_map([], |row| row.get(0))?
         .collect::<Result<_, _>>()?;
     let (mut missing, mut had_borrowed) = (Vec::new(), false);
-    for release in releases() {
+    for release in built_in_releases() {
         let has_borrowed = borrowed_from(database, release)?.is_some();
         missing.extend(
             (has_borrowed || !stored_releases.contains(&encode_release(release)))
@@ -38,7 +40,7 @@ pub(super) fn add_built_in(database: &Connection) -> rusqlite::Result<()> {
         add_release(database, release, entries.map(|entry| &entry.operation))?;
     }
     if had_borrowed {
-        match_again(database)?;
+        rematch_unmatched_requests(database)?;
     }
     replace_conformance_tests(database)
 }
@@ -46,7 +48,7 @@ pub(super) fn add_built_in(database: &Connection) -> rusqlite::Result<()> {
 /// Adds a release with the previous release's operations. Returns false if there is no previous release.
 pub(super) fn add_release_with_borrowed_operations(
     database: &Connection,
-    release: Minor,
+    release: MinorRelease,
 ) -> rusqlite::Result<bool> {
     add_release(database, release, [].into_iter())?;
     borrow_from_previous(database, release)
@@ -61,7 +63,7 @@ pub(super) fn replace_conformance_tests(database: &Connection) -> rusqlite::Resu
     )?;
     for release in Catalog::built_in_minors() {
         for test in Catalog::built_in(release).iter().flat_map(Catalog::tests) {
-            let promoted = test.promoted().map(encode_release);
+            let promoted = test.promoted_in().map(encode_release);
             insert.execute(params![test.text, test.release, promoted, encode_release(release)])?;
         }
     }
@@ -71,7 +73,7 @@ pub(super) fn replace_conformance_tests(database: &Connection) -> rusqlite::Resu
 /// Adds a release with its operations. Its existing operations are kept.
 fn add_release<'a>(
     database: &Connection,
-    release: Minor,
+    release: MinorRelease,
     operations: impl Iterator<Item = &'a Operation> + Clone,
 ) -> rusqlite::Result<()> {
     let id = encode_release(release);
@@ -80,7 +82,7 @@ fn add_release<'a>(
         params![id, apisnoop_name(release)],
     )?;
     database.execute("delete from exclusions where release = ?", [id])?;
-    let levels = Levels::of(operations.clone().map(|operation| operation.path.as_str()));
+    let levels = Levels::from_paths(operations.clone().map(|operation| operation.path.as_str()));
     let mut insert = database.prepare(
         "insert into operations (method, path, endpoint, category, k8s_group, k8s_version, k8s_kind, k8s_action,
            deprecated, custom, description) values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
@@ -89,40 +91,44 @@ fn add_release<'a>(
          returning id",
     )?;
     let mut insert_served = database.prepare("insert or replace into served values (?, ?, ?)")?;
-    for served in operations {
-        let [group, version, kind] = &served.object;
+    for definition in operations {
+        let [group, version, kind] = &definition.object;
         let operation: i64 = insert.query_row(
             params![
-                served.method.name(),
-                served.path,
-                served.name,
-                served.category,
+                definition.method.name(),
+                definition.path,
+                definition.name,
+                definition.category,
                 group,
                 version,
                 kind,
-                served.action,
-                served.deprecated,
-                served.custom,
-                served.description
+                definition.action,
+                definition.deprecated,
+                definition.custom,
+                definition.description
             ],
             |row| row.get(0),
         )?;
-        insert_served.execute(params![id, operation, levels.level(&served.path).to_string()])?;
+        insert_served.execute(params![
+            id,
+            operation,
+            levels.level(&definition.path).to_string()
+        ])?;
     }
     let mut insert = database.prepare("insert into exclusions values (?, ?, ?, ?, ?)")?;
-    for entry in excluded(release) {
+    for entry in excluded_operations(release) {
         insert.execute(params![id, entry.operation, entry.pending, entry.reason, entry.link])?;
     }
     Ok(())
 }
 
 /// The name of a release in the views, as APISnoop writes it.
-fn apisnoop_name(release: Minor) -> String {
+fn apisnoop_name(release: MinorRelease) -> String {
     format!("{}.{}.0", release.major, release.minor)
 }
 
-/// A router for the operations of all releases, and their ids. Whether a log's release serves an operation is decided
-/// at query time.
+/// Returns a router for the operations of all releases, and the database id for each router index. Matching ignores the
+/// release; queries later filter out operations that a log's release does not serve.
 pub(super) fn load_router(database: &Connection) -> rusqlite::Result<(Vec<i64>, Router)> {
     let mut rows = database.prepare("select id, method, path from operations order by id")?;
     let rows = rows.query_map([], |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?;
@@ -136,7 +142,7 @@ pub(super) fn load_router(database: &Connection) -> rusqlite::Result<(Vec<i64>, 
 }
 
 /// Matches previously unmatched requests against the store's current operations.
-fn match_again(database: &Connection) -> rusqlite::Result<()> {
+fn rematch_unmatched_requests(database: &Connection) -> rusqlite::Result<()> {
     let (operations, router) = load_router(database)?;
     let misses: Vec<(i64, String, String)> = database
         .prepare("select miss, verb, path from hits where operation = 0 group by miss")?
@@ -157,19 +163,19 @@ fn match_again(database: &Connection) -> rusqlite::Result<()> {
 
 impl Store {
     /// Adds a release's operations from an OpenAPI description. Existing operations are kept, because a cluster
-    /// describes only the APIs that it serves. Earlier requests also count for the new operations.
+    /// describes only the APIs that it serves. Stored requests that matched no operation are matched again.
     ///
     /// # Errors
     /// When the store cannot be written.
     pub fn add_operations(
         &mut self,
-        release: Minor,
+        release: MinorRelease,
         operations: &[Operation],
     ) -> Result<(), StoreError> {
         let transaction = self.write_transaction()?;
         remove_borrowed(&transaction, release)?;
         add_release(&transaction, release, built_in(release).iter().chain(operations))?;
-        match_again(&transaction)?;
+        rematch_unmatched_requests(&transaction)?;
         transaction.commit()?;
         self.mark_used();
         Ok(())

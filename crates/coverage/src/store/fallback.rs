@@ -1,9 +1,9 @@
-//! Fallbacks for Kubernetes releases that are newer than the coverage store's data: they borrow the API operations or
-//! the exclusion list of an earlier release.
+//! Fallbacks for Kubernetes releases that are newer than the coverage store's data. Such a release borrows an earlier
+//! release's API operations, or its list of operations that need no conformance test.
 
 use std::fmt;
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use rusqlite::{Connection, OptionalExtension as _};
 
 use super::{Store, StoreError, decode_release, encode_release};
@@ -20,16 +20,16 @@ pub enum ReleaseFallback {
     /// The operations are not known.
     Operations {
         /// The release.
-        release: Minor,
+        release: MinorRelease,
         /// The earlier release whose operations are used.
-        earlier: Minor,
+        earlier: MinorRelease,
     },
     /// The operations are known, but not which of them need no conformance test.
     Exceptions {
         /// The release.
-        release: Minor,
+        release: MinorRelease,
         /// The earlier release whose list is used.
-        earlier: Minor,
+        earlier: MinorRelease,
     },
 }
 
@@ -49,9 +49,9 @@ impl fmt::Display for ReleaseFallback {
 }
 
 impl Store {
-    /// Allows adding logs of an unknown release, which uses the previous release's operations until its own are known.
-    /// [`Store::outdated`] reports this.
-    pub fn borrow_operations(&mut self) {
+    /// Allows adding logs of an unknown release. The store then substitutes the previous release's operations until the
+    /// real ones are added, and [`Store::release_fallback`] returns a warning.
+    pub fn allow_release_fallback(&mut self) {
         self.may_borrow_operations = true;
     }
 
@@ -59,7 +59,10 @@ impl Store {
     ///
     /// # Errors
     /// When the store cannot be read.
-    pub fn outdated(&self, release: Minor) -> Result<Option<ReleaseFallback>, StoreError> {
+    pub fn release_fallback(
+        &self,
+        release: MinorRelease,
+    ) -> Result<Option<ReleaseFallback>, StoreError> {
         let borrowed = borrowed_from(&self.database, release)?;
         let list = exclusion_list_release(release).filter(|list| *list < release);
         let borrowed = borrowed.map(|earlier| ReleaseFallback::Operations { release, earlier });
@@ -70,8 +73,8 @@ impl Store {
 /// The release whose operations this one has borrowed.
 pub(super) fn borrowed_from(
     database: &Connection,
-    borrower: Minor,
-) -> rusqlite::Result<Option<Minor>> {
+    borrower: MinorRelease,
+) -> rusqlite::Result<Option<MinorRelease>> {
     if !database.table_exists(None, "borrowed")? {
         return Ok(None);
     }
@@ -84,7 +87,7 @@ pub(super) fn borrowed_from(
 /// Copies the previous release's operations to `borrower`. Returns false if there is no previous release.
 pub(super) fn borrow_from_previous(
     database: &Connection,
-    borrower: Minor,
+    borrower: MinorRelease,
 ) -> rusqlite::Result<bool> {
     database.execute(CREATE_BORROWED_TABLE, [])?;
     let id = encode_release(borrower);
@@ -102,7 +105,10 @@ pub(super) fn borrow_from_previous(
 }
 
 /// Removes the operations that a release has borrowed.
-pub(super) fn remove_borrowed(database: &Connection, borrower: Minor) -> rusqlite::Result<()> {
+pub(super) fn remove_borrowed(
+    database: &Connection,
+    borrower: MinorRelease,
+) -> rusqlite::Result<()> {
     if borrowed_from(database, borrower)?.is_some() {
         database.execute("delete from served where release = ?", [encode_release(borrower)])?;
         database.execute("delete from borrowed where release = ?", [encode_release(borrower)])?;

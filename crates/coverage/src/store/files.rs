@@ -64,14 +64,14 @@ pub(super) fn with_rotated_files(log: &Path) -> Vec<PathBuf> {
     let [name, stem] =
         [log.file_name(), log.file_stem()].map(|part| part.unwrap_or_default().to_string_lossy());
     let is_rotated = |path: &PathBuf| {
-        let other = path.file_name().unwrap_or_default().to_string_lossy();
-        let continues_with = |prefix: &str, pattern: &str| {
-            let rest = other.strip_prefix(prefix).unwrap_or_default();
-            rest.replace(|c: char| c.is_ascii_digit(), "0").starts_with(pattern)
+        let sibling_name = path.file_name().unwrap_or_default().to_string_lossy();
+        let matches_after_prefix = |prefix: &str, digit_pattern: &str| {
+            let rest = sibling_name.strip_prefix(prefix).unwrap_or_default();
+            rest.replace(|c: char| c.is_ascii_digit(), "0").starts_with(digit_pattern)
         };
-        let is_numbered =
-            name.ends_with(".log") && (continues_with(&name, ".0") || continues_with(&name, "-0"));
-        (is_numbered || continues_with(&stem, "-0000-00-00T")) && path.is_file()
+        let is_numbered = name.ends_with(".log")
+            && (matches_after_prefix(&name, ".0") || matches_after_prefix(&name, "-0"));
+        (is_numbered || matches_after_prefix(&stem, "-0000-00-00T")) && path.is_file()
     };
     let siblings = log
         .parent()

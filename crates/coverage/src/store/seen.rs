@@ -32,9 +32,9 @@ impl Hasher for IdentityHasher {
 #[derive(Debug, Default)]
 struct MinuteBucket {
     requests: HashSet<u64, BuildHasherDefault<IdentityHasher>>,
-    /// The requests that the database still lacks, in its encoding.
+    /// The request hashes that are not yet in the database, as concatenated little-endian `u64`s.
     unsaved: Vec<u8>,
-    is_used: bool,
+    used_since_last_save: bool,
 }
 
 /// The requests that were counted.
@@ -64,12 +64,13 @@ impl SeenRequests {
             Some(bucket) => bucket,
             None => {
                 let loaded = load(database, minute)?;
-                // The cap keeps two very busy minutes from evicting each other repeatedly.
+                // Loading a minute counts only partly. Otherwise each load of a very busy minute would trigger an
+                // eviction, and two such minutes could keep evicting each other.
                 self.since_eviction += loaded.requests.len().min(EVICTION_INTERVAL / 4);
                 self.minutes.entry(minute).or_insert(loaded)
             }
         };
-        bucket.is_used = true;
+        bucket.used_since_last_save = true;
         let is_new = bucket.requests.insert(request);
         if is_new {
             bucket.unsaved.extend(request.to_le_bytes());
@@ -90,7 +91,7 @@ impl SeenRequests {
                 write.execute(params![minute, self.run, std::mem::take(&mut bucket.unsaved)])?;
             }
         }
-        self.minutes.retain(|_, bucket| std::mem::take(&mut bucket.is_used));
+        self.minutes.retain(|_, bucket| std::mem::take(&mut bucket.used_since_last_save));
         Ok(())
     }
 }
@@ -113,7 +114,7 @@ mod tests {
     #[test]
     fn minutes_are_evicted_even_if_no_request_is_new() {
         let database = Connection::open_in_memory().unwrap();
-        database.execute_batch(super::super::TABLES).unwrap();
+        database.execute_batch(super::super::SCHEMA_SQL).unwrap();
         for is_new in [true, false] {
             let mut seen = SeenRequests::new(1);
             for request in 0..3 * EVICTION_INTERVAL as u64 {

@@ -7,7 +7,8 @@ use rusqlite::types::ValueRef;
 
 use super::{Store, StoreError};
 
-/// APISnoop's schema names. The store has one schema, which is also attached under each of these names.
+/// The schema names of APISnoop, Kubernetes' own coverage database. The store is attached under each of these names, so
+/// that queries written for APISnoop find their tables.
 const SCHEMAS: [&str; 3] = ["public", "conformance", "testing"];
 
 /// A value in a query result.
@@ -25,7 +26,7 @@ pub enum Cell {
 
 /// The result of an SQL query.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Answer {
+pub struct SqlQueryResult {
     /// The column names, made unique: a second `endpoint` is called `endpoint:2`.
     pub columns: Vec<String>,
     /// The rows.
@@ -33,8 +34,8 @@ pub struct Answer {
 }
 
 impl Store {
-    /// Opens a store for queries: its relations also have the names `conformance.NAME`, `testing.NAME`, and
-    /// `public.NAME`.
+    /// Opens a store for users' queries. Each table and view is also available as `conformance.NAME`, `testing.NAME`,
+    /// and `public.NAME`.
     ///
     /// # Errors
     /// As [`Store::open`].
@@ -51,12 +52,12 @@ impl Store {
     ///
     /// # Errors
     /// If the query is invalid, or tries to modify the store.
-    pub fn query(&self, query: &str) -> Result<Answer, StoreError> {
+    pub fn query(&self, query: &str) -> Result<SqlQueryResult, StoreError> {
         run_query(&self.database, query).map_err(|error| StoreError::Query(error.to_string()))
     }
 }
 
-fn run_query(database: &Connection, query: &str) -> rusqlite::Result<Answer> {
+fn run_query(database: &Connection, query: &str) -> rusqlite::Result<SqlQueryResult> {
     let mut statement = database.prepare(query)?;
     let mut columns: Vec<String> = Vec::new();
     for name in statement.column_names() {
@@ -70,7 +71,7 @@ fn run_query(database: &Connection, query: &str) -> rusqlite::Result<Answer> {
         let cells = (0..columns.len()).map(|index| row.get_ref(index).map(cell));
         rows.push(cells.collect::<Result<_, _>>()?);
     }
-    Ok(Answer { columns, rows })
+    Ok(SqlQueryResult { columns, rows })
 }
 
 fn cell(value: ValueRef<'_>) -> Cell {

@@ -4,8 +4,8 @@ use rusqlite::{Connection, OptionalExtension as _, Statement, params};
 
 use super::seen::SeenRequests;
 use crate::events::{BlockSummary, ExampleRequest, RequestKey};
-use crate::names::{Interner, Map};
-use crate::spec;
+use crate::interner::{Interner, Map};
+use crate::user_agent;
 
 /// How many different texts or counts are kept in memory.
 const MAX_IN_MEMORY: usize = 100_000;
@@ -15,7 +15,8 @@ const MAX_IN_MEMORY: usize = 100_000;
 pub(super) struct RequestTally {
     interner: Interner,
     counts: Map<RequestKey, (u64, ExampleRequest)>,
-    /// Maps each namespace to the spec that created it, both interned; 0 if it has no single such spec.
+    /// Maps each namespace to the spec that created it, both as interned ids. The spec is 0 if the creator was not a
+    /// spec, or if there were several creators.
     namespace_owners: Map<u32, u32>,
     /// The total number of new requests.
     pub(super) requests: u64,
@@ -29,9 +30,9 @@ impl RequestTally {
         seen: &mut SeenRequests,
         block: BlockSummary,
     ) -> rusqlite::Result<()> {
-        let names: Vec<u32> =
+        let id_by_block_id: Vec<u32> =
             block.interner.texts().map(|text| self.interner.intern(text)).collect();
-        let remap = |number: u32| names[number as usize];
+        let remap = |number: u32| id_by_block_id[number as usize];
         let mut counts = vec![0; block.keys.len()];
         for request in &block.requests {
             if seen.add(database, request.minute, request.identity_hash)? {
@@ -44,7 +45,7 @@ impl RequestTally {
                     agent: remap(key.agent),
                     namespaces: key.namespaces.map(remap),
                     scheduled_spec: remap(key.scheduled_spec),
-                    operation: key.operation.map_err(|(miss, request)| (miss, remap(request))),
+                    operation: key.operation.map_err(|(reason, request)| (reason, remap(request))),
                 };
                 self.counts.entry(key).or_insert((0, example)).0 += count;
                 self.requests += count;
@@ -64,12 +65,14 @@ impl RequestTally {
         self.interner.len() > MAX_IN_MEMORY || self.counts.len() > MAX_IN_MEMORY
     }
 
-    /// Stores the counts for a run, and resets them. `operations` has the database id for each index of the router.
+    /// Stores the counts for a run, and resets them. A request is attributed to the spec in its user agent, or else to
+    /// the spec that was running at the time, or else to the spec that created its namespace. `operation_ids` maps the
+    /// operation index in a [`RequestKey`] to its database id.
     pub(super) fn save(
         &mut self,
         database: &Connection,
         run: i64,
-        operations: &[i64],
+        operation_ids: &[i64],
     ) -> rusqlite::Result<()> {
         let mut ids = RowIds::new(database)?;
         self.save_namespace_owners(database, run)?;
@@ -92,13 +95,16 @@ impl RequestTally {
                 (0, scheduled) => ids.spec(self.interner.text(scheduled))?,
                 _ => spec,
             };
-            let (operation, miss) = match key.operation {
-                Ok(index) => (operations[index], 0),
-                Err((miss, request)) => (0, ids.miss(self.interner.text(request), miss.reason())?),
+            let (operation, unmatched) = match key.operation {
+                Ok(index) => (operation_ids[index], 0),
+                Err((unmatched, request)) => {
+                    (0, ids.unmatched_request(self.interner.text(request), unmatched.reason())?)
+                }
             };
             let ExampleRequest { audit_id, verb, path } = example;
-            write
-                .execute(params![run, agent, operation, miss, spec, count, audit_id, verb, path])?;
+            write.execute(params![
+                run, agent, operation, unmatched, spec, count, audit_id, verb, path
+            ])?;
         }
         self.interner = Interner::default();
         Ok(())
@@ -151,7 +157,7 @@ struct RowIds<'d> {
 
 impl<'d> RowIds<'d> {
     fn new(database: &'d Connection) -> rusqlite::Result<Self> {
-        // Without an update, a row that is there already would not be returned.
+        // The no-op updates are needed because `returning` yields nothing for an existing row with `do nothing`.
         let agents = "insert into agents (useragent, is_test, spec) values (?, ?, ?)
                       on conflict do update set spec = spec returning id";
         let specs = "insert into specs (test, conformance) values (?, ?)
@@ -167,18 +173,18 @@ impl<'d> RowIds<'d> {
 
     /// The ids of a user agent and of its spec.
     fn agent(&mut self, text: &str) -> rusqlite::Result<(i64, i64)> {
-        let spec = spec::spec_in_agent(text).map_or(Ok(0), |text| self.spec(text))?;
+        let spec = user_agent::spec_in_agent(text).map_or(Ok(0), |text| self.spec(text))?;
         let id = self
             .agents
-            .query_row(params![text, spec::is_suite_agent(text), spec], |row| row.get(0))?;
+            .query_row(params![text, user_agent::is_suite_agent(text), spec], |row| row.get(0))?;
         Ok((id, spec))
     }
 
     fn spec(&mut self, text: &str) -> rusqlite::Result<i64> {
-        self.specs.query_row(params![text, spec::is_conformance(text)], |row| row.get(0))
+        self.specs.query_row(params![text, user_agent::is_conformance(text)], |row| row.get(0))
     }
 
-    fn miss(&mut self, request: &str, reason: &str) -> rusqlite::Result<i64> {
+    fn unmatched_request(&mut self, request: &str, reason: &str) -> rusqlite::Result<i64> {
         self.misses.query_row([request, reason], |row| row.get(0))
     }
 }

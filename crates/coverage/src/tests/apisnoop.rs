@@ -1,12 +1,12 @@
 //! Compares the results with those that APISnoop published for v1.22. Its logs are unavailable, so the test generates
 //! one request for each operation that it found.
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use serde_json::json;
 
 use crate::answers::{Counts, summary};
-use crate::operations::Description;
-use crate::store::{Log, Store};
+use crate::operations::OpenApiDescription;
+use crate::store::{AuditLogSet, Store};
 
 /// Tab-separated: operation, path, level, method, and which tests used it.
 const PUBLISHED: &str = include_str!("apisnoop-1.22.tsv");
@@ -17,8 +17,8 @@ fn the_answer_differs_only_where_apisnoop_is_wrong() {
     let rows: Vec<[&str; 5]> = rows.map(|row| row.try_into().unwrap()).collect();
     let (mut paths, mut lines) = (json!({}), String::new());
     for &[operation, path, _, method, used] in &rows {
-        let own = json!({"200": {"schema": {"$ref": "#/definitions/io.k8s.api.x"}}});
-        paths[path][method] = json!({"operationId": operation, "responses": own});
+        let responses = json!({"200": {"schema": {"$ref": "#/definitions/io.k8s.api.x"}}});
+        paths[path][method] = json!({"operationId": operation, "responses": responses});
         let agent = match used {
             "conformance" => "e2e.test/v1.22.0 -- a [Conformance]",
             "other" => "e2e.test/v1.22.0 -- b",
@@ -30,13 +30,17 @@ fn the_answer_differs_only_where_apisnoop_is_wrong() {
             json!({"auditID": operation, "verb": method, "requestURI": uri, "userAgent": agent})
         );
     }
-    let described = Description::parse(json!({"paths": paths}).to_string().as_bytes()).unwrap();
+    let described =
+        OpenApiDescription::parse(json!({"paths": paths}).to_string().as_bytes()).unwrap();
     let mut store = Store::empty().unwrap();
-    store.add_operations(Minor::new(1, 22), &described.operations).unwrap();
+    store.add_operations(MinorRelease::new(1, 22), &described.operations).unwrap();
     store
-        .add_lines(&Log { paths: Vec::new(), run: "x".to_owned(), release: None }, lines.as_bytes())
+        .add_lines(
+            &AuditLogSet { paths: Vec::new(), run: "x".to_owned(), release: None },
+            lines.as_bytes(),
+        )
         .unwrap();
-    let scope = store.scope(None, None).unwrap();
+    let scope = store.resolve_scope(None, None).unwrap();
     assert_eq!(store.unmatched(&scope).unwrap(), []);
     let all = store.coverage(&scope).unwrap();
     assert_eq!(all.len(), 880);

@@ -7,9 +7,9 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::answers::{Cell, UsageFilter};
-use crate::events::Problem;
+use crate::events::LineError;
 use crate::store::{ImportSummary, Store};
-use crate::tests::store::{event, events, log, suite};
+use crate::tests::store::{event, events, log, suite_user_agent};
 
 fn add(path: &Path) -> (ImportSummary, Store) {
     let mut store = Store::empty().unwrap();
@@ -22,11 +22,11 @@ fn add_bytes(bytes: &[u8]) -> (ImportSummary, Store) {
     add(file.path())
 }
 
-/// Who used what, also through helpers.
-fn answers(store: &Store) -> String {
+/// Each test's operation usage, including requests made through helpers, as comparable text.
+fn usage_text(store: &Store) -> String {
     format!(
         "{:?}",
-        store.operation_usage(&store.scope(None, None).unwrap(), UsageFilter::Any).unwrap()
+        store.operation_usage(&store.resolve_scope(None, None).unwrap(), UsageFilter::Any).unwrap()
     )
 }
 
@@ -42,10 +42,12 @@ fn row(event: &str, object: fn(&Value) -> Value) -> Value {
 
 #[test]
 fn slow_all_export_formats_match_the_plain_log() {
-    // Forms differ for logs that end within what is looked at first, and for longer ones.
+    // Format detection differs between logs that fit in the inspected prefix and longer ones.
     for more in [0, 500] {
         let mut all = events();
-        all.extend((0..more).map(|id| event(100 + id, &suite("a"), "list", "/api/v1/pods", "")));
+        all.extend(
+            (0..more).map(|id| event(100 + id, &suite_user_agent("a"), "list", "/api/v1/pods", "")),
+        );
         let all: Vec<&str> = all.iter().map(|line| line.trim_end()).collect();
         let each =
             |form: &dyn Fn(&str) -> Value| Value::from_iter(all.iter().map(|event| form(event)));
@@ -90,7 +92,7 @@ fn slow_all_export_formats_match_the_plain_log() {
         for text in documents.chain(forms) {
             let (added, store) = add_bytes(text.as_bytes());
             assert_eq!((added.requests, added.problems), (plain.requests, 0), "{}", &text[..300]);
-            assert_eq!(answers(&store), answers(&expected), "{}", &text[..300]);
+            assert_eq!(usage_text(&store), usage_text(&expected), "{}", &text[..300]);
         }
     }
 }
@@ -108,7 +110,7 @@ fn non_events_in_an_export_are_reported() {
     ];
     let (added, _) = add_bytes(lines.join("\n").as_bytes());
     let problems: Vec<_> = added.lines.iter().map(|(_, line, problem)| (*line, *problem)).collect();
-    use Problem::{Cut, Other, Syntax};
+    use LineError::{Cut, Other, Syntax};
     assert_eq!(
         (added.events, problems),
         (2, vec![(2, Cut), (3, Syntax), (4, Cut), (5, Other), (6, Other)])
@@ -158,8 +160,10 @@ fn entries_of_gke_name_their_operations() {
             },
         })
     };
-    let entries =
-        cases.iter().enumerate().map(|(id, case)| entry(id, case.0, case.1, &suite(case.2)));
+    let entries = cases
+        .iter()
+        .enumerate()
+        .map(|(id, case)| entry(id, case.0, case.1, &suite_user_agent(case.2)));
     let entries =
         Value::from_iter(entries.chain([entry(99, "core.v1.pods.patch", pod, "kubectl")]));
     let (added, store) = add_bytes(format!("{entries:#}").as_bytes());
@@ -216,9 +220,9 @@ fn the_logs_in_an_archive_are_read() {
         for path in [&archive, directory.path()] {
             let (added, store) = add(path);
             assert_eq!((added.requests, added.files, added.cut.len()), (plain.requests, 3, 0));
-            assert_eq!(added.lines, [(archive.join("logs/audit.log"), 4, Problem::Syntax)]);
+            assert_eq!(added.lines, [(archive.join("logs/audit.log"), 4, LineError::Syntax)]);
             assert_eq!(added.skipped, [archive.join("logs/audit-2.log.xz")]);
-            assert_eq!(answers(&store), answers(&expected));
+            assert_eq!(usage_text(&store), usage_text(&expected));
         }
     }
 

@@ -1,18 +1,18 @@
 //! Tests for matching requests to API operations.
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use proptest::prelude::*;
 
 use crate::events::redact_to_log_lines;
-use crate::matching::{Miss, Router};
-use crate::operations::{Method, Operation, built_in, releases};
+use crate::matching::{Router, UnmatchedReason};
+use crate::operations::{Method, Operation, built_in, built_in_releases};
 
 /// Tab-separated: verb, request URI, and operation of v1.36, or nothing. The answers are those of Kubernetes' own code
 /// for the verb and the route of a request.
 const REQUESTS: &str = include_str!("requests.tsv");
 
-/// What is left of a URI that came to a webhook.
-fn reduced(uri: &str) -> String {
+/// Returns `uri` after the redaction that webhook events undergo.
+fn redacted(uri: &str) -> String {
     let event = serde_json::json!({"auditID": "1", "requestURI": uri}).to_string();
     let event: serde_json::Value =
         serde_json::from_str(&redact_to_log_lines(event.as_bytes()).unwrap()).unwrap();
@@ -21,7 +21,7 @@ fn reduced(uri: &str) -> String {
 
 #[test]
 fn requests_are_routed_as_by_the_api_server() {
-    let operations = built_in(Minor::new(1, 36));
+    let operations = built_in(MinorRelease::new(1, 36));
     let router = Router::new(&operations);
     let mut wrong = Vec::new();
     for line in REQUESTS.lines().skip(1) {
@@ -29,7 +29,7 @@ fn requests_are_routed_as_by_the_api_server() {
             panic!("{line}")
         };
         let matched = router.find(verb, uri).map_or("", |index| operations[index].name.as_str());
-        assert_eq!(router.find(verb, &reduced(uri)), router.find(verb, uri), "{uri}");
+        assert_eq!(router.find(verb, &redacted(uri)), router.find(verb, uri), "{uri}");
         if matched != expected {
             wrong.push(format!("{verb} {uri}: {matched}, expected {expected}"));
         }
@@ -40,20 +40,20 @@ fn requests_are_routed_as_by_the_api_server() {
 
 #[test]
 fn a_request_without_an_operation_has_a_reason() {
-    let router = Router::new(&built_in(Minor::new(1, 36)));
+    let router = Router::new(&built_in(MinorRelease::new(1, 36)));
     for (verb, uri, miss) in [
-        ("proxy", "/api/v1/proxy/nodes/a", Miss::Verb),
-        ("get", "/healthz", Miss::Outside),
-        ("get", "/", Miss::Outside),
-        ("list", "/apis/example.com/v1/widgets", Miss::Group),
-        ("get", "/api/v1/namespaces/a/pods/b/nothing", Miss::Path),
-        ("create", "/api/v1/pods", Miss::Method),
+        ("proxy", "/api/v1/proxy/nodes/a", UnmatchedReason::Verb),
+        ("get", "/healthz", UnmatchedReason::Outside),
+        ("get", "/", UnmatchedReason::Outside),
+        ("list", "/apis/example.com/v1/widgets", UnmatchedReason::Group),
+        ("get", "/api/v1/namespaces/a/pods/b/nothing", UnmatchedReason::Path),
+        ("create", "/api/v1/pods", UnmatchedReason::Method),
     ] {
         assert_eq!(router.find(verb, uri), Err(miss), "{verb} {uri}");
     }
 }
 
-/// Names that a careless reader takes for a part of the path.
+/// Object names that a naive router would mistake for fixed path segments.
 fn name() -> impl Strategy<Value = String> {
     prop_oneof![
         Just("proxy"),
@@ -101,7 +101,7 @@ proptest! {
         more in proptest::collection::vec(name(), 1..4),
         slash in any::<bool>(),
     ) {
-        for release in releases() {
+        for release in built_in_releases() {
             let operations = built_in(release);
             let router = Router::new(&operations);
             for (index, operation) in operations.iter().enumerate() {
@@ -124,7 +124,7 @@ proptest! {
                 let actual = router.find(verb(operation), &uri);
                 let name = actual.map(|actual| operations[actual].name.as_str());
                 prop_assert_eq!(actual, Ok(index), "{} {}: {:?}", release, uri, name);
-                prop_assert_eq!(router.find(verb(operation), &reduced(&uri)), actual, "{}", uri);
+                prop_assert_eq!(router.find(verb(operation), &redacted(&uri)), actual, "{}", uri);
             }
         }
     }

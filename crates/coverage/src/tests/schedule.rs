@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::answers::Cell;
 use crate::schedule::{Schedule, SpecExecution};
-use crate::store::{Log, Store};
+use crate::store::{AuditLogSet, Store};
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -33,7 +33,7 @@ const REQUESTS: [(i64, &str, &str, &str, Option<&str>); 17] = [
 ];
 
 fn schedule() -> Schedule {
-    let turn = |spec: Option<&str>, process, seconds: [i64; 2]| SpecExecution {
+    let execution = |spec: Option<&str>, process, seconds: [i64; 2]| SpecExecution {
         spec: spec.map(str::to_owned),
         process: [0, process],
         period: seconds.map(|second| second * SECOND),
@@ -42,15 +42,15 @@ fn schedule() -> Schedule {
         run: "20260101-000000-ab12".to_owned(),
         period: [100 * SECOND, 150 * SECOND],
         turns: vec![
-            turn(Some("short"), 2, [110, 120]),
-            turn(Some("long"), 1, [110, 140]),
-            turn(None, 1, [100, 110]),
+            execution(Some("short"), 2, [110, 120]),
+            execution(Some("long"), 1, [110, 140]),
+            execution(None, 1, [100, 110]),
         ],
         ..Schedule::default()
     }
 }
 
-/// Whom each request is credited to, if the clock of the API server is some seconds ahead.
+/// The spec that each request is credited to, if the API server's clock is `ahead` seconds fast.
 fn credited(schedule: Schedule, ahead: i64) -> Vec<Option<String>> {
     let events = REQUESTS.iter().enumerate().map(|(id, (second, agent, user, path, _))| {
         let event = json!({
@@ -63,23 +63,30 @@ fn credited(schedule: Schedule, ahead: i64) -> Vec<Option<String>> {
     });
     let events: Vec<String> = events.collect();
     let directory = tempfile::tempdir().unwrap();
-    let at = |name: &str| directory.path().join(name);
-    fs::write(at("east.log.1"), events[..3].concat()).unwrap();
-    fs::write(at("east-2026-01-01T00-00-00.000.log"), events[3..8].concat()).unwrap();
-    fs::write(at("east.log"), events[8..].concat()).unwrap();
-    fs::write(at("east-2.log"), "of another cluster").unwrap();
+    let path_of = |name: &str| directory.path().join(name);
+    fs::write(path_of("east.log.1"), events[..3].concat()).unwrap();
+    fs::write(path_of("east-2026-01-01T00-00-00.000.log"), events[3..8].concat()).unwrap();
+    fs::write(path_of("east.log"), events[8..].concat()).unwrap();
+    fs::write(path_of("east-2.log"), "of another cluster").unwrap();
     let mut store = Store::empty().unwrap();
-    let log = Log { paths: vec![at("east.log")], run: "night/east".to_owned(), release: None };
+    let log = AuditLogSet {
+        paths: vec![path_of("east.log")],
+        run: "night/east".to_owned(),
+        release: None,
+    };
     assert_eq!(store.add_run(&log, schedule).unwrap().files, 3);
-    assert!(store.scope(None, Some("night")).is_ok() && store.scope(None, Some("nig")).is_err());
-    let of = |id| {
+    assert!(
+        store.resolve_scope(None, Some("night")).is_ok()
+            && store.resolve_scope(None, Some("nig")).is_err()
+    );
+    let credited_spec = |id| {
         let query = format!("select credited_to from audit_event where audit_id = '{id}'");
         Some(match store.query(&query).unwrap().rows.pop()?.pop()? {
             Cell::Text(spec) => spec,
             _ => String::new(),
         })
     };
-    (0..REQUESTS.len()).map(of).collect()
+    (0..REQUESTS.len()).map(credited_spec).collect()
 }
 
 #[test]

@@ -18,7 +18,7 @@ pub(crate) const PATTERN: &str = "^([0-9]{1,9}h)?([0-9]{1,9}m)?([0-9]{1,9}s)?([0
 /// The limit on digits before a unit. Even 9 digits of hours do not overflow.
 const MAX_DIGITS: usize = 9;
 
-/// Largest unit first.
+/// Each unit with its length in milliseconds, the largest first.
 const UNITS: [(&str, u64); 4] = [("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
 
 /// Why a text is not a duration.

@@ -1,7 +1,7 @@
 //! Builds the entries of YAML mappings: detects duplicate keys, and applies `<<` merges.
 
 use super::node::{Entry, Kind, Node, Spanned};
-use crate::diagnostic::{Code, Sink};
+use crate::diagnostic::{Code, DiagnosticSink};
 use crate::position::Span;
 use crate::render::quote;
 
@@ -13,7 +13,7 @@ pub(super) fn insert(
     entries: &mut Vec<Entry>,
     key: Spanned<String>,
     value: Node,
-    sink: &mut Sink<'_>,
+    sink: &mut DiagnosticSink<'_>,
 ) {
     match entries.iter_mut().find(|e| e.key.value == key.value) {
         // A key that is written here overrides one that was merged in.
@@ -29,7 +29,12 @@ pub(super) fn insert(
 }
 
 /// `<<: *anchor` or `<<: [*a, *b]`: copies the entries whose keys do not exist yet.
-pub(super) fn merge(entries: &mut Vec<Entry>, key_span: Span, node: Node, sink: &mut Sink<'_>) {
+pub(super) fn merge(
+    entries: &mut Vec<Entry>,
+    key_span: Span,
+    node: Node,
+    sink: &mut DiagnosticSink<'_>,
+) {
     let sources = match node.kind {
         Kind::List(items) => items,
         kind => vec![Node { kind, span: node.span }],
@@ -38,7 +43,7 @@ pub(super) fn merge(entries: &mut Vec<Entry>, key_span: Span, node: Node, sink: 
         let Kind::Map(source_entries) = source.kind else {
             let message = format!(
                 "\"<<\" takes a mapping or a list of mappings, found {}",
-                source.describe()
+                source.describe_type()
             );
             sink.error(Code::WrongType, key_span, message, None);
             continue;

@@ -8,14 +8,14 @@ use super::entries::{MERGE_KEY, insert, merge};
 use super::hint::{find_stray_character, syntax_hint};
 use super::node::{Entry, Kind, Node, Spanned};
 use crate::bounds::{MAX_DEPTH, MAX_ENTRIES, MAX_NODES, MAX_STRING_BYTES, STRING_BYTES_PER_NODE};
-use crate::diagnostic::{Code, Sink};
+use crate::diagnostic::{Code, DiagnosticSink};
 use crate::format::Format;
 use crate::position::{Pos, Span};
 use crate::render::quote;
 
 /// Reads one YAML document. Returns `None` if the text is not YAML, has no content, or exceeds a
 /// limit. Mistakes such as duplicate keys are reported, but the tree is still returned.
-pub fn load(format: &Format, text: &str, sink: &mut Sink<'_>) -> Option<Node> {
+pub fn load(format: &Format, text: &str, sink: &mut DiagnosticSink<'_>) -> Option<Node> {
     let mut loader = Loader {
         format,
         text,
@@ -37,9 +37,9 @@ struct Stop;
 struct Loader<'t, 's, 'l> {
     format: &'t Format,
     text: &'t str,
-    sink: &'s mut Sink<'l>,
+    sink: &'s mut DiagnosticSink<'l>,
     stack: Vec<Frame>,
-    /// Complete nodes with an anchor: the node, how many nodes it contains, and how deep it is.
+    /// The finished nodes that have an anchor, by anchor id, as `(node, node count, depth)`.
     anchors: BTreeMap<usize, (Node, usize, usize)>,
     node_count: usize,
     root: Option<Node>,
@@ -48,10 +48,12 @@ struct Loader<'t, 's, 'l> {
 /// A list or mapping that is still being read.
 struct Frame {
     start: Span,
+    /// The parser's id for the collection's anchor, or 0 if it has none.
     anchor: usize,
     items: Vec<Node>,
     entries: Vec<Entry>,
-    /// The key whose value comes next. `Some(None)` is a key that was reported as unusable.
+    /// The key whose value comes next, or `None` if a key comes next. `Some(None)` stands for an invalid key, which was
+    /// already reported and whose value is discarded.
     key: Option<Option<Spanned<String>>>,
     is_map: bool,
 }
@@ -177,7 +179,8 @@ impl Loader<'_, '_, '_> {
         };
         let is_single_line = span.start.line == span.end.line;
         let width = span.end.column.saturating_sub(span.start.column);
-        // Escapes are always longer than what they stand for.
+        // An escape sequence is longer than the character it stands for, so equal lengths mean that there are no
+        // escapes.
         (is_single_line && width == text.chars().count() + 2 * offset).then_some(offset)
     }
 
@@ -239,7 +242,8 @@ impl Loader<'_, '_, '_> {
 
     fn end_collection(&mut self, end: Span) -> Result<(), Stop> {
         let frame = self.stack.pop().expect("the parser balances starts and ends");
-        // A block collection ends where the next token starts, so diagnostics show only its first line.
+        // For a block collection, `end` is the start of the next token, so the span is too long. That is harmless,
+        // because diagnostics show only a span's first line.
         let span = Span { start: frame.start.start, end: end.end };
         let kind = if frame.is_map { Kind::Map(frame.entries) } else { Kind::List(frame.items) };
         self.add_node(Node { kind, span }, frame.anchor)
@@ -259,14 +263,14 @@ impl Loader<'_, '_, '_> {
     /// Adds a complete node to the list or mapping that is being read, or makes it the root.
     fn add_node(&mut self, node: Node, anchor: usize) -> Result<(), Stop> {
         if anchor > 0 {
-            let (nodes, depth) = measure(&node);
+            let (nodes, depth) = node_count_and_depth(&node);
             self.anchors.insert(anchor, (node.clone(), nodes, depth));
         }
         let Some(frame) = self.stack.last_mut() else {
             self.root = Some(node);
             return Ok(());
         };
-        // This also limits the comparison of keys, which takes quadratic time.
+        // This limit also bounds the search for duplicate keys, which takes quadratic time.
         if frame.items.len().max(frame.entries.len()) >= MAX_ENTRIES {
             let message = format!("more than {MAX_ENTRIES} entries in one list or mapping");
             self.sink.error(Code::TooLarge, node.span, message, None);
@@ -283,7 +287,8 @@ impl Loader<'_, '_, '_> {
                         Some(Spanned { value: text.clone(), span: node.span })
                     }
                     _ => {
-                        let message = format!("a key must be a string, found {}", node.describe());
+                        let message =
+                            format!("a key must be a string, found {}", node.describe_type());
                         let hint =
                             "put \"${...}\" and text with braces or brackets in quotes".to_owned();
                         self.sink.error(Code::WrongType, node.span, message, Some(hint));
@@ -303,19 +308,19 @@ impl Loader<'_, '_, '_> {
 }
 
 /// How many nodes a tree has, and how deep its collections go.
-fn measure(node: &Node) -> (usize, usize) {
+fn node_count_and_depth(node: &Node) -> (usize, usize) {
     let children: Vec<(usize, &Node)> = match &node.kind {
         Kind::Scalar { text, .. } => return (weight(text), 0),
         Kind::List(items) => items.iter().map(|item| (1, item)).collect(),
         Kind::Map(entries) => entries.iter().map(|e| (weight(&e.key.value), &e.value)).collect(),
     };
-    children.into_iter().fold((1, 1), |(nodes, depth), (key, child)| {
-        let (child_nodes, child_depth) = measure(child);
-        (nodes + key + child_nodes, depth.max(child_depth + 1))
+    children.into_iter().fold((1, 1), |(nodes, depth), (key_weight, child)| {
+        let (child_nodes, child_depth) = node_count_and_depth(child);
+        (nodes + key_weight + child_nodes, depth.max(child_depth + 1))
     })
 }
 
-/// The number of nodes that a string counts as.
+/// How many nodes a string counts as towards [`MAX_NODES`]. Long strings count as several.
 fn weight(text: &str) -> usize {
     1 + text.len() / STRING_BYTES_PER_NODE
 }

@@ -29,8 +29,8 @@ pub enum Kind {
         text: String,
         /// Whether it was written without quotes, so that it can be a number, boolean, or null.
         plain: bool,
-        /// How many columns after the start of the span the text begins, if the file has exactly
-        /// this text (no escapes, one line).
+        /// The column offset of the text within the node's span: 1 after an opening quote, and otherwise 0. `None` if
+        /// the text was written with escapes or on several lines.
         verbatim: Option<usize>,
     },
     /// A list.
@@ -92,7 +92,7 @@ impl Node {
 
     /// The value of `true` or `false`.
     pub fn boolean(&self) -> Option<bool> {
-        match self.plain()? {
+        match self.unquoted_text()? {
             "true" | "True" | "TRUE" => Some(true),
             "false" | "False" | "FALSE" => Some(false),
             _ => None,
@@ -101,18 +101,19 @@ impl Node {
 
     /// The value of a whole number in decimal digits.
     pub fn integer(&self) -> Option<i128> {
-        let text = self.plain()?;
+        let text = self.unquoted_text()?;
         if is_integer(text) { text.parse().ok() } else { None }
     }
 
     /// Whether the node is null: `null`, `~`, or no text at all.
     #[must_use]
     pub fn is_null(&self) -> bool {
-        self.plain().is_some_and(is_null)
+        self.unquoted_text().is_some_and(is_null)
     }
 
     /// The text of an unquoted scalar.
-    pub fn plain(&self) -> Option<&str> {
+    #[doc(hidden)]
+    pub fn unquoted_text(&self) -> Option<&str> {
         match &self.kind {
             Kind::Scalar { text, plain: true, .. } => Some(text),
             _ => None,
@@ -120,7 +121,8 @@ impl Node {
     }
 
     /// What the node is, in words, for "expected X, found Y".
-    pub fn describe(&self) -> &'static str {
+    #[doc(hidden)]
+    pub fn describe_type(&self) -> &'static str {
         self.node_type().description()
     }
 
@@ -140,17 +142,20 @@ impl Node {
         }
     }
 
-    /// Where the text of a scalar begins, if the file has exactly this text.
-    pub fn verbatim(&self) -> Option<Span> {
+    /// The span of the first character of a scalar's text. `None` if the text was written with escapes or on several
+    /// lines.
+    #[doc(hidden)]
+    pub fn literal_text_start(&self) -> Option<Span> {
         match &self.kind {
-            Kind::Scalar { verbatim: Some(_), .. } => Some(self.within(0, 1)),
+            Kind::Scalar { verbatim: Some(_), .. } => Some(self.substring_span(0, 1)),
             _ => None,
         }
     }
 
     /// The span of `length` characters of a scalar's text, starting at character `from`. Falls back to the whole
     /// scalar's span if the text was written with escapes or on several lines.
-    pub fn within(&self, from: usize, length: usize) -> Span {
+    #[doc(hidden)]
+    pub fn substring_span(&self, from: usize, length: usize) -> Span {
         match &self.kind {
             Kind::Scalar { verbatim: Some(offset), .. } => {
                 let Pos { line, column } = self.span.start;

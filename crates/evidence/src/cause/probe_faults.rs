@@ -6,22 +6,22 @@ use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use multibeam_model::Timestamp;
-use multibeam_probe::{Fault, Kind, ProbeDiagnosis};
+use multibeam_probe::{Fault, FaultKind, ProbeDiagnosis};
 use regex::Regex;
 
 use super::{MatchStrength, ProvenCause, ReportedFailure, format_time_of_day};
-use crate::record::{Evidence, ObstacleKind, Spec};
-use crate::{SECOND, compile_regex};
+use crate::record::{Evidence, FailedSpecEvidence, ObstacleKind};
+use crate::{NANOS_PER_SECOND, compile_regex};
 
 /// A probe that ends more than this many nanoseconds after a failure cannot explain the failure.
-pub(super) const MAX_PROBE_DELAY: i64 = 240 * SECOND;
+pub(super) const MAX_PROBE_DELAY: i64 = 240 * NANOS_PER_SECOND;
 
-/// How many bytes of a log before a failure show what the spec was trying.
+/// How many bytes at the end of a spec's log are searched for symptoms.
 const LOG_TAIL_BYTES: usize = 3 << 10;
 
 /// Patterns of failure messages, each with the faults that can cause it. The most specific comes first.
-static SYMPTOMS: LazyLock<[(Regex, &[Kind]); 4]> = LazyLock::new(|| {
-    use Kind::*;
+static SYMPTOMS: LazyLock<[(Regex, &[FaultKind]); 4]> = LazyLock::new(|| {
+    use FaultKind::*;
     let kubelet = r"error dialing backend|:10250|unable to upgrade connection|Failed to open websocket|(?i:(?:failed|unable) to get logs)|error sending request|streaming protocol|resource=nodes, subresource";
     let proxy = r"unable to handle the request|error trying to reach service|failed calling webhook|conversion webhook for|webhook configuration to be ready|waiting for apiservice";
     let lookup = r"getaddrinfo|bad address|[Cc]ould not resolve host|no servers could be reached|name resolution|lookup \S+(?: on \S+)?: |Lookups using \S+ failed";
@@ -40,7 +40,7 @@ static READS_LOGS: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Matches the webhook, policy, or quota that rejected an object.
-static REFUSER: LazyLock<Regex> = LazyLock::new(|| {
+static REJECTING_POLICY: LazyLock<Regex> = LazyLock::new(|| {
     compile_regex(r#"webhook "[^"]+"|PodSecurity|quota: [\w.-]+|AdmissionPolicy '[^']+'"#)
 });
 
@@ -58,11 +58,12 @@ pub(super) fn timestamp_from_millis(millis: u64) -> Timestamp {
     Timestamp(i64::try_from(millis).unwrap_or(0).saturating_mul(1_000_000))
 }
 
-/// The probe fault that best matches a failure.
+/// The probe fault that best matches a failure. A fault also matches, more weakly, through the secondary faults that it
+/// causes (`follows` and `follow_kinds`).
 pub(super) fn find_cause(
     failure: ReportedFailure<'_>,
     timed_out: bool,
-    spec: &Spec,
+    spec: &FailedSpecEvidence,
     cluster: &Evidence,
 ) -> Option<ProvenCause> {
     // Search the log only if the message is a generic timeout or connection error.
@@ -71,12 +72,15 @@ pub(super) fn find_cause(
     let shows = |pattern: &Regex| {
         pattern.is_match(failure.message) || is_generic_failure && pattern.is_match(log_tail)
     };
-    let symptom =
-        SYMPTOMS.iter().find(|(pattern, _)| shows(pattern)).map_or(&[][..], |symptom| symptom.1);
+    let kinds_with_symptom = SYMPTOMS
+        .iter()
+        .find(|(pattern, _)| shows(pattern))
+        .map_or(&[][..], |kinds_with_symptom| kinds_with_symptom.1);
     let match_strength = |fault: &Fault| {
-        let has_symptom = |kind: &Kind| symptom.contains(kind) && can_affect(*kind, spec);
+        let has_symptom =
+            |kind: &FaultKind| kinds_with_symptom.contains(kind) && can_affect(*kind, spec);
         let affects_spec_nodes = fault.nodes.is_empty()
-            || fault.kind == Kind::NodePorts
+            || fault.kind == FaultKind::NodePorts
             || spec.pods.iter().any(|pod| fault.nodes.contains(&pod.node));
         if fault.is_minor || !affects_spec_nodes {
             None
@@ -88,7 +92,7 @@ pub(super) fn find_cause(
             Some(MatchStrength::Consequence)
         } else {
             (is_generic_failure
-                && fault.breaks(&spec.name) == Some(true)
+                && fault.breaks_spec(&spec.name) == Some(true)
                 && pods_have_started(spec))
             .then_some(MatchStrength::Dependency)
         }
@@ -125,7 +129,8 @@ fn faults_at_failure(
     let probe_time = |probe: &ProbeDiagnosis| timestamp_from_millis(probe.at);
     let before = probes.iter().rfind(|probe| probe_time(probe) <= failed_at);
     let after = probes.iter().find(|probe| probe_time(probe) > failed_at);
-    // A fault that was found before the spec started, and not by the next probe, may have been fixed in time.
+    // Ignore a fault that was found before the spec started, unless the next probe found it too, or there is no next
+    // probe. It may have been fixed before the spec ran.
     let has_lasted = move |probe: &ProbeDiagnosis, fault: &Fault| {
         probe_time(probe) >= spec_start
             || after.is_none_or(|next| next.faults.iter().any(|later| later.kind == fault.kind))
@@ -142,27 +147,32 @@ fn faults_at_failure(
 }
 
 /// Whether a spec's pods and Services could be affected by this kind of fault.
-fn can_affect(kind: Kind, spec: &Spec) -> bool {
+fn can_affect(kind: FaultKind, spec: &FailedSpecEvidence) -> bool {
     let nodes: BTreeSet<&str> = spec.pods.iter().map(|pod| pod.node.as_str()).collect();
     let mut with_endpoints = spec.services.iter().filter(|service| service.endpoints > 0);
     match kind {
-        Kind::SameNode => spec.pods.len() > nodes.len(),
-        Kind::AcrossNodes => nodes.len() > 1,
-        Kind::Udp => spec.name.to_lowercase().contains("udp"),
-        Kind::Services => with_endpoints.next().is_some(),
-        Kind::NodePorts => with_endpoints
+        FaultKind::SameNode => spec.pods.len() > nodes.len(),
+        FaultKind::AcrossNodes => nodes.len() > 1,
+        FaultKind::Udp => spec.name.to_lowercase().contains("udp"),
+        FaultKind::Services => with_endpoints.next().is_some(),
+        FaultKind::NodePorts => with_endpoints
             .any(|service| service.kind == "NodePort" || service.kind == "LoadBalancer"),
         _ => true,
     }
 }
 
 /// A spec whose pods never ran cannot have hit a network fault.
-fn pods_have_started(spec: &Spec) -> bool {
+fn pods_have_started(spec: &FailedSpecEvidence) -> bool {
     spec.namespaces.is_empty() || spec.pods.iter().any(|pod| !pod.state.starts_with("Pending"))
 }
 
 /// Whether a spec shows the effect of a fault that is not in the network.
-fn shows_non_network_effect(fault: &Fault, message: &str, timed_out: bool, spec: &Spec) -> bool {
+fn shows_non_network_effect(
+    fault: &Fault,
+    message: &str,
+    timed_out: bool,
+    spec: &FailedSpecEvidence,
+) -> bool {
     let is_on_node = |node: &String| fault.nodes.is_empty() || fault.nodes.contains(node);
     let is_unready = || {
         spec.obstacles
@@ -170,31 +180,34 @@ fn shows_non_network_effect(fault: &Fault, message: &str, timed_out: bool, spec:
             .any(|obstacle| obstacle.kind == ObstacleKind::NotReady && is_on_node(&obstacle.node))
     };
     match fault.kind {
-        Kind::Admission => REFUSER.find(&fault.proof).is_some_and(|refuser| {
+        FaultKind::Admission => REJECTING_POLICY.find(&fault.proof).is_some_and(|policy| {
             let blocking = spec.obstacles.iter().filter(|_| timed_out);
             let mut messages = blocking.map(|obstacle| obstacle.detail.as_str()).chain([message]);
-            messages.any(|text| text.contains(refuser.as_str()))
+            messages.any(|text| text.contains(policy.as_str()))
         }),
         // For a failed `kubectl exec`, some specs report only the exit status.
-        Kind::KubeletAccess | Kind::Exec if message.starts_with("exit status") => {
+        FaultKind::KubeletAccess | FaultKind::Exec if message.starts_with("exit status") => {
             pods_have_started(spec)
         }
-        Kind::KubeletAccess | Kind::Logs
+        FaultKind::KubeletAccess | FaultKind::Logs
             if READS_LOGS.is_match(message) || READS_LOGS.is_match(&spec.name) && timed_out =>
         {
             pods_have_started(spec)
         }
-        // A liveness probe that does not reach its pod restarts it.
-        Kind::Readiness if message.contains("found restarts") => !spec.name.contains(" exec "),
+        // If the kubelet cannot reach a pod, its liveness probes fail too, and its containers restart. Exec probes do
+        // not use the network.
+        FaultKind::Readiness if message.contains("found restarts") => !spec.name.contains(" exec "),
         _ if !timed_out => false,
-        Kind::Kubelet => {
+        FaultKind::Kubelet => {
             spec.pods.iter().any(|pod| pod.state.starts_with("Pending") && is_on_node(&pod.node))
         }
         // Every spec waits for this ConfigMap before it creates a pod.
-        Kind::Controllers if fault.what.contains("kube-root-ca.crt") && spec.pods.is_empty() => {
+        FaultKind::Controllers
+            if fault.what.contains("kube-root-ca.crt") && spec.pods.is_empty() =>
+        {
             true
         }
-        Kind::Controllers => {
+        FaultKind::Controllers => {
             // The fault's text names the object kinds that no controller reconciles.
             let mut kinds =
                 fault.what.split([' ', ',']).filter(|word| word.starts_with(char::is_uppercase));
@@ -209,8 +222,8 @@ fn shows_non_network_effect(fault: &Fault, message: &str, timed_out: bool, spec:
                 kind => spec.name.contains(kind),
             })
         }
-        Kind::Readiness => is_unready(),
-        _ => fault.follow_kinds.contains(&Kind::Readiness) && is_unready(),
+        FaultKind::Readiness => is_unready(),
+        _ => fault.follow_kinds.contains(&FaultKind::Readiness) && is_unready(),
     }
 }
 

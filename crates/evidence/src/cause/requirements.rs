@@ -1,4 +1,5 @@
-//! Attributes a spec's failure to a requirement that the cluster does not meet.
+//! Attributes a spec's failure to a requirement (a `Need`) that the cluster does not meet. A `Checkup` is the result of
+//! one round of requirement checks.
 
 use std::cmp::Reverse;
 
@@ -11,33 +12,33 @@ use super::{
     format_time_of_day,
 };
 
-/// Object names are not searched for in longer failure messages, which dump whole objects and would match by accident.
+/// The longest failure message that is searched for the names of injected objects, such as a sidecar container. Longer
+/// messages dump whole objects, and would match by accident.
 const MAX_NAME_MATCH_MESSAGE_LEN: usize = 1_500;
 
 /// Shorter object names are not searched for, because they may match by chance.
 const MIN_NAME_LEN: usize = 5;
 
-/// The unmet requirement that best matches a failure, with at least `min_strength`. `NEEDS` is the table of all
-/// requirements, and `checkups` are the results of checking them on the cluster.
+/// The unmet requirement that best matches a failure, with at least `min_strength`.
 pub(super) fn find_cause(
     failure: ReportedFailure<'_>,
     observed: FailureObservations<'_>,
     min_strength: MatchStrength,
 ) -> Option<ProvenCause> {
-    let FailureObservations { spec, cluster, unmet, checkups, .. } = observed;
+    let FailureObservations { spec, cluster, unmet, requirement_checks, .. } = observed;
     let from_spec = unmet.iter().map(|unmet| (unmet, String::new()));
-    let from_probes = unmet_at_failure(checkups, spec.from, failure.at).into_iter();
+    let from_probes = unmet_at_failure(requirement_checks, spec.from, failure.at).into_iter();
     let from_probes = from_probes.map(|(at, unmet)| {
         (unmet, format!("probe of {} at {} UTC: ", cluster.cluster, format_time_of_day(at)))
     });
     let candidates = from_spec.chain(from_probes).filter_map(|(unmet, source)| {
-        let row = NEEDS.iter().position(|requirement| requirement.id == unmet.kind)?;
+        let row = NEEDS.iter().position(|requirement| requirement.id == unmet.need_id)?;
         let strength = match_strength(&NEEDS[row], unmet, failure, observed)
             .filter(|strength| *strength >= min_strength)?;
         Some(((Reverse(strength), row), unmet, source))
     });
     let ((_, row), unmet, source) = candidates.min_by_key(|(rank, ..)| *rank)?;
-    let title = capitalize(&NEEDS[row].fault);
+    let title = capitalize(&NEEDS[row].fault_description);
     Some(ProvenCause {
         key: title.clone(),
         title,
@@ -56,12 +57,12 @@ fn match_strength(
     let (spec, message) = (observed.spec, failure.message);
     let affects_spec_nodes =
         unmet.nodes.is_empty() || spec.pods.iter().any(|pod| unmet.nodes.contains(&pod.node));
-    if !affects_spec_nodes || requirement.unless.is_match(&spec.name) {
+    if !affects_spec_nodes || requirement.exempt_specs.is_match(&spec.name) {
         return None;
     }
     let timed_out = TIMEOUT_MESSAGE.is_match(message);
-    // The spec's objects and log count only if the message says no more than that a pod failed, or that a wait timed
-    // out.
+    // Also search the spec's log and objects for the symptom, but only if the message is generic: a pod has failed, or
+    // a wait has timed out.
     let mut texts = vec![message];
     if timed_out || message.contains("failed with status") {
         texts.push(end_of_log(failure));
@@ -70,12 +71,12 @@ fn match_strength(
             observed
                 .unmet
                 .iter()
-                .filter(|other| other.kind != unmet.kind)
+                .filter(|other| other.need_id != unmet.need_id)
                 .map(|other| other.proof.as_str()),
         );
     }
     if texts.iter().any(|text| requirement.symptom.is_match(text)) {
-        return Some(if requirement.is_root {
+        return Some(if requirement.is_root_cause {
             MatchStrength::RootCause
         } else {
             MatchStrength::Symptom
@@ -83,25 +84,30 @@ fn match_strength(
     }
     let is_named = !timed_out
         && message.len() <= MAX_NAME_MATCH_MESSAGE_LEN
-        && unmet.names.iter().any(|name| name.len() >= MIN_NAME_LEN && message.contains(name));
-    (is_named || requirement.specs.is_match(&spec.name) || requirement.holds_up && timed_out)
+        && unmet
+            .injected_names
+            .iter()
+            .any(|name| name.len() >= MIN_NAME_LEN && message.contains(name));
+    (is_named
+        || requirement.specs.is_match(&spec.name)
+        || requirement.explains_timeouts && timed_out)
         .then_some(MatchStrength::Dependency)
 }
 
-/// The requirements that were unmet when a spec failed, each with the time of its check. `checkups` is sorted oldest
-/// first.
+/// The requirements that were unmet when a spec failed, each with the time of its check. `requirement_checks` is sorted
+/// oldest first.
 fn unmet_at_failure(
-    checkups: &[Checkup],
+    requirement_checks: &[Checkup],
     spec_start: Timestamp,
     failed_at: Timestamp,
 ) -> Vec<(Timestamp, &UnmetNeed)> {
     let mut relevant = Vec::new();
-    for unmet in checkups.iter().flat_map(|checkup| &checkup.unmet) {
-        // The checks that decided this requirement: when they ended, and whether they found it unmet.
-        let outcomes = checkups.iter().filter_map(|checkup| {
-            let is_unmet = checkup.unmet.iter().any(|other| other.kind == unmet.kind);
-            (is_unmet || checkup.met.contains(&unmet.kind))
-                .then_some((timestamp_from_millis(checkup.at), is_unmet))
+    for unmet in requirement_checks.iter().flat_map(|check| &check.unmet) {
+        // The conclusive checks of this requirement, each as its end time and whether the requirement was unmet.
+        let outcomes = requirement_checks.iter().filter_map(|check| {
+            let is_unmet = check.unmet.iter().any(|other| other.need_id == unmet.need_id);
+            (is_unmet || check.met.contains(&unmet.need_id))
+                .then_some((timestamp_from_millis(check.at), is_unmet))
         });
         let (before, after): (Vec<_>, Vec<_>) = outcomes.partition(|(at, _)| *at <= failed_at);
         let at = match (before.last(), after.first()) {
@@ -111,9 +117,9 @@ fn unmet_at_failure(
             (_, Some((at, true))) if at.0.saturating_sub(failed_at.0) <= MAX_PROBE_DELAY => *at,
             _ => continue,
         };
-        if checkups
+        if requirement_checks
             .iter()
-            .any(|checkup| timestamp_from_millis(checkup.at) == at && checkup.unmet.contains(unmet))
+            .any(|check| timestamp_from_millis(check.at) == at && check.unmet.contains(unmet))
         {
             relevant.push((at, unmet));
         }

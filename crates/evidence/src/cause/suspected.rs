@@ -10,24 +10,24 @@ use super::{
 };
 use crate::record::Evidence;
 
-/// The likely cause of a failure. Wraps the `suspicions` (unconfirmed problems) as results of network checks (`probes`)
-/// and requirement checks (`checkups`), and matches the failure against those results.
+/// The likely cause of a failure. Wraps the suspected faults as results of network checks (`probes`) and requirement
+/// checks, and matches the failure against those results.
 pub(super) fn find_likely_cause(
     failure: ReportedFailure<'_>,
     observed: FailureObservations<'_>,
 ) -> Option<ProvenCause> {
-    let suspicions = observed.suspicions?;
+    let suspected = observed.suspected_faults?;
     let deadline =
         u64::try_from(failure.at.0.saturating_add(probe_faults::MAX_PROBE_DELAY) / 1_000_000)
             .ok()?;
     let (times, faults): (Vec<_>, _) =
-        suspicions.suspected_as_of(&suspicions.faults, deadline).into_iter().unzip();
+        suspected.suspected_as_of(&suspected.faults, deadline).into_iter().unzip();
     let at = times.into_iter().max().unwrap_or_default();
     let name = &observed.cluster.cluster;
     let probes = vec![ProbeDiagnosis { at, faults, doubts: Vec::new() }];
     let cluster = &Evidence { cluster: name.clone(), probes, ..Evidence::default() };
-    let unmet = suspicions.suspected_as_of(&suspicions.unmet, deadline).into_iter();
-    let checkups = &Vec::from_iter(unmet.map(|(at, unmet)| Checkup {
+    let unmet = suspected.suspected_as_of(&suspected.unmet, deadline).into_iter();
+    let requirement_checks = &Vec::from_iter(unmet.map(|(at, unmet)| Checkup {
         at,
         unmet: vec![unmet],
         ..Checkup::default()
@@ -41,7 +41,7 @@ pub(super) fn find_likely_cause(
     .or_else(|| {
         requirements::find_cause(
             failure,
-            FailureObservations { cluster, checkups, unmet: &[], ..observed },
+            FailureObservations { cluster, requirement_checks, unmet: &[], ..observed },
             MatchStrength::Dependency,
         )
     })?;

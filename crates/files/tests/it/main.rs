@@ -1,4 +1,4 @@
-//! Limits, failed writes, and archives with oversized headers.
+//! Tests for read limits, atomic writes, and archives with oversized headers.
 #![allow(clippy::unwrap_used, reason = "a failed test may panic")]
 
 use std::fs::{self, Permissions};
@@ -56,7 +56,7 @@ fn writers_of_one_file_do_not_disturb_each_other() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("file");
     let [mut first, mut second, abandoned] = ["first", "second", "abandoned"].map(|content| {
-        let mut pending = AtomicFile::unique(&path).begin().unwrap();
+        let mut pending = AtomicFile::with_unique_temp(&path).begin().unwrap();
         pending.file.write_all(content.as_bytes()).unwrap();
         pending
     });
@@ -82,16 +82,19 @@ fn a_stale_temporary_file_does_not_pass_on_its_mode() {
 #[test]
 fn content_does_not_count_as_a_header_whether_it_is_read_or_not() {
     let bytes = archive(&[("a", &[1; 10_240]), ("b", b"x")]);
-    for wanted in [0, 100, 10_240] {
-        let mut seen = Vec::new();
+    for read_size in [0, 100, 10_240] {
+        let mut entries = Vec::new();
         let mut visit = |entry: Entry<'_>| {
-            assert_eq!(read_head(entry.content, wanted)?.len() as u64, wanted.min(entry.size));
-            seen.push((entry.path[0], entry.header_size, entry.start));
+            assert_eq!(
+                read_head(entry.content, read_size)?.len() as u64,
+                read_size.min(entry.size)
+            );
+            entries.push((entry.path[0], entry.header_size, entry.start));
             Ok(())
         };
         walk_tar(&bytes[..], 2048, &mut visit).unwrap();
         walk_tar_seeking(Cursor::new(&bytes), 2048, &mut visit).unwrap();
-        assert_eq!(seen, [(b'a', 512, 512), (b'b', 512, 11_264)].repeat(2));
+        assert_eq!(entries, [(b'a', 512, 512), (b'b', 512, 11_264)].repeat(2));
     }
 }
 

@@ -8,7 +8,7 @@ use super::*;
 use crate::scenario::TargetScenario;
 use crate::simulation::simulate;
 
-fn scene(clusters: &[&[u32]], groups: &[(bool, u64)]) -> Scenario {
+fn make_scenario(clusters: &[&[u32]], groups: &[(bool, u64)]) -> Scenario {
     let group = |(id, (serial, secs)): (u32, &(bool, u64))| GroupPlan {
         id: GroupId(id),
         serial: *serial,
@@ -20,22 +20,27 @@ fn scene(clusters: &[&[u32]], groups: &[(bool, u64)]) -> Scenario {
         tag_limits: Vec::new(),
     };
     let groups = (0..).zip(groups).map(group).collect();
-    let scenes = (0..).zip(clusters).map(|(n, workers): (u32, _)| ClusterScenario {
+    let cluster_scenarios = (0..).zip(clusters).map(|(n, workers): (u32, _)| ClusterScenario {
         workers: workers.to_vec(),
         ..ClusterScenario::new(&format!("c{n}"), 1)
     });
-    let clusters: Vec<ClusterScenario> = scenes.collect();
+    let clusters: Vec<ClusterScenario> = cluster_scenarios.collect();
     let ids = (0..).map(ClusterId).take(clusters.len()).collect();
     let plan = TargetPlan { target: TargetId(0), groups };
     let spread = BTreeMap::new();
     let targets = vec![TargetScenario { name: "t".to_owned(), clusters: ids, plan, spread }];
-    Scenario { targets, clusters, costs: Costs::NOTHING, concurrency: Default::default() }
+    Scenario {
+        targets,
+        clusters,
+        costs: ProcessOverheads::NOTHING,
+        concurrency: Default::default(),
+    }
 }
 
 #[test]
 fn the_critical_path_leads_from_the_longest_process_to_the_serial_groups() {
-    let scene = scene(&[&[2]], &[(false, 50), (false, 20), (false, 20), (true, 10)]);
-    let forecast = forecast(&scene).expect("it can run");
+    let scenario = make_scenario(&[&[2]], &[(false, 50), (false, 20), (false, 20), (true, 10)]);
+    let forecast = forecast(&scenario).expect("it can run");
     let target = &forecast.targets[0];
     assert_eq!(target.expected, Duration::from_secs(60));
     assert_eq!(target.limit, Duration::from_secs(60));
@@ -47,13 +52,13 @@ fn the_critical_path_leads_from_the_longest_process_to_the_serial_groups() {
 }
 
 #[test]
-fn no_target_is_expected_to_beat_its_limit() {
+fn no_simulation_beats_the_lower_bound() {
     let groups = [&[(false, 10); 40][..], &[(true, 10); 5]].concat();
     let limit = |clusters: &[&[u32]]| {
-        let scene = scene(clusters, &groups);
-        let limit = target_lower_bound(&scene, TargetId(0));
+        let scenario = make_scenario(clusters, &groups);
+        let limit = target_lower_bound(&scenario, TargetId(0));
         assert!(
-            limit <= simulate(&scene, &ActualDurations::new()).expect("it ends").end(),
+            limit <= simulate(&scenario, &ActualDurations::new()).expect("it ends").end(),
             "{clusters:?}"
         );
         limit.as_secs()
@@ -65,9 +70,9 @@ fn no_target_is_expected_to_beat_its_limit() {
 
 #[test]
 fn a_suite_may_start_faster_than_is_assumed() {
-    let all = scene(&[&[1]], &[(false, 10), (true, 20)]);
-    let scene = Scenario { costs: Costs::default(), ..all };
-    let planned = planned(&scene).expect("it can run")[&TargetId(0)];
+    let all = make_scenario(&[&[1]], &[(false, 10), (true, 20)]);
+    let scenario = Scenario { costs: ProcessOverheads::default(), ..all };
+    let planned = initial_forecasts(&scenario).expect("it can run")[&TargetId(0)];
     assert!(planned.expected > Duration::from_secs(30), "{planned:?}");
     assert!(planned.low <= Duration::from_secs(30), "{planned:?}");
 }
@@ -76,8 +81,8 @@ fn a_suite_may_start_faster_than_is_assumed() {
 fn limits_of_concurrency_count() {
     let groups = &[(false, 10); 4];
     let planned = |concurrency| {
-        let scene = Scenario { concurrency, ..scene(&[&[2, 2]], groups) };
-        let target = &forecast(&scene).expect("it can run").targets[0];
+        let scenario = Scenario { concurrency, ..make_scenario(&[&[2, 2]], groups) };
+        let target = &forecast(&scenario).expect("it can run").targets[0];
         (target.expected.as_secs(), target.limit.as_secs())
     };
     assert_eq!(planned(Concurrency::default()), (10, 10));
@@ -88,30 +93,31 @@ fn limits_of_concurrency_count() {
 #[test]
 fn a_target_without_anything_to_run_on_is_an_error() {
     let groups = &[(false, 5)];
-    let no = |clusters: &[&[u32]]| forecast(&scene(clusters, groups)).expect_err("nowhere");
-    assert_eq!(no(&[]), ForecastError::NoCluster { target: "t".to_owned() });
+    let error_for =
+        |clusters: &[&[u32]]| forecast(&make_scenario(clusters, groups)).expect_err("nowhere");
+    assert_eq!(error_for(&[]), ForecastError::NoCluster { target: "t".to_owned() });
     let clusters = vec!["c0".to_owned(), "c1".to_owned()];
-    let none = ForecastError::NoProcess { target: "t".to_owned(), clusters };
-    assert_eq!(no(&[&[0], &[]]), none);
-    assert!(none.to_string().contains("hint"));
+    let no_process = ForecastError::NoProcess { target: "t".to_owned(), clusters };
+    assert_eq!(error_for(&[&[0], &[]]), no_process);
+    assert!(no_process.to_string().contains("hint"));
 }
 
 #[test]
-fn an_empty_target_is_over_at_once() {
-    let forecast = forecast(&scene(&[&[1]], &[])).expect("it can run");
+fn an_empty_target_takes_no_time() {
+    let forecast = forecast(&make_scenario(&[&[1]], &[])).expect("it can run");
     assert_eq!(forecast.targets[0].expected, Duration::ZERO);
     assert!(forecast.targets[0].critical.is_empty());
 }
 
-/// When each of 50 long specs begins on a cluster with `processes: auto`, in ascending seconds.
-fn begins(
+/// The sorted start times, in seconds, of 50 long specs on a cluster with `processes: auto`.
+fn start_times(
     limits: &[u32],
     is_guessed: bool,
     (millicores, pods): (u32, u32),
-    costs: Costs,
+    costs: ProcessOverheads,
 ) -> Vec<u64> {
-    let mut scene = Scenario { costs, ..scene(&[&[64]], &[(false, 600); 50]) };
-    for group in &mut scene.targets[0].plan.groups {
+    let mut scenario = Scenario { costs, ..make_scenario(&[&[64]], &[(false, 600); 50]) };
+    for group in &mut scenario.targets[0].plan.groups {
         group.tag_limits = limits.to_vec();
     }
     let room = Some(Capacity { nodes: 2, millicores, memory: 16 << 30, pods });
@@ -121,37 +127,38 @@ fn begins(
         hints: BTreeMap::from([(TargetId(0), Hints { guessed, ..Hints::default() })]),
         ..Environment::default()
     };
-    let course = environment.expected_run(&scene).unwrap();
-    let mut begins: Vec<u64> = course.bars.iter().map(|bar| bar.from.as_secs()).collect();
-    begins.sort_unstable();
-    begins
+    let simulation = environment.expected_run(&scenario).unwrap();
+    let mut starts: Vec<u64> = simulation.bars.iter().map(|bar| bar.from.as_secs()).collect();
+    starts.sort_unstable();
+    starts
 }
 
-const UNKNOWN: &[u32] = &[BuiltInLimit::UnknownLoad as u32];
+const UNKNOWN_LOAD: &[u32] = &[BuiltInLimit::UnknownLoad as u32];
 
 #[test]
 fn specs_of_unknown_load_are_counted_alike_with_and_without_durations() {
-    for (limits, is_guessed, room, expected) in [
+    for (limits, is_guessed, capacity, expected) in [
         (&[][..], false, (2000, 220), 4..=5),
-        (UNKNOWN, true, (2000, 220), 16..=18),
-        (UNKNOWN, true, (4000, 220), 25..=27),
-        (UNKNOWN, true, (2000, 32), 8..=9),
-        (UNKNOWN, false, (2000, 220), 16..=18),
-        (UNKNOWN, false, (1000, 220), 16..=18),
-        (UNKNOWN, false, (4000, 220), 25..=27),
+        (UNKNOWN_LOAD, true, (2000, 220), 16..=18),
+        (UNKNOWN_LOAD, true, (4000, 220), 25..=27),
+        (UNKNOWN_LOAD, true, (2000, 32), 8..=9),
+        (UNKNOWN_LOAD, false, (2000, 220), 16..=18),
+        (UNKNOWN_LOAD, false, (1000, 220), 16..=18),
+        (UNKNOWN_LOAD, false, (4000, 220), 25..=27),
     ] {
-        let begins = begins(limits, is_guessed, room, Costs::NOTHING);
-        let at_once = begins.iter().filter(|second| **second == 0).count();
-        // The first calm reading may already have raised the limit by one.
-        assert!(expected.contains(&at_once), "{at_once} for {expected:?}, {room:?}");
+        let starts = start_times(limits, is_guessed, capacity, ProcessOverheads::NOTHING);
+        let at_once = starts.iter().filter(|second| **second == 0).count();
+        // The first low load sample may already have raised the limit by one.
+        assert!(expected.contains(&at_once), "{at_once} for {expected:?}, {capacity:?}");
     }
 }
 
 #[test]
 fn processes_start_slowly_beside_many_specs_of_unknown_load() {
-    let [small, large] =
-        [2000, 16_000].map(|room| begins(UNKNOWN, true, (room, 220), Costs::default())[15]);
-    // Real runs on two processors needed 25 to 38 s for 16 processes.
+    let [small, large] = [2000, 16_000].map(|millicores| {
+        start_times(UNKNOWN_LOAD, true, (millicores, 220), ProcessOverheads::default())[15]
+    });
+    // Real runs on two CPUs needed 25 to 38 s for 16 processes.
     assert!((25..=38).contains(&small) && large < 5, "{small}, {large}");
 }
 
@@ -165,25 +172,26 @@ fn large_and_short_runs_get_fewer_simulations() {
 #[test]
 fn a_rough_simulation_of_a_large_run_is_close_to_the_exact_one() {
     let groups = Vec::from_iter((0..2_000).map(|id| (id % 20 == 0, 1 + id * 7 % 30)));
-    let scene = Scenario { costs: Costs::default(), ..scene(&[&[8], &[8]], &groups) };
-    let exact = simulate(&scene, &ActualDurations::new()).unwrap().end();
-    let planned = planned(&scene).unwrap()[&TargetId(0)];
+    let scenario =
+        Scenario { costs: ProcessOverheads::default(), ..make_scenario(&[&[8], &[8]], &groups) };
+    let exact = simulate(&scenario, &ActualDurations::new()).unwrap().end();
+    let planned = initial_forecasts(&scenario).unwrap()[&TargetId(0)];
     assert!(planned.expected.abs_diff(exact) < exact / 20, "{planned:?}, {exact:?}");
 }
 
 #[test]
 fn a_what_if_simulates_only_related_targets() {
-    let mut scene = scene(&[&[1], &[1], &[1], &[1]], &[(false, 10)]);
-    let on = |clusters: &[u32]| TargetScenario {
+    let mut scenario = make_scenario(&[&[1], &[1], &[1], &[1]], &[(false, 10)]);
+    let target_on = |clusters: &[u32]| TargetScenario {
         clusters: clusters.iter().copied().map(ClusterId).collect(),
-        ..scene.targets[0].clone()
+        ..scenario.targets[0].clone()
     };
-    scene.targets = vec![on(&[0]), on(&[3]), on(&[2]), on(&[0, 1])];
+    scenario.targets = vec![target_on(&[0]), target_on(&[3]), target_on(&[2]), target_on(&[0, 1])];
     let hosts = [1, 2].map(|id| (ClusterId(id), HostId("shared".to_owned()))).into();
     let environment = Environment { hosts, ..Environment::default() };
     let groups = |id| {
-        let around = environment.restrict_to_related(&scene, TargetId(id));
-        Vec::from_iter(around.targets.iter().map(|target| target.plan.groups.len()))
+        let related = environment.restrict_to_related(&scenario, TargetId(id));
+        Vec::from_iter(related.targets.iter().map(|target| target.plan.groups.len()))
     };
     assert_eq!([groups(0), groups(1)], [[1, 0, 1, 1], [0, 1, 0, 0]]);
 }

@@ -2,9 +2,10 @@
 //! others in Ginkgo's order.
 //!
 //! A process asks for a group index, and stops when it gets one that is out of range. Ginkgo does not report the number
-//! of groups, and the durations may come from an older version of the suite. So an index above all reported ones is a
-//! guess, and a wrong guess stops a process early. Guesses are therefore never given to all processes at once. A
-//! surviving process takes every remaining index, so each group runs exactly once, even if the durations are wrong.
+//! of groups, and the expected durations may come from an older version of the suite. A group is known to exist only
+//! once a spec of that group, or of a later group, has been reported. Any higher index is a *guess*, and a wrong guess
+//! stops its process early. So at least one process is never given an out-of-order guess. That process can take all
+//! remaining indexes, and each group runs exactly once, even if the durations are wrong.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,8 +22,8 @@ pub(super) struct GroupCounter {
     processes: usize,
     /// The long groups that are still to run, the longest first.
     long_groups: Vec<u32>,
-    /// The last of the short groups. It is guessed first, because its report quickly proves that all lower indexes
-    /// exist.
+    /// The short group with the highest index. It is the first guess: it finishes quickly, and its report proves that
+    /// all lower indexes exist.
     last_short_group: Option<u32>,
     /// Every index below this one has been assigned.
     next_in_order: u32,
@@ -40,15 +41,15 @@ impl GroupCounter {
         let total =
             expected.iter().fold(Duration::ZERO, |sum, duration| sum.saturating_add(*duration));
         let threshold = (total / LONG_GROUP_DIVISOR / processes as u32).max(MIN_LONG_GROUP_TIME);
-        let (mut long, short): (Vec<u32>, Vec<u32>) =
+        let (mut long_groups, short): (Vec<u32>, Vec<u32>) =
             (0..expected.len() as u32).partition(|index| expected[*index as usize] >= threshold);
-        long.sort_by_key(|index| Reverse(expected[*index as usize]));
-        let last_short_group = short.last().copied().filter(|_| !long.is_empty());
-        Self { processes, long_groups: long, last_short_group, ..Self::default() }
+        long_groups.sort_by_key(|index| Reverse(expected[*index as usize]));
+        let last_short_group = short.last().copied().filter(|_| !long_groups.is_empty());
+        Self { processes, long_groups, last_short_group, ..Self::default() }
     }
 
     /// The next index for a process.
-    pub(super) fn next(&mut self, process: usize) -> u32 {
+    pub(super) fn assign_next_group(&mut self, process: usize) -> u32 {
         self.index_by_process.remove(&process);
         let index = self.next_early().unwrap_or(self.next_in_order);
         self.long_groups.retain(|long| *long != index);
@@ -67,8 +68,8 @@ impl GroupCounter {
         Some(index)
     }
 
-    /// Falls back to Ginkgo's order once a process has stopped asking for groups. If long groups are still left then, a
-    /// guess was wrong or the run is failing.
+    /// Falls back to Ginkgo's order. Called when a process stops asking for groups, because a process that stops before
+    /// all long groups are assigned means that a guess was wrong or the run is failing.
     pub(super) fn stop_guessing(&mut self) {
         self.long_groups.clear();
         self.last_short_group = None;
@@ -104,7 +105,7 @@ mod tests {
     /// Simulates a run in virtual time. Returns the groups that ran, and when the last one ended.
     fn simulate(
         expected: &[u64],
-        real: &[u64],
+        actual: &[u64],
         processes: usize,
         reports_exits: bool,
     ) -> (Vec<u32>, u64) {
@@ -115,8 +116,8 @@ mod tests {
         while let Some((now, process)) = free.pop_first() {
             end = now;
             counter.confirm_current_group(process);
-            let index = counter.next(process);
-            if let Some(duration) = real.get(index as usize) {
+            let index = counter.assign_next_group(process);
+            if let Some(duration) = actual.get(index as usize) {
                 ran.push(index);
                 free.insert((now + duration, process));
             } else if reports_exits {
@@ -128,11 +129,11 @@ mod tests {
 
     #[test]
     fn a_long_group_starts_early_wherever_it_is() {
-        for place in [50, 99, 100] {
+        for position in [50, 99, 100] {
             let mut groups = vec![10; 101];
-            groups[place] = 1000;
+            groups[position] = 1000;
             assert!(simulate(&[], &groups, 2, true).1 >= 1250);
-            assert!(simulate(&groups, &groups, 2, true).1 <= 1020, "{place}");
+            assert!(simulate(&groups, &groups, 2, true).1 <= 1020, "{position}");
         }
     }
 

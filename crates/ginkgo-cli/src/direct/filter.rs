@@ -1,5 +1,5 @@
-//! Redacts secrets, which are found in a suite's arguments, from the suite's console output and reports. Also escapes
-//! text in the output that a CI runner would execute as a command, such as `::add-path::`.
+//! Finds secrets in a suite's arguments, and redacts them from its console output and reports. Also escapes text in the
+//! output that a CI runner would execute as a command, such as `::add-path::`.
 
 use std::borrow::Cow;
 use std::fs::File;
@@ -7,9 +7,9 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use multibeam_ginkgo::argv::given::take;
+use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_model::secrets::Redactor;
-use multibeam_redact::{Cleaner, Masks};
+use multibeam_redact::{MaskedValues, SecretCleaner};
 use multibeam_runner::Error;
 use multibeam_runner::files::write_creating_dirs;
 use multibeam_text::ci::escape_ci_commands;
@@ -18,8 +18,8 @@ use multibeam_text::without_colours;
 use crate::context::has_no_color_variable;
 use crate::suite::{GINKGO_ONLY_REPORT_FLAGS, SuiteInvocation};
 
-/// Result lines of Go's `testing`. They stay unchanged: scripts look for them, and at worst a CI runner folds its log
-/// there.
+/// Prefixes of the result lines of Go's `testing`. Some CI runners treat a leading `---` as a command to fold the log.
+/// That is harmless, and scripts look for these lines, so the prefixes are not escaped.
 const GO_RESULT_PREFIXES: [&str; 3] = ["--- PASS: ", "--- FAIL: ", "--- SKIP: "];
 
 /// The commands that Ginkgo prints with `--github-output`.
@@ -31,7 +31,7 @@ pub(super) struct OutputFilter {
     has_github_output: bool,
     removes_colours: bool,
     /// The values that the suite has asked CI to mask. The CI runner masks them on the console. Shared between clones.
-    masks: Arc<Mutex<Masks>>,
+    ci_masks: Arc<Mutex<MaskedValues>>,
 }
 
 impl OutputFilter {
@@ -41,29 +41,30 @@ impl OutputFilter {
             redactor: Redactor::from_arguments(&suite.args),
             has_github_output,
             removes_colours: has_no_color_variable(),
-            masks: Arc::default(),
+            ci_masks: Arc::default(),
         }
     }
 
-    pub(super) fn masks(&self) -> MutexGuard<'_, Masks> {
-        self.masks.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn ci_masks(&self) -> MutexGuard<'_, MaskedValues> {
+        self.ci_masks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Redacts the masked values from an HTML report. Inside tags, values that are ordinary words are kept.
+    /// Redacts the values that the suite asked CI to mask from an HTML report. Within markup, a value that is an
+    /// ordinary word is kept, because it may be a tag or class name.
     pub(super) fn redact_html(&self, html: String) -> String {
-        let redactor = Redactor::default().with_declared(self.masks().values());
-        let cleaner = Cleaner::new(&redactor);
+        let redactor = Redactor::default().with_declared_secrets(self.ci_masks().values());
+        let cleaner = SecretCleaner::new(&redactor);
         let clean = |piece: &str| match piece.split_at(piece.find('<').unwrap_or(piece.len())) {
-            (_, "</style>" | "</script>") => cleaner.name(piece),
-            (text, tag) => redactor.redact(text).into_owned() + &cleaner.name(tag),
+            (_, "</style>" | "</script>") => cleaner.redact_file_name(piece),
+            (text, tag) => redactor.redact(text).into_owned() + &cleaner.redact_file_name(tag),
         };
-        if cleaner.is_idle() { html } else { html.split_inclusive('>').map(clean).collect() }
+        if cleaner.has_no_secrets() { html } else { html.split_inclusive('>').map(clean).collect() }
     }
 
     /// Makes suite output safe to print. The bytes are unchanged unless something must be redacted or escaped.
     pub(super) fn sanitize<'a>(&self, bytes: &'a [u8]) -> Cow<'a, [u8]> {
         let text = String::from_utf8_lossy(bytes);
-        self.masks().read_text(bytes);
+        self.ci_masks().read_text(bytes);
         let shown = if self.removes_colours { without_colours(&text) } else { Cow::from(&*text) };
         let mut safe = String::with_capacity(text.len());
         for line in self.redactor.redact(&shown).split_inclusive('\n') {
@@ -73,7 +74,8 @@ impl OutputFilter {
         if safe == text { bytes.into() } else { safe.into_bytes().into() }
     }
 
-    /// How many bytes at the start of a line are a command of Go or Ginkgo.
+    /// The length of the line's prefix that must not be escaped: a Go result prefix, or one of Ginkgo's GitHub
+    /// commands. Zero if there is none.
     fn allowed_prefix_length(&self, line: &str) -> usize {
         let commands = GITHUB_COMMANDS.iter().filter(|_| self.has_github_output);
         let rest = commands
@@ -84,7 +86,7 @@ impl OutputFilter {
 
     /// Redacts secrets from the report files that the suite's arguments name.
     pub(super) fn redact_reports(&self, suite: &SuiteInvocation<'_>) -> Result<(), Error> {
-        for name in take(&mut suite.args.clone(), &GINKGO_ONLY_REPORT_FLAGS) {
+        for name in take_flag_values(&mut suite.args.clone(), &GINKGO_ONLY_REPORT_FLAGS) {
             self.redact_file(&suite.package.directory.join(name), "txt")?;
         }
         let reports = suite.report_paths();
@@ -93,8 +95,8 @@ impl OutputFilter {
 
     /// Redacts secrets from one file. `extension` names its format.
     fn redact_file(&self, path: &Path, extension: &str) -> Result<(), Error> {
-        let cleaner = Cleaner::new(&self.redactor);
-        if cleaner.is_idle() || !path.is_file() {
+        let cleaner = SecretCleaner::new(&self.redactor);
+        if cleaner.has_no_secrets() || !path.is_file() {
             return Ok(());
         }
         write_creating_dirs(path, |out| {

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::io::Read as _;
 use std::time::{Duration, Instant};
 
-use multibeam_ginkgo::argv::given::duration;
+use multibeam_ginkgo::argv::given::parse_go_duration;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe;
 
@@ -27,7 +27,7 @@ const TAIL_BYTES: usize = 256 << 10;
 /// The maximum capacity of a pipe.
 const MAX_PIPE_BYTES: u64 = 1 << 20;
 
-/// The longest part of a line that is held back because it may end in half a secret.
+/// A partial line may end in the middle of a secret, so it is held back, but only up to this length.
 const MAX_LINE_BYTES: usize = 64 << 20;
 
 /// The ANSI sequence that resets colours.
@@ -61,8 +61,8 @@ impl OutputForwarder {
         self.has_started && !self.has_succeeded
     }
 
-    /// Whether Go had no test to run. If the suite succeeded, the "no tests" warning must have been printed by a spec,
-    /// and is ignored.
+    /// Whether Go warned that it had no tests to run. The warning is ignored if the suite succeeded, because then the
+    /// text came from a spec's output.
     pub(super) fn has_no_tests(&self) -> bool {
         self.has_warned_of_no_tests && !self.has_succeeded
     }
@@ -127,7 +127,7 @@ impl OutputForwarder {
         let text = self.filter.sanitize(&self.pending[..length]);
         context.print(&text);
         self.tail.extend_from_slice(&text);
-        // A marker may have started in the previous chunk.
+        // Also scan the end of the previous chunk, because a message may span both chunks.
         let recent =
             String::from_utf8_lossy(&self.tail[self.tail.len().saturating_sub(text.len() + 64)..]);
         self.has_started = self.has_started || has_banner(&recent);
@@ -150,12 +150,15 @@ fn has_banner(text: &str) -> bool {
         || text.match_indices(" specs ").any(|(index, _)| has_counts(&text[..index]))
 }
 
-/// Whether a text has `SUCCESS! -- `, the same with a reason, or the `SUCCESS! 1.5s ` of `--succinct`.
+/// Whether a text has Ginkgo's success message: `SUCCESS! -- `, `SUCCESS! - <reason>`, or the `SUCCESS! 1.5s ` of
+/// `--succinct`.
 fn has_success_message(text: &str) -> bool {
     let mut words = text.split("SUCCESS!").skip(1).filter_map(|after| {
         Some(after.trim_start_matches(COLOUR_RESET).strip_prefix(' ')?.split_once(' ')?.0)
     });
-    words.any(|word| word == "--" || word == "-" || word.ends_with('s') && duration(word).is_some())
+    words.any(|word| {
+        word == "--" || word == "-" || word.ends_with('s') && parse_go_duration(word).is_some()
+    })
 }
 
 #[cfg(test)]

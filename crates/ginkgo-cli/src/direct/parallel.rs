@@ -1,5 +1,5 @@
 //! Runs a Ginkgo suite in several processes, as `ginkgo -p` does. This module handles the processes and their RPC
-//! connections. The [`Session`] decides the answers to their requests, and merges their reports.
+//! connections. The [`ParallelSession`] decides the answers to their requests, and merges their reports.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
@@ -13,15 +13,17 @@ use bytes::Bytes;
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt as _, TryStreamExt as _};
 use multibeam_files::BlockingWriter;
-use multibeam_ginkgo::argv::given::take;
-use multibeam_ginkgo::protocol::rpc::{Call, Codec, NewerFields};
-use multibeam_ginkgo::protocol::{Answer, Message, MessageError, Peer, Request, carries_report};
+use multibeam_ginkgo::argv::given::take_flag_values;
+use multibeam_ginkgo::protocol::rpc::{Call, Codec, NewerFieldsPolicy};
+use multibeam_ginkgo::protocol::{
+    Answer, Message, MessageError, PeerProtocol, Request, carries_report,
+};
 use multibeam_ginkgo::render::ReportSource as _;
 use multibeam_ginkgo::report::GoTime;
-use multibeam_redact::Cleaner;
+use multibeam_redact::SecretCleaner;
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::{Error, ErrorKind, clock};
-use multibeam_worker::internal::{Connection, ErrorPipe};
+use multibeam_worker::internal::{RpcConnection, StderrPipe};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe;
 use tokio::net::{TcpListener, TcpStream};
@@ -31,7 +33,7 @@ use tokio::task::JoinSet;
 
 use super::filter::OutputFilter;
 use super::output::LATE_OUTPUT_TIMEOUT;
-use super::session::{ProcessExit, Session, SessionResult};
+use super::session::{ParallelSession, ProcessExit, SessionResult};
 use super::single::single_entry_report;
 use super::suite_cache::SuiteCache;
 use crate::binary::read_stamped_entrypoint;
@@ -45,7 +47,7 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(25);
 /// A spec's report is truncated beyond this size, and a process's final report beyond a quarter of it.
 const MAX_REPORT_BYTES: usize = 2 << 30;
 
-/// How much of a process's latest output outside of its reports is kept.
+/// How much of a process's uncaptured output (output that is in no spec report) is kept, counted from the end.
 const MAX_OUTPUT_BYTES: usize = 1 << 20;
 
 /// The file with the durations of the last run.
@@ -53,14 +55,14 @@ const TIMINGS_FILE: &str = "timings.json";
 
 /// State shared by the console and the connections of all processes.
 struct ServerState {
-    session: Mutex<Session>,
+    session: Mutex<ParallelSession>,
     /// Wakes held requests when a process has made progress.
     progress: watch::Sender<()>,
     filter: OutputFilter,
 }
 
 impl ServerState {
-    fn session(&self) -> MutexGuard<'_, Session> {
+    fn session(&self) -> MutexGuard<'_, ParallelSession> {
         self.session.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -74,7 +76,7 @@ pub(crate) async fn run(
     let filter = OutputFilter::new(suite);
     let cache = SuiteCache::new(suite, &filter, &context.notices);
     let settings = take_console_settings(&mut suite.args.clone())?;
-    let session = Session::new(
+    let session = ParallelSession::new(
         suite.processes,
         settings,
         palette_from_args(&suite.args),
@@ -118,7 +120,7 @@ pub(crate) async fn run(
     }
     Ok(SuiteExit {
         has_passed: failed_exit.is_none() && has_succeeded != Some(false),
-        is_focused: exits.iter().any(|exit| exit.outcome().is_focused),
+        has_programmatic_focus: exits.iter().any(|exit| exit.outcome().has_programmatic_focus),
         has_no_tests: exits.iter().any(|exit| exit.has_no_tests),
     })
 }
@@ -141,10 +143,10 @@ async fn run_processes(
     let listener =
         TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.or_fail(ErrorKind::Environment)?;
     let host = listener.local_addr().or_fail(ErrorKind::Environment)?;
-    let only_specs = only_specs_argument(suite);
+    let skip_go_tests = skip_go_tests_argument(suite);
     for number in 1..=suite.processes {
         let prepared =
-            prepare_command(suite, number, host, only_specs.clone().filter(|_| number > 1));
+            prepare_command(suite, number, host, skip_go_tests.clone().filter(|_| number > 1));
         let (command, output) = prepared.or_fail(ErrorKind::Environment)?;
         commands.push(command);
         output_pipes.push(output);
@@ -160,8 +162,8 @@ async fn run_processes(
             index,
             pid,
             shared,
-            peer: Peer::default(),
-            stderr_pipe: ErrorPipe::default(),
+            protocol: PeerProtocol::default(),
+            stderr_pipe: StderrPipe::default(),
         };
         let (sender, new_client) = oneshot::channel();
         awaited_processes.insert(index as i64 + 1, sender);
@@ -195,7 +197,8 @@ fn prepare_command(
 ) -> io::Result<(Command, pipe::Receiver)> {
     let (reader, writer) = io::pipe()?;
     let mut process_args = vec![format!("--ginkgo.parallel.host={host}")];
-    process_args.extend(suite.profile_argument(&format!(".{number}")).into_iter().chain(extra_arg));
+    process_args
+        .extend(suite.coverage_argument(&format!(".{number}")).into_iter().chain(extra_arg));
     let mut command = suite.command(number, process_args);
     command.stdout(writer.try_clone()?).stderr(writer);
     if std::env::var_os("GINKGO_PARALLEL_PROTOCOL").is_some_and(|protocol| protocol == "HTTP") {
@@ -205,15 +208,16 @@ fn prepare_command(
 }
 
 /// A connection, and its unanswered `SuiteWillBegin` call with that call's body.
-struct NewClient(Connection, Call, Bytes);
+struct NewClient(RpcConnection, Call, Bytes);
 
-/// Routes each connection to the handler for its process number. All processes share one port, because suites use it to
-/// identify their run. Returns only on error.
+/// Routes each connection to the handler for its process number. Routing is needed because all processes must connect
+/// to the same port: some suites use the server's address as the ID of their run. Returns only on error.
 async fn route_connections(
     listener: TcpListener,
     mut awaited_processes: BTreeMap<i64, oneshot::Sender<NewClient>>,
 ) -> Error {
-    let mut clients = Connection::clients(listener).map(identify).buffer_unordered(usize::MAX);
+    let mut clients =
+        RpcConnection::clients(listener).map(await_process_number).buffer_unordered(usize::MAX);
     while !awaited_processes.is_empty() {
         match clients.next().await {
             Some(Ok(Some((number, new_client)))) => {
@@ -230,11 +234,13 @@ async fn route_connections(
     std::future::pending().await
 }
 
-/// Waits until a client reports its process number. Before that, it only polls for an abort.
-async fn identify(client: TcpStream) -> Result<Option<(i64, NewClient)>, MessageError> {
-    let mut connection = Connection::new(client, Codec::new(MAX_REPORT_BYTES, NewerFields::Always));
+/// Waits for a client's `SuiteWillBegin` call, which has its process number. Earlier calls can only be abort polls, and
+/// are acknowledged.
+async fn await_process_number(client: TcpStream) -> Result<Option<(i64, NewClient)>, MessageError> {
+    let mut connection =
+        RpcConnection::new(client, Codec::new(MAX_REPORT_BYTES, NewerFieldsPolicy::Always));
     while let Some((call, body)) = connection.next_call().await? {
-        let message = Peer::default().read(call.method, call.path, body.bytes.clone())?;
+        let message = PeerProtocol::default().read(call.method, call.path, body.bytes.clone())?;
         if let Message::Request(Request::SuiteWillBegin(suite)) = message {
             return Ok(Some((
                 suite.header.suite_config.parallel_process,
@@ -248,9 +254,11 @@ async fn identify(client: TcpStream) -> Result<Option<(i64, NewClient)>, Message
 
 /// The `--test.run` argument that makes a process skip plain Go tests, leaving them to process 1, if the project's
 /// `ginkgo` would do so.
-fn only_specs_argument(suite: &SuiteInvocation<'_>) -> Option<String> {
-    let filters =
-        take(&mut suite.args.clone(), &["test.run", "test.skip", "test.bench", "test.fuzz"]);
+fn skip_go_tests_argument(suite: &SuiteInvocation<'_>) -> Option<String> {
+    let filters = take_flag_values(
+        &mut suite.args.clone(),
+        &["test.run", "test.skip", "test.bench", "test.fuzz"],
+    );
     let runs_go_tests_everywhere =
         std::env::var_os("GINKGO_RUN_GO_TESTS_ON_ALL_PROCS").is_some_and(|value| !value.is_empty());
     let find_entrypoint = || {
@@ -264,8 +272,9 @@ fn only_specs_argument(suite: &SuiteInvocation<'_>) -> Option<String> {
     Some(format!("--test.run=^{test}$"))
 }
 
-/// Prints the processes' uncaptured output on standard error, if it adds something to the console. `has_succeeded` is
-/// the verdict of the reports, or `None` if there are none.
+/// Prints a process's uncaptured output on standard error if the process failed without a reported failure, if the
+/// output has a deprecation or data race warning, or if there are no reports. `has_succeeded` is the verdict of the
+/// reports, or `None` if there are none.
 fn print_outputs(exits: &[ProcessExit], has_succeeded: Option<bool>, filter: &OutputFilter) {
     let mut shown = Vec::new();
     for exit @ ProcessExit { status, output, .. } in exits {
@@ -284,7 +293,7 @@ fn print_outputs(exits: &[ProcessExit], has_succeeded: Option<bool>, filter: &Ou
 }
 
 fn print_error(text: &[u8]) {
-    // Only write errors on standard output matter.
+    // A failure to write to standard error must not affect the run.
     let _ = BlockingWriter(io::stderr()).write_all(text);
 }
 
@@ -293,8 +302,8 @@ struct ProcessHandler {
     index: usize,
     pid: i32,
     shared: Arc<ServerState>,
-    peer: Peer,
-    stderr_pipe: ErrorPipe,
+    protocol: PeerProtocol,
+    stderr_pipe: StderrPipe,
 }
 
 impl ProcessHandler {
@@ -325,7 +334,7 @@ impl ProcessHandler {
         let has_no_tests = uncaptured.has_warned_of_no_tests && !has_started;
         let output = String::from_utf8_lossy(&uncaptured.tail).into_owned()
             + &self.stderr_pipe.take_unread();
-        self.shared.filter.masks().read_text(output.as_bytes());
+        self.shared.filter.ci_masks().read_text(output.as_bytes());
         let exit = ProcessExit {
             status: status.expect("it was waited for"),
             output: self.shared.filter.redactor.redact(&output).into_owned(),
@@ -337,7 +346,8 @@ impl ProcessHandler {
         Ok(exit)
     }
 
-    /// Answers calls. A call that comes too early is held, which is faster than letting the process poll every 50 ms.
+    /// Answers the process's calls until it disconnects. If an answer is not ready, the call is held until another
+    /// process makes progress, which is faster than letting the caller poll every 50 ms.
     async fn serve(
         &mut self,
         NewClient(mut connection, call, body): NewClient,
@@ -356,8 +366,9 @@ impl ProcessHandler {
                     (call, Bytes::new())
                 }
             };
-            // A report entry's value can be a pointer, and change after its spec has ended. Only the process's final
-            // report has the final value, so its specs must be kept.
+            // A report entry's value can be a pointer, whose target may change after the spec has ended. Only the
+            // process's final report has the final value. So once a spec has report entries, stop omitting the specs
+            // from that report.
             if call.path == "/did-run"
                 && memchr::memmem::find(&body, b"\"ReportEntries\":").is_some()
             {
@@ -370,25 +381,33 @@ impl ProcessHandler {
         }
     }
 
+    /// Redacts secrets from a call's body, and asks the session for the answer.
     fn answer(&mut self, call: Call, body: Bytes) -> Result<Answer, Error> {
         let filter = &self.shared.filter;
-        let cleaner = Cleaner::new(&filter.redactor);
+        let cleaner = SecretCleaner::new(&filter.redactor);
         let body = match call.path {
             "/emit-output" => filter.sanitize(&body).into_owned().into(),
             path if carries_report(path) => {
-                filter.masks().read_report(&body);
-                if cleaner.is_idle() { body } else { cleaner.report(&body).into_owned().into() }
+                filter.ci_masks().read_report(&body);
+                if cleaner.has_no_secrets() {
+                    body
+                } else {
+                    cleaner.redact_ginkgo_report(&body).into_owned().into()
+                }
             }
             _ => body,
         };
-        let message =
-            self.peer.read(call.method, call.path, body.clone()).map_err(unknown_protocol_error)?;
+        let message = self
+            .protocol
+            .read(call.method, call.path, body.clone())
+            .map_err(unknown_protocol_error)?;
         let Message::Request(request) = message else {
             self.shared.session().on_spec_will_run(self.index, body);
             return Ok(Answer::Ok);
         };
         if matches!(request, Request::ShouldAbort) {
-            // Ginkgo polls for an abort before each node.
+            // Ginkgo polls for an abort before each node. Use that moment to attach to the pipe that captures the
+            // process's standard error, so that the output can be recovered if the node crashes the process.
             self.stderr_pipe.attach_to(self.pid);
         }
         let is_progress = !request.is_polled() && !matches!(request, Request::DidRun(_));

@@ -10,10 +10,10 @@ use multibeam_ginkgo::probe::{ListedSpec, ProbeOutcome};
 use multibeam_ginkgo::protocol::{Answer, NO_MORE_GROUPS, Request, SpecReport, SuiteReport};
 use multibeam_ginkgo::render::console::Console;
 use multibeam_ginkgo::render::{
-    Dialect, MemorySource, Palette, RenderError, ReportSource as _, Settings,
+    ConsoleSettings, MemorySource, Palette, RenderError, ReportDialect, ReportSource as _,
 };
 use multibeam_ginkgo::report::{
-    FailedProcess, GoTime, Report, ReportError, Substitute, SuiteHeader,
+    FailedProcess, GoTime, Report, ReportError, SuiteHeader, SyntheticOutcome,
 };
 use multibeam_ginkgo::spec::SpecState;
 use multibeam_text::ci::escape_ci_commands;
@@ -26,7 +26,7 @@ use crate::suite::SuiteExit;
 /// Ginkgo's message for processes whose specs differ.
 const DIFFERENT_TREES_MESSAGE: &str = "Parallel processes built different spec trees";
 
-/// Ginkgo's message for a lost process, before 2.37.
+/// Ginkgo's message, before 2.37, for a *lost* process: one that exited without sending its final report.
 const TIMED_OUT_MESSAGE: &str = "Ginkgo timed out waiting for all parallel procs to report back";
 
 /// A process has sent a report that cannot be read.
@@ -76,7 +76,7 @@ impl Process {
 /// The merged result of all processes.
 pub(super) struct SessionResult {
     pub(super) report: MemorySource,
-    pub(super) dialect: Dialect,
+    pub(super) dialect: ReportDialect,
     /// Whether the report files that process 1 writes are missing or wrong.
     pub(super) needs_report_files: bool,
     /// Ginkgo's lines about processes that have ended without a report.
@@ -85,11 +85,12 @@ pub(super) struct SessionResult {
     pub(super) timings: Option<GroupTimings>,
 }
 
-/// One parallel run. Processes are named by their index, which is one less than their number.
+/// The state of one parallel run. Methods take a zero-based process `index`, whereas Ginkgo's process numbers start
+/// at 1.
 #[derive(Default)]
-pub(super) struct Session {
+pub(super) struct ParallelSession {
     processes: Vec<Process>,
-    settings: Settings,
+    settings: ConsoleSettings,
     palette: Palette,
     earlier_timings: GroupTimings,
     /// The suite report of the first process to start, and the console created from it.
@@ -99,7 +100,7 @@ pub(super) struct Session {
     counter: GroupCounter,
     /// The specs of each parallel group (one spec, or an Ordered container), by Ginkgo's group index.
     groups: BTreeMap<u32, Vec<ListedSpec>>,
-    /// The specs that ran after all parallel groups.
+    /// The serial specs that process 1 has reported. `None` until it has finished its parallel groups.
     serial: Option<Vec<ListedSpec>>,
     report_before_suite_answer: Option<Answer>,
     before_suite_answer: Option<Answer>,
@@ -109,10 +110,10 @@ pub(super) struct Session {
     lost_processes: Vec<u32>,
 }
 
-impl Session {
+impl ParallelSession {
     pub(super) fn new(
         processes: u32,
-        settings: Settings,
+        settings: ConsoleSettings,
         palette: Palette,
         earlier_timings: GroupTimings,
     ) -> Self {
@@ -199,7 +200,7 @@ impl Session {
     /// Drains the pending console output.
     pub(super) fn take_console_output(&mut self) -> Vec<u8> {
         if let Some((_, console)) = &mut self.started_suite {
-            self.pending_output.extend(console.take(escape_ci_commands).into_bytes());
+            self.pending_output.extend(console.take_output(escape_ci_commands).into_bytes());
         }
         std::mem::take(&mut self.pending_output)
     }
@@ -227,13 +228,13 @@ impl Session {
         report.suite.suite_succeeded &= failure_reason.is_none();
         report.suite.special_suite_failure_reasons.extend(failure_reason);
         let report = MemorySource::try_from(report)?;
-        console.end(&report)?;
+        console.add_summary(&report)?;
 
         let is_long = |group: &Vec<ListedSpec>| {
             group.iter().map(|spec| i128::from(spec.header.run_time)).sum::<i128>()
                 >= MIN_LONG_GROUP_TIME.as_nanos().cast_signed()
         };
-        // After an interrupt or an abort, the durations say little.
+        // Keep timings only from a complete run, because an interrupt or abort cuts durations short.
         let has_useful_timings = reported == total
             && !self.is_aborted
             && report.suite().special_suite_failure_reasons.is_empty()
@@ -293,7 +294,7 @@ impl Session {
             self.is_aborted = true;
             Answer::counter(NO_MORE_GROUPS)
         } else {
-            Answer::counter(self.counter.next(index))
+            Answer::counter(self.counter.assign_next_group(index))
         }
     }
 
@@ -302,7 +303,7 @@ impl Session {
         index: usize,
         SpecReport { header, raw }: SpecReport,
     ) -> Result<(), SessionError> {
-        self.with_console(|console| console.spec(&raw))?;
+        self.with_console(|console| console.add_spec_report(&raw))?;
         self.processes[index].running = None;
         self.processes[index].specs.push(raw);
         if header.is_spec() {
@@ -328,7 +329,7 @@ impl Session {
                 exit.status
             );
             let failure = failure_report(number, exit, &reason, process.running.as_deref())?;
-            console.spec(&failure)?;
+            console.add_spec_report(&failure)?;
             let mut header = SuiteHeader::parse(&suite.raw)?;
             (header.suite_succeeded, header.end_time) = (false, exit.time);
             header.special_suite_failure_reasons.push(reason);
@@ -347,7 +348,8 @@ impl Session {
     }
 }
 
-/// The report of the spec that a lost process was `running`, or else of the process itself.
+/// Synthesizes a failed report for a lost process. The failure is attributed to the `running` spec if that is known, or
+/// else to the process itself.
 fn failure_report(
     number: u32,
     exit: &ProcessExit,
@@ -355,21 +357,28 @@ fn failure_report(
     running: Option<&[u8]>,
 ) -> Result<Vec<u8>, ReportError> {
     let output = shorten_crash_output(&exit.output);
-    let (printed, panic) = split_at_crash(&output);
+    let (output_before_crash, panic) = split_at_crash(&output);
     let (message, output) =
-        (format!("{reason}\n{panic}").trim_end().to_owned(), printed.to_owned());
+        (format!("{reason}\n{panic}").trim_end().to_owned(), output_before_crash.to_owned());
     let Some(spec) = running else {
         return Ok(
             FailedProcess { reason: message, output, process: number, ended: exit.time }.report()
         );
     };
     let (start_time, end_time, parallel_process) = (exit.time, exit.time, number.into());
-    Substitute { state: SpecState::Failed, message, start_time, end_time, parallel_process, output }
-        .report(spec)
+    SyntheticOutcome {
+        state: SpecState::Failed,
+        message,
+        start_time,
+        end_time,
+        parallel_process,
+        output,
+    }
+    .report(spec)
 }
 
-fn dialect(suite: &SuiteReport) -> Dialect {
-    Dialect::new(suite.header.ginkgo.effective())
+fn dialect(suite: &SuiteReport) -> ReportDialect {
+    ReportDialect::new(suite.header.ginkgo.exact_or_oldest())
 }
 
 fn merge_reports(reports: impl IntoIterator<Item = Report>) -> Report {

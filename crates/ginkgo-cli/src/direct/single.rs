@@ -7,7 +7,7 @@ use std::process::ExitStatus;
 use std::time::{Duration, Instant, SystemTime};
 
 use multibeam_ginkgo::render::MemorySource;
-use multibeam_ginkgo::report::{FailedProcess, GoTime, Substitute, SuiteHeader};
+use multibeam_ginkgo::report::{FailedProcess, GoTime, SuiteHeader, SyntheticOutcome};
 use multibeam_ginkgo::spec::SpecState;
 use multibeam_model::outcome::Verdict;
 use multibeam_runner::error::OrFail as _;
@@ -89,7 +89,8 @@ pub(super) fn single_entry_report(
     } else {
         (SpecState::Failed, FailedProcess::message(&format!("it ended with {status}"), &output))
     };
-    let entry = Substitute { state, message, start_time, end_time, parallel_process: 1, output };
+    let entry =
+        SyntheticOutcome { state, message, start_time, end_time, parallel_process: 1, output };
     let entry = entry.report(br#"{"LeafNodeType":"It","LeafNodeText":"the suite as a whole"}"#);
     let suite =
         SuiteHeader { suite_succeeded: has_passed, start_time, end_time, ..SuiteHeader::default() };
@@ -102,7 +103,7 @@ async fn run_process(
     filter: &OutputFilter,
     context: &mut GinkgoCliContext<'_>,
 ) -> Result<(ExitStatus, OutputForwarder), Error> {
-    let mut command = suite.command(1, suite.profile_argument("").into_iter().collect());
+    let mut command = suite.command(1, suite.coverage_argument("").into_iter().collect());
     let pipe = io::pipe().and_then(|(reader, writer)| {
         command.stdout(writer.try_clone()?).stderr(writer);
         pipe::Receiver::from_owned_fd(reader.into())

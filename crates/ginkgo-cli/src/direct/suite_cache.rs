@@ -9,9 +9,9 @@ use multibeam_model::outcome::Verdict;
 use multibeam_report::foreign;
 use multibeam_report::input::Run;
 use multibeam_report::page::page;
-use multibeam_results::layout::PAGE;
+use multibeam_results::layout::HTML_REPORT;
 use multibeam_runner::error::OrFail as _;
-use multibeam_runner::files::{read, write_creating_dirs};
+use multibeam_runner::files::{read_limited, write_creating_dirs};
 use multibeam_runner::{Error, ErrorKind, Notices, clock};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -19,7 +19,7 @@ use serde::de::DeserializeOwned;
 use super::filter::OutputFilter;
 use crate::cache::{cache_directory_for, remove_old_runs};
 use crate::context::GinkgoCliContext;
-use crate::describe::run_name;
+use crate::engine_config::run_name;
 use crate::suite::SuiteInvocation;
 
 /// The largest file of timings that is read. That is enough for half a million specs.
@@ -41,13 +41,14 @@ impl<'a> SuiteCache<'a> {
     ) -> Self {
         let path = suite.package.directory.join(&suite.package.name);
         let directory = cache_directory_for("ginkgo-suites", &path, notices);
-        let html_report = directory.join((clock::now().0 / 1_000_000).to_string()).join(PAGE);
-        Self { suite, filter, directory, html_report_path: html_report }
+        let html_report_path =
+            directory.join((clock::now().0 / 1_000_000).to_string()).join(HTML_REPORT);
+        Self { suite, filter, directory, html_report_path }
     }
 
     /// Loads the value that an earlier run saved under `name`, or else the default.
     pub(super) fn load<T: DeserializeOwned + Default>(&self, name: &str) -> T {
-        let bytes = read(&self.directory.join(name), MAX_TIMINGS_BYTES).unwrap_or_default();
+        let bytes = read_limited(&self.directory.join(name), MAX_TIMINGS_BYTES).unwrap_or_default();
         serde_json::from_slice(&bytes).unwrap_or_default()
     }
 
@@ -85,7 +86,7 @@ impl<'a> SuiteCache<'a> {
             (summary.name, summary.clusters) = (run.summary.run.clone(), vec!["local".to_owned()]);
             target.reported.outcomes.name.clone_from(&summary.name);
         }
-        // Old runs were already removed if this report is being rewritten.
+        // Prune old runs only on the first write. A run may write its report twice.
         if !self.html_report_path.exists() {
             remove_old_runs(&self.directory, |_| true);
         }

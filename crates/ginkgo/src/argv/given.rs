@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::parse_flag;
+pub use crate::compat::argv_given_names::*;
 
 /// The file with the complete JSON report in the report directory of Kubernetes' suite.
 pub const COMPLETE_JSON: &str = "ginkgo/report.json";
@@ -16,7 +17,7 @@ pub const COMPLETE_JUNIT: &str = "ginkgo/report.xml";
 pub const REPORT_FLAGS: [&str; 2] = ["ginkgo.json-report", "ginkgo.junit-report"];
 
 /// Removes the flags with these names, and returns their values in order.
-pub fn take(args: &mut Vec<String>, names: &[&str]) -> Vec<String> {
+pub fn take_flag_values(args: &mut Vec<String>, names: &[&str]) -> Vec<String> {
     let (mut values, mut remaining_args) = (Vec::new(), std::mem::take(args).into_iter());
     while let Some(arg) = remaining_args.next() {
         match parse_flag(&arg).filter(|(name, _)| names.contains(name)) {
@@ -33,7 +34,7 @@ pub fn take_switch(args: &mut Vec<String>, names: &[&str]) -> Option<bool> {
     let mut last_value = None;
     args.retain(|arg| {
         let matching_flag = parse_flag(arg).filter(|(name, _)| names.contains(name));
-        let value = matching_flag.and_then(|(_, value)| value.map_or(Some(true), boolean));
+        let value = matching_flag.and_then(|(_, value)| value.map_or(Some(true), parse_go_bool));
         last_value = value.or(last_value);
         value.is_none()
     });
@@ -42,11 +43,11 @@ pub fn take_switch(args: &mut Vec<String>, names: &[&str]) -> Option<bool> {
 
 /// The value of the last flag with this name.
 #[must_use]
-pub fn value_of(args: &[String], name: &str) -> Option<String> {
-    take(&mut args.to_vec(), &[name]).pop()
+pub fn last_flag_value(args: &[String], name: &str) -> Option<String> {
+    take_flag_values(&mut args.to_vec(), &[name]).pop()
 }
 
-/// Replaces values of flags. `replace` gets the name and the value.
+/// Calls `replace` with the name and value of each flag, and substitutes the value that it returns, if any.
 pub fn replace_values(args: &mut [String], mut replace: impl FnMut(&str, &str) -> Option<String>) {
     let mut flag_awaiting_value = None;
     for arg in args {
@@ -79,7 +80,7 @@ pub fn junit_name(prefix: &str) -> String {
 
 /// Parses a boolean as Go does.
 #[must_use]
-pub fn boolean(text: &str) -> Option<bool> {
+pub fn parse_go_bool(text: &str) -> Option<bool> {
     match text {
         "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
         "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
@@ -89,15 +90,15 @@ pub fn boolean(text: &str) -> Option<bool> {
 
 /// Parses a Go duration, such as `1h30m` or `1.5s`. It must not be negative.
 #[must_use]
-pub fn duration(text: &str) -> Option<Duration> {
-    let is_digit = |c: char| c.is_ascii_digit() || c == '.';
+pub fn parse_go_duration(text: &str) -> Option<Duration> {
+    let is_number_char = |c: char| c.is_ascii_digit() || c == '.';
     let (mut unparsed, mut total) = (text.strip_prefix('+').unwrap_or(text), Duration::ZERO);
     if unparsed == "0" {
         return Some(total);
     }
     loop {
-        let (number, after) = unparsed.split_at(unparsed.find(|c| !is_digit(c))?);
-        let (unit, after) = after.split_at(after.find(is_digit).unwrap_or(after.len()));
+        let (number, after) = unparsed.split_at(unparsed.find(|c| !is_number_char(c))?);
+        let (unit, after) = after.split_at(after.find(is_number_char).unwrap_or(after.len()));
         let unit = match unit {
             "ns" => 1e-9,
             "us" | "µs" => 1e-6,
@@ -127,7 +128,7 @@ mod tests {
     #[test]
     fn flags_are_taken_in_every_spelling() {
         let mut args = split_args("-a=1 --keep x --a 2 -b= -ab=3 -s --s=false -s=maybe");
-        assert_eq!(take(&mut args, &["a", "b"]), ["1", "2", ""]);
+        assert_eq!(take_flag_values(&mut args, &["a", "b"]), ["1", "2", ""]);
         assert_eq!(take_switch(&mut args, &["s"]), Some(false));
         assert_eq!(args, split_args("--keep x -ab=3 -s=maybe"));
         replace_values(&mut args, |name, value| (name != "s").then(|| format!("{name}:{value}")));
@@ -138,10 +139,10 @@ mod tests {
     fn durations_are_parsed_as_in_go() {
         for (text, millis) in [("0", 0), ("1h30m", 5_400_000), ("1.5s", 1500), (".5m250ms", 30_250)]
         {
-            assert_eq!(duration(text), Some(Duration::from_millis(millis)), "{text}");
+            assert_eq!(parse_go_duration(text), Some(Duration::from_millis(millis)), "{text}");
         }
         for text in ["", "5", "1d", "-1s", "s", "1h5", "1..s", "9999999999h"] {
-            assert_eq!(duration(text), None, "{text}");
+            assert_eq!(parse_go_duration(text), None, "{text}");
         }
     }
 }

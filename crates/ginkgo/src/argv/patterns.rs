@@ -1,6 +1,6 @@
 //! Regular expressions that match the texts of specs literally.
 
-use super::{ArgvError, MAX_ARGUMENT, too_long_error};
+use super::{ArgvError, MAX_ARGUMENT_BYTES, too_long_error};
 
 /// Maximum number of texts per pattern. Go rejects patterns nested 1,000 deep, and each text may add two levels.
 const MAX_TEXTS_PER_PATTERN: usize = 400;
@@ -13,12 +13,13 @@ const MAX_TEXTS_PER_PATTERN: usize = 400;
 ///
 /// # Errors
 /// [`ArgvError::TooLong`] if a single text is too long for an argument.
-pub fn skip_exactly<'a>(
+pub fn exact_skip_patterns<'a>(
     suite_description: &str,
     texts: impl IntoIterator<Item = &'a str>,
 ) -> Result<Vec<String>, ArgvError> {
     let suite = quote_meta(suite_description);
-    let max_length = MAX_ARGUMENT.saturating_sub(format!("--ginkgo.skip=^{suite} (?:)$").len());
+    let max_length =
+        MAX_ARGUMENT_BYTES.saturating_sub(format!("--ginkgo.skip=^{suite} (?:)$").len());
     let mut texts = texts.into_iter().map(quote_meta).peekable();
     let mut patterns = Vec::new();
     while let Some(first) = texts.next() {

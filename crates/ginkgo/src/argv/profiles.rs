@@ -23,7 +23,8 @@ impl SuiteOptions {
 
     /// The same options, but with `suffix` at the end of the name of each profile.
     #[must_use]
-    pub fn with_own_profiles(&self, suffix: &str) -> Self {
+    #[doc(hidden)]
+    pub fn with_profile_suffix(&self, suffix: &str) -> Self {
         let mut options = self.clone();
         for (index, name, value) in flag_values(&self.args) {
             if PROFILE_FILE_FLAGS.contains(&name) && is_file(value) {
@@ -45,7 +46,8 @@ impl SuiteOptions {
     }
 }
 
-/// For each flag, assuming that it takes a value: the index of the argument with the value, the name, and the value.
+/// Yields `(index, name, value)` for each flag, where `args[index]` contains the value. A flag without `=` is assumed
+/// to take the next argument as its value.
 fn flag_values(args: &[String]) -> impl Iterator<Item = (usize, &str, &str)> {
     args.iter().enumerate().filter_map(|(index, arg)| match parse_flag(arg)? {
         (name, Some(value)) => Some((index, name, value)),
@@ -70,9 +72,9 @@ mod tests {
     #[test]
     fn each_profile_gets_a_name_of_its_own() {
         let shared = options("-test.cpuprofile cpu --test.trace=t -test.memprofile=/dev/null -x=y");
-        let own =
+        let suffixed =
             options("-test.cpuprofile cpu.1 --test.trace=t.1 -test.memprofile=/dev/null -x=y");
-        assert_eq!(shared.with_own_profiles(".1"), own);
+        assert_eq!(shared.with_profile_suffix(".1"), suffixed);
     }
 
     #[test]

@@ -6,8 +6,8 @@ fn options(args: &[&str]) -> SuiteOptions {
     SuiteOptions { args: args.iter().map(ToString::to_string).collect(), ..Default::default() }
 }
 
-fn process<'a>(filters: &'a Filters, not_here: &'a [String]) -> Process<'a> {
-    Process {
+fn process<'a>(filters: &'a Filters, not_here: &'a [String]) -> ProcessSettings<'a> {
+    ProcessSettings {
         process: 3,
         total: 4,
         host: "http://127.0.0.1:1/t/3",
@@ -36,7 +36,7 @@ fn a_process_takes_its_filters_from_the_dry_run() {
         label_filter: "a || b".into(),
         ..Filters::default()
     };
-    let args = options.process(&process(&filters, &["^x$".into()]));
+    let args = options.process_args(&process(&filters, &["^x$".into()]));
     assert_eq!(
         args,
         [
@@ -61,13 +61,13 @@ fn a_process_takes_its_filters_from_the_dry_run() {
 fn a_dry_run_has_the_users_filters_and_writes_nothing_else() {
     let mut options = options(&["--report-dir=/x", "--ginkgo.focus", "b", "--provider=local"]);
     options.focus = vec!["a".into()];
-    let args = options.dry_run("/tmp/r.json", 9);
+    let args = options.dry_run_args("/tmp/r.json", 9);
     assert!(args.contains(&"--ginkgo.focus=a".to_owned()));
     assert!(args.contains(&"--ginkgo.focus=b".to_owned()));
     assert!(args.contains(&"--ginkgo.json-report=/tmp/r.json".to_owned()));
     assert!(!args.iter().any(|arg| arg.contains("report-dir") || arg.contains("parallel")));
     assert!(!args.contains(&"--ginkgo.randomize-all".to_owned()));
-    assert!(options.shuffled().dry_run("r", 1).contains(&"--ginkgo.randomize-all".to_owned()));
+    assert!(options.shuffled().dry_run_args("r", 1).contains(&"--ginkgo.randomize-all".to_owned()));
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn discovery_leaves_out_flags_that_write_or_send_something() {
         "--provider=local",
     ]);
     options.skip = vec!["a".into()];
-    let args = options.quiet_probe("http://h/t/1", 9);
+    let args = options.quiet_probe_args("http://h/t/1", 9);
     assert_eq!(
         args,
         [
@@ -95,24 +95,27 @@ fn discovery_leaves_out_flags_that_write_or_send_something() {
             "--provider=local",
         ]
     );
-    assert_eq!(args[3..], options.dry_run("r", 9)[2..]);
+    assert_eq!(args[3..], options.dry_run_args("r", 9)[2..]);
     assert_eq!(options.interceptor_mode().as_deref(), Some("none"));
     // Workers compare these, so they must not change.
-    assert_eq!(options.effective(9).len(), 7);
+    assert_eq!(options.identifying_args(9).len(), 7);
 }
 
 #[test]
 fn effective_arguments_are_those_that_affect_spec_selection() {
     let mut options = options(&["--provider=local"]);
     options.skip = vec!["a".into()];
-    assert_eq!(options.effective(9), ["--ginkgo.seed=9", "--ginkgo.skip=a", "--provider=local"]);
+    assert_eq!(
+        options.identifying_args(9),
+        ["--ginkgo.seed=9", "--ginkgo.skip=a", "--provider=local"]
+    );
 }
 
 #[test]
 fn a_plain_probe_does_not_have_the_users_filters() {
     let mut options = options(&["--ginkgo.focus=b", "--storage.testdriver=f"]);
     options.skip = vec!["a".into()];
-    let args = options.plain_probe("http://h/t/1", 1, false);
+    let args = options.plain_probe_args("http://h/t/1", 1, false);
     let focus: Vec<_> = args.iter().filter(|arg| arg.starts_with("--ginkgo.focus")).collect();
     assert_eq!(focus.len(), 1);
     assert!(focus[0].contains("selects nothing"));
@@ -129,7 +132,7 @@ fn reserved_flags_are_rejected() {
         assert!(matches!(options(&[arg]).check(), Err(ArgvError::NotAFlag { .. })), "{arg}");
     }
     assert!(matches!(options(&["--a=\0"]).check(), Err(ArgvError::ZeroByte { .. })));
-    let long = format!("--a={}", "x".repeat(MAX_ARGUMENT));
+    let long = format!("--a={}", "x".repeat(MAX_ARGUMENT_BYTES));
     assert!(matches!(options(&[&long]).check(), Err(ArgvError::TooLong { .. })));
     assert_eq!(options(&["--provider", "local", "--x"]).check(), Ok(()));
 }
@@ -147,15 +150,15 @@ fn quotes_like_go() {
 
 #[test]
 fn a_text_too_long_for_an_argument_is_an_error() {
-    let long = "x".repeat(MAX_ARGUMENT);
-    assert!(matches!(skip_exactly("s", [long.as_str()]), Err(ArgvError::TooLong { .. })));
+    let long = "x".repeat(MAX_ARGUMENT_BYTES);
+    assert!(matches!(exact_skip_patterns("s", [long.as_str()]), Err(ArgvError::TooLong { .. })));
 }
 
 #[test]
 fn hundreds_of_texts_share_the_anchors_of_a_pattern() {
-    assert_eq!(skip_exactly("s.", ["a", "b|c", ""]).unwrap(), [r"^s\. (?:a|b\|c|)$"]);
+    assert_eq!(exact_skip_patterns("s.", ["a", "b|c", ""]).unwrap(), [r"^s\. (?:a|b\|c|)$"]);
     let texts = Vec::from_iter((0..5_000).map(|number| number.to_string()));
-    let patterns = skip_exactly("s", texts.iter().map(String::as_str)).unwrap();
+    let patterns = exact_skip_patterns("s", texts.iter().map(String::as_str)).unwrap();
     assert_eq!(patterns.concat().matches('^').count(), 13);
 }
 
@@ -167,7 +170,7 @@ proptest! {
         pieces in proptest::collection::vec(("[ -~]{0,20}", 1usize..900), 0..60),
     ) {
         let texts: Vec<String> = pieces.iter().map(|(piece, times)| piece.repeat(*times)).collect();
-        let patterns = skip_exactly("suite", texts.iter().map(String::as_str)).unwrap();
+        let patterns = exact_skip_patterns("suite", texts.iter().map(String::as_str)).unwrap();
         let inner = patterns.iter().map(|pattern| {
             let all = pattern.strip_prefix("^suite ").unwrap().strip_suffix('$').unwrap();
             all.strip_prefix("(?:").map_or(all, |texts| texts.strip_suffix(')').unwrap())
@@ -176,18 +179,18 @@ proptest! {
         // Not prop_assert_eq, because it would print megabytes.
         prop_assert!(Vec::from_iter(inner).join("|") == whole.join("|"));
         for pattern in &patterns {
-            prop_assert!(pattern.len() + "--ginkgo.skip=".len() <= MAX_ARGUMENT);
+            prop_assert!(pattern.len() + "--ginkgo.skip=".len() <= MAX_ARGUMENT_BYTES);
         }
     }
 }
 
 #[test]
 fn flake_attempts_are_read_as_go_reads_flags() {
-    let of = |words: &[&str]| {
-        flake_attempts(&words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>())
+    let attempts_for = |args: &[&str]| {
+        flake_attempts(&args.iter().map(|arg| (*arg).to_owned()).collect::<Vec<_>>())
     };
-    assert_eq!(of(&["--provider=skeleton"]), 1);
-    assert_eq!(of(&["--ginkgo.flake-attempts=3"]), 3);
-    assert_eq!(of(&["-ginkgo.flakeAttempts", "2", "--ginkgo.v"]), 2);
-    assert_eq!(of(&["--ginkgo.flake-attempts=3", "--ginkgo.flake-attempts=0"]), 1);
+    assert_eq!(attempts_for(&["--provider=skeleton"]), 1);
+    assert_eq!(attempts_for(&["--ginkgo.flake-attempts=3"]), 3);
+    assert_eq!(attempts_for(&["-ginkgo.flakeAttempts", "2", "--ginkgo.v"]), 2);
+    assert_eq!(attempts_for(&["--ginkgo.flake-attempts=3", "--ginkgo.flake-attempts=0"]), 1);
 }

@@ -8,8 +8,9 @@ use crate::dryrun::DryRun;
 use crate::probe::ListedSpec;
 use crate::spec::{CodeLocation, SpecHeader, SpecKey};
 
-/// A spec's key (text and location), container locations, container texts, and labels. Specs with equal keys cannot be
-/// matched by position alone, because the probe lists serial specs last.
+/// A spec's key (text and location), container locations, container texts, and labels. The key alone is not enough: two
+/// specs can share a key, and the probe may list them in a different order than the dry run, because it lists serial
+/// specs last.
 type SpecIdentity = (SpecKey, Vec<CodeLocation>, Vec<String>, Vec<String>);
 
 fn identity(spec: &SpecHeader) -> SpecIdentity {

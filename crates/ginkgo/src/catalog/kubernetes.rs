@@ -18,8 +18,7 @@ impl Catalog {
         !self.required_tests.is_empty() || self.suite_description == KUBERNETES_SUITE
     }
 
-    /// The strictest concurrency limit that any selected spec needs in `group`, a set of specs that are scheduled
-    /// together.
+    /// The strictest concurrency limit among the selected specs of `group`. A group's specs are scheduled together.
     #[doc(hidden)]
     #[must_use]
     pub fn built_in_limit(&self, group: &[SpecIndex]) -> Option<BuiltInLimit> {
@@ -38,7 +37,8 @@ impl Catalog {
 
     /// Whether a spec has its cluster to itself: it is serial, or in a disruptive group of Kubernetes' suite.
     #[must_use]
-    pub fn takes_cluster(&self, spec: SpecIndex) -> bool {
+    #[doc(hidden)]
+    pub fn runs_exclusively(&self, spec: SpecIndex) -> bool {
         match self.spec(spec).placement {
             Placement::Serial(_) => true,
             Placement::Parallel(group) => {

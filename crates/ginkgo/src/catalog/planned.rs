@@ -9,7 +9,8 @@ impl Catalog {
     /// The groups that have selected specs, with only those specs. Group ids are those that results are stored under:
     /// first the parallel groups, in Ginkgo's order, then the serial groups.
     #[must_use]
-    pub fn planned(&self) -> Vec<PlannedGroup> {
+    #[doc(hidden)]
+    pub fn planned_groups(&self) -> Vec<PlannedGroup> {
         let groups = self.groups.iter().chain(&self.serial_groups);
         let planned = (0..).map(GroupId).zip(groups).map(|(id, specs)| {
             let selected = specs.iter().filter(|spec| self.spec(**spec).is_selected());

@@ -46,9 +46,10 @@ fn probe(groups: &[Vec<SpecFixture>], serial: &[SpecFixture]) -> ProbeOutcome {
 }
 
 fn join(dry_run: &DryRun, probe: &ProbeOutcome) -> Result<Catalog, CatalogError> {
-    let mut lasting = Neighbours::of(dry_run.specs.iter().map(|spec| &spec.header));
-    lasting.intersect(&Neighbours::of(probe.serial.iter().map(|listed| &listed.header)));
-    Catalog::join(CatalogInputs {
+    let mut stable_pairs = AdjacentSpecPairs::of(dry_run.specs.iter().map(|spec| &spec.header));
+    stable_pairs
+        .intersect(&AdjacentSpecPairs::of(probe.serial.iter().map(|listed| &listed.header)));
+    Catalog::from_discovery(CatalogInputs {
         suite_digest: "00".into(),
         arguments: vec!["--a".into()],
         seed: 1,
@@ -58,19 +59,19 @@ fn join(dry_run: &DryRun, probe: &ProbeOutcome) -> Result<Catalog, CatalogError>
         own_settings: Vec::new(),
         dry_run,
         probe,
-        lasting: &lasting,
+        lasting: &stable_pairs,
     })
 }
 
-fn made(container: &'static str, text: &str, state: &'static str) -> SpecFixture {
+fn spec_fixture(container: &'static str, text: &str, state: &'static str) -> SpecFixture {
     (container, text.to_owned(), state)
 }
 
 #[test]
-fn joins_and_survives_storage() {
-    let (a, twin) = (made("A", "a", "passed"), made("A", "twin", "passed"));
-    let (p, s) = (made("B", "p", "pending"), made("C", "s", "passed"));
-    let t = made("C", "t", "skipped");
+fn a_catalog_joins_dry_run_and_probe_and_round_trips_through_json() {
+    let (a, twin) = (spec_fixture("A", "a", "passed"), spec_fixture("A", "twin", "passed"));
+    let (p, s) = (spec_fixture("B", "p", "pending"), spec_fixture("C", "s", "passed"));
+    let t = spec_fixture("C", "t", "skipped");
     let specs = [twin.clone(), a.clone(), s.clone(), t.clone(), twin.clone(), p.clone()];
     let probe = probe(&[vec![twin.clone()], vec![a, twin], vec![p]], &[s, t]);
     let catalog = join(&dry_run(&specs), &probe).unwrap();
@@ -93,7 +94,7 @@ fn joins_and_survives_storage() {
 
 #[test]
 fn a_serial_spec_is_not_skipped_because_another_has_the_same_text() {
-    let (twin, between) = (made("A", "twin", "passed"), made("B", "b", "passed"));
+    let (twin, between) = (spec_fixture("A", "twin", "passed"), spec_fixture("B", "b", "passed"));
     let specs = [twin.clone(), between, twin];
     let catalog = join(&dry_run(&specs), &probe(&[], &specs)).unwrap();
     assert_eq!(catalog.serial_groups, [0, 1, 2].map(|spec| [SpecIndex(spec)]));
@@ -113,7 +114,7 @@ fn other_formats_are_refused() {
 
 #[test]
 fn a_parallel_spec_with_a_serial_text_is_named() {
-    let same = made("A", "same", "passed");
+    let same = spec_fixture("A", "same", "passed");
     let mut serial_report = report(&same, "passed");
     serial_report = serial_report.replace("\"LineNumber\":3", "\"LineNumber\":9");
     let mut dry_run = dry_run(&[same.clone(), same.clone()]);
@@ -128,13 +129,13 @@ fn a_parallel_spec_with_a_serial_text_is_named() {
     let catalog = join(&dry_run, &probe).unwrap();
     let hit = catalog.groups_hit_by_serial_skips(&BTreeSet::new());
     assert_eq!(hit, BTreeSet::from([GroupIndex(0)]));
-    let here = BTreeSet::from([SerialIndex(0)]);
-    assert!(catalog.groups_hit_by_serial_skips(&here).is_empty());
+    let assigned = BTreeSet::from([SerialIndex(0)]);
+    assert!(catalog.groups_hit_by_serial_skips(&assigned).is_empty());
 }
 
 #[test]
-fn differences_are_errors() {
-    let (a, b) = (made("A", "a", "passed"), made("A", "b", "passed"));
+fn differences_between_dry_run_and_probe_are_errors() {
+    let (a, b) = (spec_fixture("A", "a", "passed"), spec_fixture("A", "b", "passed"));
     let both = dry_run(&[a.clone(), b.clone()]);
     let only_a = probe(&[vec![a.clone()]], &[]);
     assert!(matches!(join(&both, &only_a), Err(CatalogError::OnlyInDryRun { .. })));
@@ -147,9 +148,9 @@ fn differences_are_errors() {
 /// An index without a spec would cause a panic when it is used.
 #[test]
 fn a_stored_catalog_whose_groups_do_not_fit_is_refused() {
-    let (a, b) = (made("A", "a", "passed"), made("A", "b", "passed"));
+    let (a, b) = (spec_fixture("A", "a", "passed"), spec_fixture("A", "b", "passed"));
     let good = join(&dry_run(&[a.clone(), b.clone()]), &probe(&[vec![a], vec![b]], &[])).unwrap();
-    let torn: [fn(&mut Catalog); 6] = [
+    let corruptions: [fn(&mut Catalog); 6] = [
         |catalog| catalog.groups[1][0] = SpecIndex(2),
         |catalog| catalog.groups[1][0] = SpecIndex(0),
         |catalog| catalog.groups[1].clear(),
@@ -157,9 +158,9 @@ fn a_stored_catalog_whose_groups_do_not_fit_is_refused() {
         |catalog| catalog.specs[1].placement = Placement::Parallel(GroupIndex(7)),
         |catalog| catalog.specs[1].placement = Placement::Serial(SerialIndex(0)),
     ];
-    for (number, tear) in torn.into_iter().enumerate() {
+    for (number, corrupt) in corruptions.into_iter().enumerate() {
         let mut catalog = good.clone();
-        tear(&mut catalog);
+        corrupt(&mut catalog);
         let read = Catalog::from_json(&catalog.to_json());
         assert!(matches!(read, Err(ReadError::Torn)), "{number}: {read:?}");
     }
@@ -170,14 +171,13 @@ proptest! {
     fn every_spec_has_exactly_one_place(
         suite in proptest::collection::vec((0usize..4, 0u8..5, any::<bool>()), 0..40),
     ) {
-        // Neighbours with the same container number form a group. There are few texts, so many specs are
-        // equal.
+        // Parallel specs in container 0 join the previous group. There are few texts, so many specs are equal.
         let mut specs: Vec<SpecFixture> = Vec::new();
         let mut groups: Vec<Vec<SpecFixture>> = Vec::new();
         let mut serial: Vec<SpecFixture> = Vec::new();
         for (container, text, is_serial) in suite {
             let prefix = if is_serial { "serial" } else { "parallel" };
-            let spec = made(["A", "B", "C", "D"][container], &format!("{prefix} {text}"), "passed");
+            let spec = spec_fixture(["A", "B", "C", "D"][container], &format!("{prefix} {text}"), "passed");
             specs.push(spec.clone());
             if is_serial {
                 serial.push(spec);

@@ -8,7 +8,7 @@ use self::state::INITIAL_STATE;
 /// The number of 64-bit words in the generator's state.
 const STATE_LENGTH: usize = 607;
 
-/// The distance between the two words that are added.
+/// Each output is the sum of two state words that are this far apart.
 const TAP: usize = 273;
 
 const PRIME: i64 = (1 << 31) - 1;
@@ -26,7 +26,7 @@ impl GoRng {
             0 => 89_482_311,
             seed => seed.unsigned_abs(),
         };
-        // The words come from the generator of Park and Miller, without its first 20 numbers.
+        // As in Go, the state is seeded from a Park-Miller generator, whose first 20 outputs are discarded.
         let mut next = || {
             seed = seed * 48_271 % PRIME.unsigned_abs();
             seed

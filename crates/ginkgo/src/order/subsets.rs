@@ -10,6 +10,8 @@ pub(super) fn index_subsets(count: usize) -> impl Iterator<Item = Vec<usize>> {
     })
 }
 
+/// The next subset of the same size in lexicographic order. After the last one, returns the first subset with one more
+/// element.
 fn next_subset(subset: &[usize], count: usize) -> Option<Vec<usize>> {
     let size = subset.len();
     let Some(position) =

@@ -3,7 +3,7 @@ use proptest::prelude::*;
 use serde_json::json;
 
 use super::*;
-use crate::conclude::{Conclusion, MAX_PROBES, conclude};
+use crate::conclude::{InferredOrder, MAX_PROBES, infer_spec_order};
 use crate::protocol::Request;
 use crate::serial::StablePairSearch;
 
@@ -45,19 +45,19 @@ fn container(line: u32, specs: &[bool], ordered: bool) -> Vec<GroupFixture> {
 fn shuffled(suite: &[GroupFixture], seed: i64) -> Vec<GroupFixture> {
     let order = permutation(seed, suite.len());
     let mut shuffled: Vec<GroupFixture> = order.into_iter().map(|at| suite[at].clone()).collect();
-    shuffled.sort_by_key(|made| Reverse(made.priority));
+    shuffled.sort_by_key(|group| Reverse(group.priority));
     shuffled
 }
 
 fn probe(order: &[GroupFixture], seed: i64) -> ProbeOutcome {
-    let listed = |made: &GroupFixture| -> Vec<ListedSpec> {
+    let listed = |group: &GroupFixture| -> Vec<ListedSpec> {
         let listed = |header: &SpecHeader| {
-            let header = SpecHeader { spec_priority: made.priority, ..header.clone() };
+            let header = SpecHeader { spec_priority: group.priority, ..header.clone() };
             ListedSpec { header, raw: Bytes::new(), selected: true, questions: 1 }
         };
-        made.specs.iter().map(listed).collect()
+        group.specs.iter().map(listed).collect()
     };
-    let count: usize = order.iter().map(|made| made.specs.len()).sum();
+    let count: usize = order.iter().map(|group| group.specs.len()).sum();
     let suite = json!({
         "SuiteConfig": {"RandomSeed": seed, "RandomizeAllSpecs": true},
         "PreRunStats": {"TotalSpecs": count, "SpecsThatWillRun": count},
@@ -65,8 +65,8 @@ fn probe(order: &[GroupFixture], seed: i64) -> ProbeOutcome {
     let suite = Request::parse("POST", "/suite-will-begin", suite.to_string().into());
     let Ok(Request::SuiteWillBegin(suite)) = suite else { panic!("the report is valid") };
     ProbeOutcome {
-        parallel: order.iter().filter(|made| !made.serial).map(listed).collect(),
-        serial: order.iter().filter(|made| made.serial).flat_map(listed).collect(),
+        parallel: order.iter().filter(|group| !group.serial).map(listed).collect(),
+        serial: order.iter().filter(|group| group.serial).flat_map(listed).collect(),
         suite,
     }
 }
@@ -75,26 +75,26 @@ fn texts<'a>(specs: impl IntoIterator<Item = &'a SpecHeader>) -> Vec<String> {
     specs.into_iter().map(|spec| spec.key().to_string()).collect()
 }
 
-/// The conclusion from as many probes as are needed.
-fn find(
+/// Adds probes with successive seeds until the order can be inferred.
+fn probe_until_inferred(
     suite: &[GroupFixture],
-    first: i64,
-) -> Result<(Vec<ProbeOutcome>, Conclusion), OrderInferenceError> {
+    first_seed: i64,
+) -> Result<(Vec<ProbeOutcome>, InferredOrder), OrderInferenceError> {
     let mut probes = Vec::new();
     loop {
-        let seed = first + i64::try_from(probes.len()).unwrap();
+        let seed = first_seed + i64::try_from(probes.len()).unwrap();
         probes.push(probe(&shuffled(suite, seed), seed));
-        match conclude(first, &probes) {
-            Ok(found) => return Ok((probes, found)),
+        match infer_spec_order(first_seed, &probes) {
+            Ok(inferred) => return Ok((probes, inferred)),
             Err(OrderInferenceError::Open) => assert!(probes.len() < MAX_PROBES),
-            Err(gap) => return Err(gap),
+            Err(error) => return Err(error),
         }
     }
 }
 
-fn alone(probes: &[ProbeOutcome], found: &Conclusion) -> Vec<String> {
+fn inferred_order_texts(probes: &[ProbeOutcome], inferred: &InferredOrder) -> Vec<String> {
     let specs: Vec<&SpecHeader> = probes[0].specs().map(|listed| &listed.header).collect();
-    texts(found.alone.iter().map(|place| specs[*place]))
+    texts(inferred.alone.iter().map(|index| specs[*index]))
 }
 
 proptest! {
@@ -114,20 +114,20 @@ proptest! {
         let seed = i64::from(seed);
         let order = |seed| shuffled(&suite, seed).into_iter().flat_map(|made| made.specs);
         let expected: Vec<SpecHeader> = order(seed).collect();
-        let (probes, found) = find(&suite, seed).unwrap();
-        // By chance, none of the orders may reveal it.
+        let (probes, found) = probe_until_inferred(&suite, seed).unwrap();
+        // By chance, all probed orders may be inconclusive.
         prop_assume!(probes.len() < MAX_PROBES);
-        prop_assert_eq!(alone(&probes, &found), texts(&expected));
+        prop_assert_eq!(inferred_order_texts(&probes, &found), texts(&expected));
 
         // The result of dry runs in all these orders.
         let serial = expected.iter().filter(|spec| spec.labels().contains(&"Serial".to_owned()));
         let serial: Vec<&SpecHeader> = serial.collect();
-        let mut lasting = Neighbours::of(serial.iter().copied());
-        lasting.intersect(&Neighbours::of(&expected));
+        let mut lasting = AdjacentSpecPairs::of(serial.iter().copied());
+        lasting.intersect(&AdjacentSpecPairs::of(&expected));
         let mut lasting = StablePairSearch::new(lasting);
-        while let Some(number) = lasting.next().filter(|_| serial.len() > 1) {
+        while let Some(number) = lasting.next_order_number().filter(|_| serial.len() > 1) {
             let further: Vec<SpecHeader> = order(seed + number).collect();
-            lasting.look_at(&Neighbours::of(&further));
+            lasting.retain_adjacent_in(&AdjacentSpecPairs::of(&further));
         }
         prop_assert_eq!(found.lasting, lasting.pairs());
     }
@@ -137,13 +137,13 @@ proptest! {
 fn groups_of_a_high_priority_come_first() {
     let mut suite = container(100, &[false; 9], false);
     suite.extend(container(200, &[true; 9], false));
-    for (number, made) in (0..).zip(&mut suite) {
-        made.priority = number % 3;
+    for (number, group) in (0..).zip(&mut suite) {
+        group.priority = number % 3;
     }
     let expected = shuffled(&suite, 5);
-    let expected = texts(expected.iter().flat_map(|made| &made.specs));
-    let (probes, found) = find(&suite, 5).unwrap();
-    assert_eq!(alone(&probes, &found), expected);
+    let expected = texts(expected.iter().flat_map(|group| &group.specs));
+    let (probes, inferred) = probe_until_inferred(&suite, 5).unwrap();
+    assert_eq!(inferred_order_texts(&probes, &inferred), expected);
 }
 
 /// Releases before 2.34 do not report priorities.
@@ -152,26 +152,24 @@ fn if_the_rules_do_not_explain_an_order_it_is_used_as_reported() {
     let mut suite = container(100, &[false; 9], false);
     suite.extend(container(200, &[true; 9], false));
     suite.extend(container(300, &[true; 4], true));
-    for (number, made) in (0..).zip(&mut suite) {
-        made.priority = number % 3;
+    for (number, group) in (0..).zip(&mut suite) {
+        group.priority = number % 3;
     }
     let hide = |listed: &mut ListedSpec| listed.header.spec_priority = 0;
     let mut probes = Vec::new();
-    let conclusion = loop {
+    let inferred = loop {
         let seed = 5 + i64::try_from(probes.len()).unwrap();
         let mut probe = probe(&shuffled(&suite, seed), seed);
         probe.parallel.iter_mut().flatten().chain(&mut probe.serial).for_each(hide);
         probes.push(probe);
-        match conclude(5, &probes) {
+        match infer_spec_order(5, &probes) {
             Err(OrderInferenceError::Open) => assert!(probes.len() < MAX_PROBES),
-            conclusion => break conclusion.unwrap(),
+            inferred => break inferred.unwrap(),
         }
     };
-    assert_eq!(conclusion.alone, Vec::from_iter(0..22));
-    let groups = crate::serial::groups(
-        probes[0].serial.iter().map(|spec| &spec.header),
-        &conclusion.lasting,
-    );
+    assert_eq!(inferred.alone, Vec::from_iter(0..22));
+    let groups =
+        crate::serial::groups(probes[0].serial.iter().map(|spec| &spec.header), &inferred.lasting);
     let mut sizes: Vec<usize> = groups.iter().map(Vec::len).collect();
     sizes.sort_unstable();
     assert_eq!(sizes, [1, 1, 1, 1, 1, 1, 1, 1, 1, 4]);

@@ -1,12 +1,12 @@
-//! Records how long each group (one spec, or an Ordered container) took in a Ginkgo run, and predicts the duration at
-//! each position of the order that another seed gives.
+//! Records how long each group (one spec, or an Ordered container) took in a Ginkgo run. For a later run with another
+//! seed, it repeats Ginkgo's shuffle to predict how long the group at each index will take.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Group, Order, explanations, sort_and_shuffle};
+use super::{Group, ObservedOrder, guess_ordered_containers, sort_and_shuffle};
 use crate::probe::ProbeOutcome;
 use crate::protocol::SuiteHeader;
 
@@ -22,8 +22,9 @@ impl GroupTimings {
     /// The timings of a run in which every spec has a report. A group that did not run keeps its `earlier` duration.
     #[must_use]
     pub fn from_run(run: &ProbeOutcome, earlier: &Self) -> Self {
-        let order = Order::as_reported(run);
-        let container_guesses = explanations(std::slice::from_ref(&order)).unwrap_or_default();
+        let order = ObservedOrder::as_reported(run);
+        let container_guesses =
+            guess_ordered_containers(std::slice::from_ref(&order)).unwrap_or_default();
         let ordered_containers = container_guesses.into_iter().next().unwrap_or_default();
         let total_specs = run.suite.header.pre_run_stats.total_specs;
         let earlier = earlier.groups.iter().filter(|_| earlier.total_specs == total_specs);

@@ -30,7 +30,7 @@ fn groups_that_are_first_in_every_order_have_a_priority() {
         "it may be chance"
     );
     let mut probes = shuffled(&orders);
-    infer(&mut probes).unwrap();
+    infer_priorities(&mut probes).unwrap();
     let actual: Vec<_> = probes[0].specs().map(|listed| inferred_priority(&listed.raw)).collect();
     assert_eq!(actual, [Some(2), Some(1), Some(1), Some(1), None]);
 }
@@ -57,16 +57,17 @@ fn a_suite_with_an_order_of_its_own_is_not_probed_for_ever() {
 
 #[test]
 fn a_container_has_the_highest_priority_of_its_specs_unless_all_are_shuffled() {
-    let mut admission = Admission::decode(&sample::admission(["a", "b", "c"]).into()).unwrap();
-    assert_eq!(priority_tiers(&admission), BTreeMap::new());
+    let mut record =
+        DiscoveryRecord::decode(&sample::encoded_discovery_record(["a", "b", "c"]).into()).unwrap();
+    assert_eq!(priority_tiers(&record), BTreeMap::new());
     for (spec, (container, priority)) in
-        admission.dry_run.specs.iter_mut().zip([("x", 5), ("x", -1), ("y", 3)])
+        record.dry_run.specs.iter_mut().zip([("x", 5), ("x", -1), ("y", 3)])
     {
         spec.header.container_hierarchy_texts = vec![container.to_owned()];
         spec.header.container_hierarchy_locations = vec![spec.header.leaf_node_location.clone()];
         spec.header.spec_priority = priority;
     }
-    assert_eq!(priority_tiers(&admission), BTreeMap::from([(GroupId(2), 1), (GroupId(1), 2)]));
-    admission.catalog.randomize_all = false;
-    assert_eq!(priority_tiers(&admission), BTreeMap::from([(GroupId(1), 1), (GroupId(2), 2)]));
+    assert_eq!(priority_tiers(&record), BTreeMap::from([(GroupId(2), 1), (GroupId(1), 2)]));
+    record.catalog.randomize_all = false;
+    assert_eq!(priority_tiers(&record), BTreeMap::from([(GroupId(1), 1), (GroupId(2), 2)]));
 }

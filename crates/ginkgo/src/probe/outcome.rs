@@ -11,7 +11,8 @@ impl ProbeOutcome {
     }
 
     /// Whether the suite is so small that a probe may skip waiting for Ginkgo's first timed abort poll.
-    pub fn is_of_few_specs(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_small_suite(&self) -> bool {
         self.suite.header.pre_run_stats.total_specs <= HASTY_MAX_SPECS
     }
 
@@ -24,8 +25,8 @@ impl ProbeOutcome {
         }
     }
 
-    /// Whether [`ListedSpec::selected`] is reliable. Detection has false positives but no false negatives, so it is
-    /// correct if its count equals Ginkgo's.
+    /// Whether [`ListedSpec::selected`] is reliable. A stray poll can mark an unselected spec, but no selected spec is
+    /// missed. So the marks are correct if their number equals Ginkgo's count of specs that will run.
     #[doc(hidden)]
     pub fn is_selection_reliable(&self) -> bool {
         let selected = self.specs().filter(|listed| listed.selected).count();

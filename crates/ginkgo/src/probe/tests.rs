@@ -11,7 +11,7 @@ fn did_run(kind: &str, text: &str, state: &str) -> Request {
     post("/did-run", body)
 }
 
-/// A suite of Ginkgo 2.12 or later, if `recent`.
+/// A `/suite-will-begin` request. If `recent`, it looks like one from Ginkgo 2.12 or later.
 fn will_begin(selected: usize, recent: bool) -> Request {
     let key = if recent { "\"MustPassRepeatedly\":0" } else { "" };
     let stats = format!("{{\"TotalSpecs\":9,\"SpecsThatWillRun\":{selected}}}");
@@ -22,7 +22,7 @@ fn will_begin(selected: usize, recent: bool) -> Request {
 
 fn answer(probe: &mut Probe, request: Request) -> Answer {
     match probe.handle(request, true).unwrap() {
-        Step::Answer(answer) => answer,
+        ProbeAction::Answer(answer) => answer,
         other => panic!("expected an answer, got {other:?}"),
     }
 }
@@ -36,20 +36,20 @@ fn index(answer: &Answer) -> usize {
 /// A quiet probe whose process has received all interrupts.
 fn after_interrupts(mut probe: Probe, selected: usize) -> Probe {
     assert_eq!(answer(&mut probe, Request::Up), Answer::Ok);
-    assert_eq!(probe.handle(will_begin(selected, true), false).unwrap(), Step::Hold);
+    assert_eq!(probe.handle(will_begin(selected, true), false).unwrap(), ProbeAction::Hold);
     for _ in 1..INTERRUPT_COUNT {
         let step = probe.handle(post("/progress-report", "{}".into()), false).unwrap();
-        assert_eq!(step, Step::Interrupt(Answer::Ok));
+        assert_eq!(step, ProbeAction::Interrupt(Answer::Ok));
     }
     assert_eq!(answer(&mut probe, Request::ShouldAbort), Answer::Gone);
     let step = probe.handle(post("/progress-report", "{}".into()), false).unwrap();
-    assert_eq!(step, Step::Release(Answer::Ok));
+    assert_eq!(step, ProbeAction::Release(Answer::Ok));
     probe
 }
 
 /// Simulates a suite process with these groups. It asks whether to stop once for its reporting node, and
 /// once more for each spec whose text has an `a`, unless all are skipped.
-fn play(
+fn simulate_process(
     mut probe: Probe,
     captures: bool,
     groups: &[Vec<String>],
@@ -61,7 +61,7 @@ fn play(
         for reports in [false, true] {
             if reports || text.contains('a') && !skips {
                 let step = probe.handle(Request::ShouldAbort, reports && captures).unwrap();
-                assert_eq!(step, Step::Answer(Answer::Gone));
+                assert_eq!(step, ProbeAction::Answer(Answer::Gone));
             }
         }
         answer(probe, did_run("It", text, "skipped"));
@@ -99,10 +99,10 @@ proptest! {
         serial.push("a".to_owned());
         let selected = groups.iter().flatten().chain(&serial).filter(|text| text.contains('a')).count();
         let quiet = after_interrupts(Probe::quiet(), selected);
-        let mut discovered = play(quiet, captures, &groups, &serial, repeat);
+        let mut discovered = simulate_process(quiet, captures, &groups, &serial, repeat);
         if !captures {
             let baseline = after_interrupts(Probe::baseline(), 0);
-            discovered.select_against(&play(baseline, captures, &groups, &serial, repeat));
+            discovered.select_against(&simulate_process(baseline, captures, &groups, &serial, repeat));
         }
         let texts = |listed: &[ListedSpec]| -> Vec<String> {
             listed.iter().map(|listed| listed.header.leaf_node_text.clone()).collect()

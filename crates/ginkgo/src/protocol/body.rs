@@ -1,14 +1,14 @@
-//! Buffers a suite process's request body in bounded memory. Ginkgo does not notice if a message is rejected, so
-//! oversized bodies are truncated or dropped where possible.
+//! Buffers a suite process's request body in bounded memory. Ginkgo does not notice if a message is rejected, so the
+//! message would be lost silently. Instead, oversized reports are truncated, and oversized output is dropped.
 
 use bytes::Bytes;
 
 use super::MessageError;
-use crate::report::cut::{Cutter, TruncationError};
+use crate::report::cut::{ReportTruncator, TruncationError};
 
 /// A request body that is being received.
 #[derive(Debug)]
-pub struct Body {
+pub struct BodyBuffer {
     path: String,
     limit: usize,
     state: State,
@@ -18,7 +18,7 @@ pub struct Body {
 enum State {
     Buffering(Vec<u8>),
     /// A report that is too large.
-    Truncating(Cutter),
+    Truncating(ReportTruncator),
     /// The body is output that is too large. It can be dropped, because the spec reports repeat it.
     Dropped,
 }
@@ -32,7 +32,7 @@ pub struct ReceivedBody {
     pub cut_at: Option<usize>,
 }
 
-impl Body {
+impl BodyBuffer {
     /// Starts a body for an endpoint. `content_length` is 0 if the length is unknown.
     ///
     /// # Errors
@@ -65,8 +65,8 @@ impl Body {
                 self.push(&buffer)?;
                 self.push(bytes)
             }
-            State::Truncating(cutter) => {
-                cutter.push(bytes).map_err(|TruncationError| self.too_large_error())
+            State::Truncating(truncator) => {
+                truncator.push(bytes).map_err(|TruncationError| self.too_large_error())
             }
             State::Dropped => Ok(()),
         }
@@ -77,17 +77,18 @@ impl Body {
     pub fn finish(self) -> ReceivedBody {
         match self.state {
             State::Buffering(buffer) => ReceivedBody { bytes: buffer.into(), cut_at: None },
-            State::Truncating(cutter) => {
-                ReceivedBody { bytes: cutter.finish().into(), cut_at: Some(self.limit) }
+            State::Truncating(truncator) => {
+                ReceivedBody { bytes: truncator.finish().into(), cut_at: Some(self.limit) }
             }
             State::Dropped => ReceivedBody { bytes: Bytes::new(), cut_at: None },
         }
     }
 
+    /// The state to switch to once the body exceeds the limit, or an error if the endpoint needs its whole body.
     fn too_large_state(&self) -> Result<State, MessageError> {
         match self.path.as_str() {
-            "/did-run" => Ok(State::Truncating(Cutter::of_spec(self.limit))),
-            "/suite-did-end" => Ok(State::Truncating(Cutter::of_suite(self.limit))),
+            "/did-run" => Ok(State::Truncating(ReportTruncator::of_spec(self.limit))),
+            "/suite-did-end" => Ok(State::Truncating(ReportTruncator::of_suite(self.limit))),
             "/emit-output" | "/progress-report" | "/spec-will-run" => Ok(State::Dropped),
             _ => Err(self.too_large_error()),
         }

@@ -40,7 +40,7 @@ pub struct SuiteHeader {
     pub pre_run_stats: PreRunStats,
     /// The configuration, including what the suite sets itself.
     pub suite_config: SuiteConfig,
-    /// The Ginkgo version, from the keys of the report.
+    /// The Ginkgo version, inferred from which keys the report contains.
     pub ginkgo: GinkgoVersion,
 }
 

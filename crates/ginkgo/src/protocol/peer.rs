@@ -8,12 +8,12 @@ use serde_json::value::RawValue;
 use thiserror::Error;
 
 use super::{Answer, ProtocolError, Request, parse_json};
-use crate::render::Dialect;
+use crate::render::ReportDialect;
 use crate::version::Version;
 
 /// The protocol version of one suite process, as far as its messages have shown it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Peer {
+pub enum PeerProtocol {
     /// The process has not reported its suite yet.
     #[default]
     Starting,
@@ -83,7 +83,7 @@ impl MessageError {
 #[error(
     "it is built with {}, and its parallel protocol is unknown: {detail} (hint: this Multibeam supports Ginkgo {}.{} to {}.{}; use a newer Multibeam, or build the suite with one of these)",
     .ginkgo.map_or_else(|| "a Ginkgo that does not tell its version".to_owned(), |version| format!("Ginkgo {version}")),
-    Dialect::OLDEST.major, Dialect::OLDEST.minor, Version::NEWEST.major, Version::NEWEST.minor
+    ReportDialect::OLDEST.major, ReportDialect::OLDEST.minor, Version::NEWEST.major, Version::NEWEST.minor
 )]
 pub struct UnknownProtocol {
     /// The version that the suite reports itself.
@@ -92,7 +92,7 @@ pub struct UnknownProtocol {
     pub detail: String,
 }
 
-impl Peer {
+impl PeerProtocol {
     /// Reads a message of the process. `path` is as for [`Request::parse`].
     ///
     /// # Errors
@@ -104,7 +104,8 @@ impl Peer {
         let malformed = || MessageError::Form { path: path.to_owned() };
         let request = match Request::parse(method, path, body) {
             Ok(request) => request,
-            // Before the suite has started, an unknown endpoint could be the first report under another name.
+            // A POST to an unknown endpoint is ignored only after the first report. Earlier, it could be that report
+            // itself, sent by a newer Ginkgo that has renamed the endpoint.
             Err(ProtocolError::UnknownEndpoint { .. })
                 if method == "POST" && *self != Self::Starting =>
             {
@@ -115,7 +116,8 @@ impl Peer {
             }
             Err(ProtocolError::Body { .. }) => return Err(malformed()),
         };
-        // Every key is optional for the parser, so any object would pass for an empty report.
+        // The parser treats every key as optional, and so accepts any JSON object as an empty report. Check that
+        // reports have their essential keys.
         match &request {
             Request::SuiteWillBegin(suite) | Request::SuiteDidEnd(suite)
                 if !is_suite_report(&suite.raw) =>
@@ -123,7 +125,7 @@ impl Peer {
                 return Err(malformed());
             }
             Request::SuiteWillBegin(suite) => {
-                let is_wrapped = suite.identities.is_some();
+                let is_wrapped = suite.spec_identities.is_some();
                 *self = if is_wrapped { Self::Since2_37 } else { Self::Before2_37 };
             }
             Request::SuiteDidEnd(suite) => {
@@ -145,7 +147,8 @@ impl Peer {
 
     /// Converts an [`Answer::counter`] to this protocol version. Other answers are returned unchanged.
     #[must_use]
-    pub fn counter(self, answer: Answer) -> Answer {
+    #[doc(hidden)]
+    pub fn adapt_counter_answer(self, answer: Answer) -> Answer {
         #[derive(Deserialize)]
         #[serde(rename_all = "PascalCase")]
         struct Counter {
@@ -198,7 +201,7 @@ mod tests {
 
     const SUITE: &str = r#"{"PreRunStats":{"TotalSpecs":1},"SuiteConfig":{"RandomSeed":7}}"#;
 
-    fn post(peer: &mut Peer, path: &str, body: &str) -> Result<Message, MessageError> {
+    fn post(peer: &mut PeerProtocol, path: &str, body: &str) -> Result<Message, MessageError> {
         peer.read("POST", path, Bytes::copy_from_slice(body.as_bytes()))
     }
 
@@ -206,7 +209,7 @@ mod tests {
     fn the_first_report_decides_how_the_counter_is_answered() {
         let wrapped = format!(r#"{{"Report":{SUITE},"SpecIdentities":["a  (a.go:1)"]}}"#);
         for (body, identities, counter) in [(SUITE, 0, r#"{"Index":7}"#), (&wrapped, 1, "7")] {
-            let mut peer = Peer::default();
+            let mut peer = PeerProtocol::default();
             let read = post(&mut peer, "/suite-will-begin", body);
             let Ok(Message::Request(Request::SuiteWillBegin(suite))) = read else {
                 panic!("{read:?}")
@@ -214,18 +217,18 @@ mod tests {
             assert_eq!(suite.raw, SUITE.as_bytes());
             assert_eq!(suite.header.suite_config.random_seed, 7);
             assert_eq!(suite.spec_identities().len(), identities);
-            assert_eq!(peer.counter(Answer::counter(7)).into_body(), counter);
-            assert_eq!(peer.counter(Answer::TooEarly), Answer::TooEarly);
+            assert_eq!(peer.adapt_counter_answer(Answer::counter(7)).into_body(), counter);
+            assert_eq!(peer.adapt_counter_answer(Answer::TooEarly), Answer::TooEarly);
         }
     }
 
     #[test]
     fn only_harmless_unknown_messages_are_ignored() {
-        let mut peer = Peer::Since2_37;
+        let mut peer = PeerProtocol::Since2_37;
         assert!(matches!(post(&mut peer, "/spec-will-run", "{}"), Ok(Message::Notice)));
         assert!(matches!(post(&mut peer, "/new", "{}"), Ok(Message::UnknownNotice)));
         assert!(peer.read("GET", "/new", Bytes::new()).is_err());
-        assert!(post(&mut Peer::Starting, "/new", "{}").is_err());
+        assert!(post(&mut PeerProtocol::Starting, "/new", "{}").is_err());
         for path in ["/suite-will-begin", "/suite-did-end", "/did-run"] {
             let read = post(&mut peer, path, r#"{"Message":{"LeafNodeType":"It"}}"#);
             assert!(matches!(read, Err(MessageError::Form { .. })), "{path}");

@@ -17,7 +17,7 @@ use self::gob::{
     BOOL, BYTES, GobReader, GobWriter, INT, STRING, TypeId, TypeKind, TypeRegistry, UINT,
 };
 use self::to_json::JsonWriter;
-use super::{Answer, Body, MessageError, Peer, ReceivedBody};
+use super::{Answer, BodyBuffer, MessageError, PeerProtocol, ReceivedBody};
 
 /// The handshake that a client sends first.
 pub const CONNECT_REQUEST: &[u8] = b"CONNECT / HTTP/1.0\n\n";
@@ -28,7 +28,7 @@ pub const CONNECT_RESPONSE: &[u8] = b"HTTP/1.0 200 Connected to Go RPC\n\n";
 /// Maximum size of a message. Each is held in memory in full, as it is in the sender.
 const MAX_MESSAGE_BYTES: usize = 3 << 30;
 
-/// The ids of the types that only answers use. Clients number their types from 64.
+/// Gob type ids for the structs that this server defines. The ids are far above those of clients, which start at 64.
 const RESPONSE_TYPE: TypeId = 1 << 30;
 const BEFORE_SUITE_TYPE: TypeId = RESPONSE_TYPE + 1;
 
@@ -73,12 +73,13 @@ impl From<RpcError> for MessageError {
 
 /// When to write `IsSerial`, and the other fields added in Ginkgo 2.33.1, to the JSON of spec reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NewerFields {
-    /// With every version that sends them.
+pub enum NewerFieldsPolicy {
+    /// Write the fields whenever the gob stream has them.
     Always,
-    /// For Ginkgo 2.32 and later, because a stream's types do not distinguish 2.32 from later releases.
+    /// Write the fields if the stream's types are those of Ginkgo 2.32 or later. This approximates 2.33.1, whose types
+    /// cannot be told apart from those of 2.32.
     IfRecent,
-    /// The suite is known to have an older Ginkgo.
+    /// Omit the fields, because the suite is known to have an older Ginkgo.
     Never,
 }
 
@@ -90,7 +91,7 @@ pub struct Call {
     /// The HTTP path of the same request.
     pub path: &'static str,
     sequence: u64,
-    /// How many bytes of output the call has.
+    /// The length of the output in an `/emit-output` call, which the answer must return. Zero for other calls.
     output_bytes: usize,
 }
 
@@ -103,16 +104,17 @@ pub struct Codec {
     /// A call whose argument has not arrived yet.
     pending_call: Option<Call>,
     body_limit: usize,
-    newer_fields: NewerFields,
+    newer_fields: NewerFieldsPolicy,
     omits_specs: bool,
 }
 
 impl Codec {
-    /// A codec whose JSON is truncated at `body_limit` bytes, as by [`Body`].
+    /// A codec whose JSON is truncated at `body_limit` bytes, as by [`BodyBuffer`].
     #[must_use]
-    pub fn new(body_limit: usize, newer_fields: NewerFields) -> Self {
+    pub fn new(body_limit: usize, newer_fields: NewerFieldsPolicy) -> Self {
         let mut types = TypeRegistry::default();
-        // A `Response` with no field set also stands for an answer without content: any struct fits Ginkgo's `Void`.
+        // An answer without content is sent as an empty `Response` struct, because gob can decode any struct into
+        // Ginkgo's `Void` type.
         for (id, name, fields) in [
             (RESPONSE_TYPE, "Response", [("Seq", UINT), ("Error", STRING)]),
             (BEFORE_SUITE_TYPE, "BeforeSuiteState", [("Data", BYTES), ("State", UINT)]),
@@ -138,14 +140,18 @@ impl Codec {
     ///
     /// # Errors
     /// [`RpcError`].
-    pub fn read(&mut self, input: &mut BytesMut) -> Result<Option<(Call, ReceivedBody)>, RpcError> {
+    pub fn decode_call(
+        &mut self,
+        input: &mut BytesMut,
+    ) -> Result<Option<(Call, ReceivedBody)>, RpcError> {
         while let Some(message) = next_message(input)? {
             let mut reader = GobReader(&message);
             let id = reader.int()?;
             if id < 0 {
                 self.types.define(id.saturating_neg(), reader.0)?;
             } else if self.types.get(id).is_ok_and(|gob_type| gob_type.name == "Request") {
-                // If the client could not encode the argument of a call, the next call follows at once.
+                // This may replace a pending call: a client that fails to encode a call's argument never sends it, and
+                // continues with the next call.
                 self.pending_call = Some(read_call(reader)?);
             } else {
                 let call = self.pending_call.take().ok_or(RpcError::Malformed)?;
@@ -161,11 +167,11 @@ impl Codec {
         id: TypeId,
         mut reader: GobReader<'_>,
     ) -> Result<(Call, ReceivedBody), RpcError> {
-        let mut body = Body::new(call.path, self.body_limit, 0)?;
+        let mut body = BodyBuffer::new(call.path, self.body_limit, 0)?;
         if call.method == "GET" {
             return Ok((call, body.finish()));
         }
-        // A value that is not a struct has a zero in front.
+        // Gob prefixes a top-level value with a zero, unless the value is a struct.
         if !self.is_struct(id) && reader.uint()? != 0 {
             return Err(RpcError::Malformed);
         }
@@ -184,7 +190,7 @@ impl Codec {
     ///
     /// # Errors
     /// [`RpcError::Malformed`] if the answer does not fit the types of the process.
-    pub fn answer(&mut self, call: Call, answer: Answer) -> Result<Vec<u8>, RpcError> {
+    pub fn encode_answer(&mut self, call: Call, answer: Answer) -> Result<Vec<u8>, RpcError> {
         let value = |id, json: &str| ("", id, Bytes::copy_from_slice(json.as_bytes()));
         let void = |error| (error, RESPONSE_TYPE, Bytes::from_static(b"{}"));
         let (error, id, json) = match (call.path, answer) {
@@ -195,7 +201,9 @@ impl Codec {
             (_, Answer::Gone) => void("gone"),
             ("/emit-output", _) => value(INT, &call.output_bytes.to_string()),
             (_, Answer::Ok) => void(""),
-            ("/counter", answer) => ("", INT, Peer::Since2_37.counter(answer).into_body()),
+            ("/counter", answer) => {
+                ("", INT, PeerProtocol::Since2_37.adapt_counter_answer(answer).into_body())
+            }
             ("/report-before-suite-state", Answer::Json(json)) => ("", UINT, json),
             ("/before-suite-state", Answer::Json(json)) => ("", BEFORE_SUITE_TYPE, json),
             (_, Answer::Json(json)) => {
@@ -224,9 +232,9 @@ impl Codec {
 
     fn has_newer_fields(&self) -> bool {
         match self.newer_fields {
-            NewerFields::Always => true,
-            NewerFields::Never => false,
-            NewerFields::IfRecent => self
+            NewerFieldsPolicy::Always => true,
+            NewerFieldsPolicy::Never => false,
+            NewerFieldsPolicy::IfRecent => self
                 .types
                 .find_struct("SuiteConfig")
                 .is_some_and(|config| config.1.iter().any(|field| field.name == "SleepOnFailure")),
@@ -239,7 +247,7 @@ fn next_message(input: &mut BytesMut) -> Result<Option<BytesMut>, RpcError> {
     let mut reader = GobReader(input);
     let length = match reader.uint() {
         Ok(length) => usize::try_from(length).unwrap_or(usize::MAX),
-        // A number has at most nine bytes.
+        // The length prefix takes up to nine bytes, so it may still be incomplete.
         Err(_) if input.len() < 9 => return Ok(None),
         Err(error) => return Err(error),
     };

@@ -12,7 +12,8 @@ use super::palette::state_style;
 use super::printer::Printer;
 use super::timeline::{self, TimelineDetail, TimelineItem};
 use super::{
-    Dialect, Palette, RenderError, ReportSource, Settings, Verbosity, failure, order, source,
+    ConsoleSettings, Palette, RenderError, ReportDialect, ReportSource, Verbosity, failure, order,
+    source,
 };
 use crate::report::{EntryVisibility, NodeType, SpecReport, SuiteHeader, duration};
 use crate::spec::SpecState;
@@ -24,10 +25,10 @@ use crate::spec::SpecState;
 /// If a report cannot be loaded or read, or the output cannot be written.
 pub fn write<S: ReportSource + ?Sized>(
     source: &S,
-    dialect: Dialect,
+    dialect: ReportDialect,
     out: &mut impl Write,
 ) -> Result<(), RenderError> {
-    let settings = Settings { verbosity: Verbosity::Verbose, ..Settings::default() };
+    let settings = ConsoleSettings { verbosity: Verbosity::Verbose, ..ConsoleSettings::default() };
     let mut out = Printer::new(BufWriter::new(out)).with_settings(settings);
     print_header(&mut out, source.suite(), dialect)?;
     let mut failures = Vec::new();
@@ -45,11 +46,12 @@ pub fn write<S: ReportSource + ?Sized>(
 fn print_header<W: Write>(
     out: &mut Printer<W>,
     suite: &SuiteHeader,
-    dialect: Dialect,
+    dialect: ReportDialect,
 ) -> Result<(), RenderError> {
     let banner = format!("Running Suite: {} - {}", suite.suite_description, suite.suite_path);
     out.write_block(0, &banner)?;
-    // The lines below the banner: a title, and a list. Only the list counts for the width of the line of `=`.
+    // Each line below the banner is a title and a list. As in Ginkgo, the `=` underline grows to fit the lists, but
+    // ignores their titles.
     let mut lines = Vec::new();
     if !suite.suite_labels.is_empty() {
         lines.push(("", suite.suite_labels.join(", ")));
@@ -90,12 +92,15 @@ fn print_header<W: Write>(
     Ok(())
 }
 
+/// Prints a finished spec: either a single progress character, or a block with its heading, location, captured output,
+/// timeline, and failure, depending on its state and the verbosity.
 fn print_spec<W: Write>(
     out: &mut Printer<W>,
     spec: &SpecReport,
-    dialect: Dialect,
+    dialect: ReportDialect,
 ) -> Result<(), RenderError> {
-    let Settings { verbosity, silence_skips, force_newlines, node_events, .. } = out.settings;
+    let ConsoleSettings { verbosity, silence_skips, force_newlines, node_events, .. } =
+        out.settings;
     let (skipped, failed) = (spec.state == SpecState::Skipped, spec.state.is_failure());
     if skipped && silence_skips {
         return Ok(());
@@ -136,9 +141,9 @@ fn print_spec<W: Write>(
     if spec.state != SpecState::Pending && (!skipped || has_skip_message) {
         heading.push_str(&format!(" [{:.3} seconds]", duration::seconds(spec.run_time)));
     }
-    out.delimiter(0)?;
+    out.write_delimiter(0)?;
     out.styled_block(0, state_style(spec.state), heading)?;
-    let shown_location = if very_verbose { ShownLocation::Each } else { ShownLocation::Node };
+    let shown_location = if very_verbose { ShownLocation::EveryLevel } else { ShownLocation::Node };
     out.write_block(0, location::format_spec_block(spec, shown_location, dialect, out.palette))?;
     if with_output {
         print_section(out, "Captured StdOut/StdErr Output", |out| {
@@ -164,7 +169,7 @@ fn print_spec<W: Write>(
             out.write_block(1, &*out.palette.expand_tags(hint))?;
         }
     }
-    out.delimiter(0)?;
+    out.write_delimiter(0)?;
     Ok(())
 }
 
@@ -215,9 +220,9 @@ fn print_section<W: Write>(
 ) -> Result<(), RenderError> {
     out.write_block(0, "\n")?;
     if out.settings.github_output {
-        out.github_command(1, &format!("::group::{title}"))?;
+        out.write_github_command(1, &format!("::group::{title}"))?;
         body(out)?;
-        return Ok(out.github_command(1, "::endgroup::")?);
+        return Ok(out.write_github_command(1, "::endgroup::")?);
     }
     out.styled_block(1, "gray", format_args!("{title} >>"))?;
     body(out)?;
@@ -225,7 +230,11 @@ fn print_section<W: Write>(
 }
 
 /// The entry of a failed spec in the summary.
-fn failure_summary_line(spec: &SpecReport, dialect: Dialect, palette: Palette) -> Option<String> {
+fn failure_summary_line(
+    spec: &SpecReport,
+    dialect: ReportDialect,
+    palette: Palette,
+) -> Option<String> {
     let block = || location::format_spec_block(spec, ShownLocation::Failure, dialect, palette);
     let heading = || palette.paint(state_style(spec.state), summary_heading(spec.state));
     spec.state.is_failure().then(|| format!("{} {}", heading(), block()))
@@ -254,6 +263,7 @@ fn print_summary<W: Write>(out: &mut Printer<W>, failures: &[String]) -> Result<
     Ok(())
 }
 
+/// Prints the end of the log: the summary of failures, the suite's verdict, and the spec counts.
 fn print_suite_result<W: Write, S: ReportSource + ?Sized>(
     out: &mut Printer<W>,
     failures: &[String],

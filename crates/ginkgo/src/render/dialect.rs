@@ -5,13 +5,13 @@ use crate::version::Version;
 /// The report format of one Ginkgo version. Output is reproduced exactly from 2.15.0 (Kubernetes 1.30) on. Older
 /// versions are treated as 2.15.0, and unknown newer versions as the newest known one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Dialect {
+pub struct ReportDialect {
     version: Version,
 }
 
-// === impl Dialect ===
+// === impl ReportDialect ===
 
-impl Dialect {
+impl ReportDialect {
     /// The oldest version that is rendered exactly.
     pub const OLDEST: Version = Version::new(2, 15, 0);
 

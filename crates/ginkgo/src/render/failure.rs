@@ -25,13 +25,16 @@ pub(super) fn print_short<W: Write>(
         out.palette.paint(state_style(state), format_args!("[{}]", state_label(state))),
         failure.failure_node_type,
         failure.location,
-        out.palette.paint("gray", format_args!("@ {}", failure.timeline_location.time.console()))
+        out.palette.paint(
+            "gray",
+            format_args!("@ {}", failure.timeline_location.time.format_for_console())
+        )
     );
     out.write_block(indent, line)
 }
 
-/// Prints the message, the location, a panic with its stack, and what the node was doing. With
-/// `with_additional`, it also prints the next failure of the same node.
+/// Prints a failure's message and location, any panic with its stack, and any progress report. With `with_additional`,
+/// it also prints the failures that followed in the same node.
 pub(super) fn print_full<W: Write>(
     out: &mut Printer<W>,
     indent: usize,
@@ -42,11 +45,14 @@ pub(super) fn print_full<W: Write>(
     let (palette, style) = (out.palette, state_style(state));
     out.styled_block(indent, style, format_args!("[{}] {}", state_label(state), failure.message))?;
     let (node, location) = (failure.failure_node_type, &failure.location);
-    let time = failure.timeline_location.time.console();
+    let time = failure.timeline_location.time.format_for_console();
     if out.settings.github_output {
         let level = if state == SpecState::Skipped { "notice" } else { "error" };
         let (file, line) = (&location.file_name, location.line_number);
-        out.github_command(indent, &format!("::{level} file={file},line={line}::{node} {time}"))?;
+        out.write_github_command(
+            indent,
+            &format!("::{level} file={file},line={line}::{node} {time}"),
+        )?;
     } else {
         let [state_color, bold, gray, reset] =
             [style, "bold", "gray", "/"].map(|name| palette.escape_codes(name));

@@ -18,8 +18,8 @@ pub(super) fn indented(levels: usize, text: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(out)
 }
 
-/// `strconv.FormatFloat(value, 'g', -1, 64)`: the fewest digits that represent the value exactly, with an
-/// exponent below 1e-4 and from 1e+06 on.
+/// `strconv.FormatFloat(value, 'g', -1, 64)`: the fewest digits that represent the value exactly. Uses scientific
+/// notation if the magnitude is below 1e-4, or at least 1e+06.
 pub(super) fn format_float(value: f64) -> String {
     if value == 0.0 {
         return if value.is_sign_negative() { "-0" } else { "0" }.to_owned();

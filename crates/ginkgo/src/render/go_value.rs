@@ -8,8 +8,8 @@ use serde_json::Value;
 use super::go_text::format_float;
 use crate::report::EntryValue;
 
-/// An entry's value as a timeline shows it. This is empty for nil. Otherwise it is the suite's own representation, with
-/// the formatted value as the fallback.
+/// An entry's value as a timeline shows it: the `Representation` string that the suite sent, or else the value
+/// formatted with `%+v`. Empty if the value is nil.
 pub(super) fn format_for_timeline(value: &EntryValue) -> String {
     match decode(value) {
         Value::Null => String::new(),
@@ -64,7 +64,7 @@ fn marshal(value: &Value, out: &mut String) {
     }
 }
 
-/// Writes numbers as in JavaScript, except for `-0`.
+/// Formats a number like Go's JSON encoder, which follows JavaScript but keeps the sign of `-0`.
 fn json_number(value: f64) -> String {
     if value != 0.0 && !(1e-6..1e21).contains(&value.abs()) {
         let text = format!("{value:e}");

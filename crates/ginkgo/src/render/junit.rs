@@ -8,7 +8,8 @@ use super::location::format_component_constraints;
 use super::printer::Printer;
 use super::timeline::{self, TimelineDetail};
 use super::xml::{XML_HEADER, XmlWriter};
-use super::{Dialect, RenderError, ReportSource, failure, go_text, go_value, order, source};
+use super::{RenderError, ReportDialect, ReportSource, failure, go_text, go_value, order, source};
+pub use crate::compat::render_junit_names::*;
 use crate::report::{SpecReport, SuiteHeader, duration};
 use crate::spec::{SpecState, full_text};
 
@@ -19,7 +20,7 @@ use crate::spec::{SpecState, full_text};
 /// If a report cannot be loaded or read, or the output cannot be written.
 pub fn write<S: ReportSource + ?Sized>(
     source: &S,
-    dialect: Dialect,
+    dialect: ReportDialect,
     out: &mut impl Write,
 ) -> Result<(), RenderError> {
     write_as(JunitFlavor::Kubernetes, source, dialect, out)
@@ -31,7 +32,7 @@ pub fn write<S: ReportSource + ?Sized>(
 /// As [`write`].
 pub fn write_complete<S: ReportSource + ?Sized>(
     source: &S,
-    dialect: Dialect,
+    dialect: ReportDialect,
     out: &mut impl Write,
 ) -> Result<(), RenderError> {
     write_as(JunitFlavor::Complete, source, dialect, out)
@@ -49,7 +50,7 @@ pub(super) enum JunitFlavor {
 fn write_as<S: ReportSource + ?Sized>(
     flavor: JunitFlavor,
     source: &S,
-    dialect: Dialect,
+    dialect: ReportDialect,
     out: &mut impl Write,
 ) -> Result<(), RenderError> {
     let mut out = BufWriter::new(out);
@@ -93,7 +94,7 @@ pub(super) fn open_testsuites_element<W: Write>(
 pub(super) fn write_suite<W: Write, S: ReportSource + ?Sized>(
     xml: &mut XmlWriter<W>,
     source: &S,
-    dialect: Dialect,
+    dialect: ReportDialect,
     prefix: &str,
     flavor: JunitFlavor,
 ) -> Result<(), RenderError> {
@@ -108,7 +109,7 @@ pub(super) fn write_suite<W: Write, S: ReportSource + ?Sized>(
         ("errors", counts.errors.to_string()),
         ("failures", counts.failures.to_string()),
         ("time", go_text::format_float(duration::seconds(suite.run_time))),
-        ("timestamp", suite.start_time.junit()),
+        ("timestamp", suite.start_time.format_for_junit()),
     ];
     xml.open("testsuite", &as_str_pairs(&attributes))?;
     write_properties(xml, &suite_properties(suite, dialect))?;
@@ -138,7 +139,7 @@ fn write_properties<W: Write, N: AsRef<str>>(
     Ok(xml.close("properties")?)
 }
 
-fn suite_properties(suite: &SuiteHeader, dialect: Dialect) -> Vec<(&'static str, String)> {
+fn suite_properties(suite: &SuiteHeader, dialect: ReportDialect) -> Vec<(&'static str, String)> {
     let config = &suite.suite_config;
     let bracketed = |items: &[String]| format!("[{}]", items.join(","));
     let mut properties = vec![
@@ -180,7 +181,7 @@ fn write_case<W: Write>(
     xml: &mut XmlWriter<W>,
     classname: &str,
     spec: &SpecReport,
-    dialect: Dialect,
+    dialect: ReportDialect,
     flavor: JunitFlavor,
 ) -> Result<(), RenderError> {
     let name = case_name(spec, dialect, flavor);
@@ -219,8 +220,9 @@ fn write_case<W: Write>(
     Ok(xml.close("testcase")?)
 }
 
-/// `[It] full text`, with constraints if the version has them.
-fn case_name(spec: &SpecReport, dialect: Dialect, flavor: JunitFlavor) -> String {
+/// The test case's name: `[It] full text`, followed by the labels (in the complete flavor only), and by any semantic
+/// version constraints if the Ginkgo version supports them.
+fn case_name(spec: &SpecReport, dialect: ReportDialect, flavor: JunitFlavor) -> String {
     let mut name = format!("[{}]", spec.leaf_node_type);
     let text = full_text(&spec.container_hierarchy_texts, &spec.leaf_node_text, dialect.version());
     if !text.is_empty() {
@@ -299,7 +301,10 @@ pub enum Outcome {
 ///
 /// # Errors
 /// If the failure cannot be printed.
-pub fn case(spec: &SpecReport, dialect: Dialect) -> Result<(String, Outcome), RenderError> {
+pub fn case_name_and_outcome(
+    spec: &SpecReport,
+    dialect: ReportDialect,
+) -> Result<(String, Outcome), RenderError> {
     Ok((case_name(spec, dialect, JunitFlavor::Kubernetes), outcome(spec)?))
 }
 

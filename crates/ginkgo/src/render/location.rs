@@ -2,7 +2,7 @@
 
 use super::go_text::indented;
 use super::palette::state_style;
-use super::{Dialect, Palette};
+use super::{Palette, ReportDialect};
 use crate::report::{FailureContext, Location, SpecReport};
 
 /// Which source locations the block shows.
@@ -13,10 +13,10 @@ pub(super) enum ShownLocation {
     /// The line that failed.
     Failure,
     /// The location of each container and of the leaf, as with `-vv`.
-    Each,
+    EveryLevel,
 }
 
-/// A container, the leaf, or a failed node outside of all containers.
+/// One level of a spec's hierarchy: a container, the leaf (such as the `It`), or a failed top-level setup node.
 struct Level<'a> {
     text: String,
     location: Option<&'a Location>,
@@ -27,13 +27,13 @@ struct Level<'a> {
 pub(super) fn format_spec_block(
     report: &SpecReport,
     shown_location: ShownLocation,
-    dialect: Dialect,
+    dialect: ReportDialect,
     palette: Palette,
 ) -> String {
     let (levels, highlighted_index) = levels(report, palette);
     let highlight_style = format!("{} bold", state_style(report.state));
     let mut out = String::new();
-    if shown_location == ShownLocation::Each {
+    if shown_location == ShownLocation::EveryLevel {
         for (index, Level { text, location, labels_and_constraints: lists }) in
             levels.into_iter().enumerate()
         {
@@ -118,18 +118,18 @@ fn levels(report: &SpecReport, palette: Palette) -> (Vec<Level<'_>>, usize) {
 /// The location below the texts, without a line end.
 fn location_lines(report: &SpecReport, shown_location: ShownLocation, palette: Palette) -> String {
     let (failure, leaf) = (&report.failure, &report.leaf_node_location);
-    let node = &failure.failure_node_location;
+    let failed_node = &failure.failure_node_location;
     if shown_location == ShownLocation::Failure {
         palette.paint("gray", &failure.location)
     } else if failure.failure_node_context == FailureContext::LeafNode {
-        palette.paint("gray", node)
-    } else if node.is_zero() || node == leaf {
+        palette.paint("gray", failed_node)
+    } else if failed_node.is_zero() || failed_node == leaf {
         palette.paint("gray", leaf)
     } else {
-        let kind = palette
+        let node_type_label = palette
             .paint(state_style(report.state), format_args!("[{}]", failure.failure_node_type));
         let leaf = palette.paint("gray", format_args!("[{}] {leaf}", report.leaf_node_type));
-        indent(1, &format!("{kind} {}\n{leaf}", palette.paint("gray", node)))
+        indent(1, &format!("{node_type_label} {}\n{leaf}", palette.paint("gray", failed_node)))
     }
 }
 

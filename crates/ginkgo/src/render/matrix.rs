@@ -5,7 +5,7 @@ use std::io::{BufWriter, Write};
 
 use super::junit::{CaseCounts, JunitFlavor, open_testsuites_element, write_suite};
 use super::xml::{XML_HEADER, XmlWriter};
-use super::{Dialect, RenderError, ReportSource};
+use super::{RenderError, ReportDialect, ReportSource};
 use crate::report::duration;
 
 /// A target in the file for the whole matrix.
@@ -16,7 +16,7 @@ pub struct MatrixTarget<'a, S: ?Sized> {
     /// The target's merged report.
     pub source: &'a S,
     /// The report format of the Ginkgo version that the target's suite was built with.
-    pub dialect: Dialect,
+    pub dialect: ReportDialect,
 }
 
 /// Writes a JUnit file with a `<testsuite>` for each target, called `[target] suite`. The counts and times

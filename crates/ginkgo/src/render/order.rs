@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::{Dialect, ReportSource};
+use super::{ReportDialect, ReportSource};
 use crate::report::GoTime;
 
 /// Spec indices in log order. Unselected specs come first, in report order. All others follow by end time. A spec
@@ -28,7 +28,7 @@ fn end_or_start<'a>(end: &'a GoTime, start: &'a GoTime) -> &'a GoTime {
 
 /// Spec indices in JUnit order: by full text, then by start time, as in Kubernetes' test framework. Ties keep the
 /// report order.
-pub fn junit_order<S: ReportSource + ?Sized>(source: &S, dialect: Dialect) -> Vec<usize> {
+pub fn junit_order<S: ReportSource + ?Sized>(source: &S, dialect: ReportDialect) -> Vec<usize> {
     let texts: Vec<String> =
         (0..source.len()).map(|index| source.summary(index).full_text(dialect.version())).collect();
     let mut order: Vec<usize> = (0..source.len()).collect();
@@ -72,7 +72,7 @@ mod tests {
             r#"{"LeafNodeText":"A"}"#,
         ]);
         let order =
-            |minor, patch| junit_order(&source, Dialect::new(Version::new(2, minor, patch)));
+            |minor, patch| junit_order(&source, ReportDialect::new(Version::new(2, minor, patch)));
         assert_eq!(order(34, 0), [3, 2, 1, 0]);
         assert_eq!(order(25, 0), [2, 3, 1, 0], "older full texts begin with a blank");
     }

@@ -49,8 +49,8 @@ impl Palette {
         styles.split(' ').filter_map(code).collect()
     }
 
-    /// Replaces tags such as `{{red}}` once, from left to right. Ginkgo does that in every format string, even if it
-    /// contains text from the suite, but not in format arguments.
+    /// Replaces tags such as `{{red}}` with their escape sequences, in a single pass from left to right. Use this
+    /// wherever Ginkgo uses a text as a format string, because Ginkgo expands tags there, but not in format arguments.
     pub(super) fn expand_tags(self, text: &str) -> Cow<'_, str> {
         if !text.contains("{{") {
             return Cow::Borrowed(text);

@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use std::ops::Range;
 
 use super::go_text::indented;
-use super::{Palette, Settings};
+use super::{ConsoleSettings, Palette};
 
 /// Writes the output of the default reporter, and keeps track of line starts and delimiters.
 #[derive(Debug)]
@@ -14,7 +14,7 @@ pub(super) struct Printer<W> {
     out: W,
     at_line_start: bool,
     after_delimiter: bool,
-    pub(super) settings: Settings,
+    pub(super) settings: ConsoleSettings,
     pub(super) palette: Palette,
     /// The number of bytes written so far.
     bytes_written: usize,
@@ -34,19 +34,19 @@ impl Printer<Vec<u8>> {
 
 impl<W: Write> Printer<W> {
     pub(super) fn new(out: W) -> Self {
-        let (settings, palette, written, commands) = Default::default();
+        let (settings, palette, bytes_written, github_command_ranges) = Default::default();
         Self {
             out,
             at_line_start: true,
             after_delimiter: false,
             settings,
             palette,
-            bytes_written: written,
-            github_command_ranges: commands,
+            bytes_written,
+            github_command_ranges,
         }
     }
 
-    pub(super) fn with_settings(self, settings: Settings) -> Self {
+    pub(super) fn with_settings(self, settings: ConsoleSettings) -> Self {
         Self { settings, ..self }
     }
 
@@ -98,7 +98,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Writes a GitHub workflow command, on exactly one line.
-    pub(super) fn github_command(&mut self, indent: usize, text: &str) -> io::Result<()> {
+    pub(super) fn write_github_command(&mut self, indent: usize, text: &str) -> io::Result<()> {
         self.end_line()?;
         let start = self.bytes_written;
         self.write_block(indent, text.replace(char::is_control, " "))?;
@@ -107,7 +107,7 @@ impl<W: Write> Printer<W> {
     }
 
     /// Writes a line of dashes, unless there is one directly before.
-    pub(super) fn delimiter(&mut self, indent: usize) -> io::Result<()> {
+    pub(super) fn write_delimiter(&mut self, indent: usize) -> io::Result<()> {
         if !self.after_delimiter {
             self.styled_block(indent, "gray", "-".repeat(30))?;
             self.after_delimiter = true;
@@ -135,10 +135,10 @@ mod tests {
         printer.write_inline(0, "a").unwrap();
         printer.write_block(1, "b\nc").unwrap();
         printer.write_block(0, "").unwrap();
-        printer.delimiter(0).unwrap();
-        printer.delimiter(0).unwrap();
+        printer.write_delimiter(0).unwrap();
+        printer.write_delimiter(0).unwrap();
         printer.write_block(0, "\n").unwrap();
-        printer.delimiter(0).unwrap();
+        printer.write_delimiter(0).unwrap();
         let dashes = "-".repeat(30);
         let expected = format!("a\n  b\n  c\n{dashes}\n\n{dashes}\n");
         assert_eq!(String::from_utf8(printer.into_inner()).unwrap(), expected);

@@ -29,7 +29,7 @@ pub(super) fn print_live<W: Write>(
     report: &ProgressReport,
     process: u32,
 ) -> io::Result<()> {
-    out.delimiter(1)?;
+    out.write_delimiter(1)?;
     let bold = out.palette.escape_codes("bold");
     out.styled_line(
         1,
@@ -38,13 +38,13 @@ pub(super) fn print_live<W: Write>(
     )?;
     let indent = print_position(out, 1, report)?;
     if out.settings.github_output {
-        out.github_command(indent, "::group::Progress Report")?;
+        out.write_github_command(indent, "::group::Progress Report")?;
     }
     print_details(out, indent, true, report)?;
     if out.settings.github_output {
-        out.github_command(indent, "::endgroup::")?;
+        out.write_github_command(indent, "::endgroup::")?;
     }
-    out.delimiter(1)
+    out.write_delimiter(1)
 }
 
 /// Prints the running spec, node, and step. Returns the indentation of the last of them.
@@ -102,7 +102,7 @@ fn print_details<W: Write>(
 
 /// Formats the time since `start`, such as `1.2s`.
 fn format_elapsed(now: &GoTime, start: &GoTime) -> String {
-    duration::display(duration::round_to_millis(now.since(start)))
+    duration::format_nanos(duration::round_to_millis(now.since(start)))
 }
 
 fn print_spec_name<W: Write>(
@@ -112,8 +112,8 @@ fn print_spec_name<W: Write>(
 ) -> io::Result<()> {
     let mut name_indent = indent;
     if !report.container_hierarchy_texts.is_empty() {
-        // Ginkgo joins the texts with style tags between them, and removes the tags from the result. Then
-        // it uses that as a format, which removes tags a second time.
+        // Ginkgo joins the texts with style tags between them, and expands the tags. It then uses the result as a
+        // format string, which expands tags again. Expand twice here too, to match its output.
         let mut joined = String::new();
         for (index, text) in report.container_hierarchy_texts.iter().enumerate() {
             if index > 0 {

@@ -16,7 +16,7 @@ pub enum Verbosity {
 
 /// Console output settings, with Ginkgo's defaults.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Settings {
+pub struct ConsoleSettings {
     /// How much is shown.
     pub verbosity: Verbosity,
     /// `--silence-skips`.

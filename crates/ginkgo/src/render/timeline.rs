@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use super::printer::Printer;
-use super::{Dialect, failure, go_value, progress};
+use super::{ReportDialect, failure, go_value, progress};
 use crate::report::{
     AdditionalFailure, EntryVisibility, Failure, NodeType, ProgressReport, ReportEntry, SpecEvent,
     SpecEventType, SpecReport, TimelineLocation, duration,
@@ -64,10 +64,10 @@ pub(super) fn print<W: Write>(
     report: &SpecReport,
     items: &[TimelineItem<'_>],
     detail: TimelineDetail,
-    dialect: Dialect,
+    dialect: ReportDialect,
 ) -> io::Result<()> {
-    // Offsets count the original bytes. JSON has longer replacements for invalid UTF-8, so an offset can be
-    // in the middle of a character.
+    // Slice bytes, because an offset can fall in the middle of a character: offsets refer to the original output, but
+    // JSON encoding replaced each invalid UTF-8 byte with a longer U+FFFD.
     let output = report.captured_ginkgo_writer_output.as_bytes();
     let mut cursor = 0;
     for item in items {
@@ -86,7 +86,7 @@ fn print_item<W: Write>(
     report: &SpecReport,
     item: &TimelineItem<'_>,
     detail: TimelineDetail,
-    dialect: Dialect,
+    dialect: ReportDialect,
 ) -> io::Result<()> {
     let very_verbose = detail == TimelineDetail::VeryVerbose;
     match item {
@@ -117,8 +117,8 @@ pub(super) fn print_entry<W: Write>(
     indent: usize,
     entry: &ReportEntry,
 ) -> io::Result<()> {
-    let time = entry.time.console();
-    // Tags are expanded after the name is inserted, as in Ginkgo. The order matters if the name ends with braces.
+    let time = entry.time.format_for_console();
+    // As in Ginkgo, tags are expanded after the entry's name is inserted, so braces in the name can form part of a tag.
     let title =
         format!("{{{{bold}}}}{}{{{{gray}}}} - {} @ {time}{{{{/}}}}", entry.name, entry.location);
     out.write_block(indent, &*out.palette.expand_tags(&title))?;
@@ -136,11 +136,14 @@ fn print_event<W: Write>(
 ) -> io::Result<()> {
     let location =
         if with_location { format!("- {} ", event.code_location) } else { String::new() };
-    let time = event.timeline_location.time.console();
+    let time = event.timeline_location.time.format_for_console();
     let [bold, gray, reset] = ["bold", "gray", "/"].map(|style| out.palette.escape_codes(style));
     let start_text = format!("{} {gray}{location}@ {time}", event.message);
     let end_text = || {
-        format!("{start_text} ({})", duration::display(duration::round_to_millis(event.duration)))
+        format!(
+            "{start_text} ({})",
+            duration::format_nanos(duration::round_to_millis(event.duration))
+        )
     };
     let next_attempt_text = |style, outcome, verb| {
         let (attempt, outcome) = (event.attempt, out.palette.paint(style, outcome));

@@ -111,7 +111,7 @@ fn escape_str(out: &mut impl Write, text: &str) -> io::Result<()> {
             b'\n' => ("&#xA;", 1),
             b'\r' => ("&#xD;", 1),
             b'\0'..=0x1f => ("\u{fffd}", 1),
-            // U+FFFE and U+FFFF. Other characters that begin with this byte are allowed.
+            // The byte is 0xEF. Of the three-byte characters that start with it, XML forbids only U+FFFE and U+FFFF.
             _ if matches!(bytes[index + 1..], [0xbf, 0xbe | 0xbf, ..]) => ("\u{fffd}", 3),
             _ => {
                 index += 3;

@@ -14,7 +14,7 @@ use thiserror::Error;
 pub use crate::compat::report_cut_names::*;
 
 /// The name of the report entry that lists what was removed.
-pub const ENTRY: &str = "Multibeam has cut this report";
+pub const TRUNCATION_ENTRY_NAME: &str = "Multibeam has cut this report";
 
 /// Maximum JSON nesting. Ginkgo's reports have fewer than ten levels.
 const MAX_DEPTH: usize = 64;
@@ -29,10 +29,10 @@ pub struct TruncationError;
 
 /// Reads a report in chunks, and produces a truncated copy.
 #[derive(Debug)]
-pub struct Cutter {
+pub struct ReportTruncator {
     /// The size that the result stays below, in bytes.
     limit: usize,
-    /// A string keeps this many bytes of its start, and up to twice as many of its end.
+    /// A truncated string keeps this many bytes from its start, and between one and two times this many from its end.
     string_part_bytes: usize,
     /// A list that has this many bytes gets no more items.
     max_list_bytes: usize,
@@ -44,7 +44,7 @@ pub struct Cutter {
     /// The range of the last string in `out`, without its quotes.
     last_string: Range<usize>,
     /// How much was removed from the current spec report, by field.
-    cuts: BTreeMap<String, RemovedAmount>,
+    removed_by_field: BTreeMap<String, RemovedAmount>,
     removed_writer_output: Option<RemovedSpan>,
 }
 
@@ -59,8 +59,8 @@ struct OpenContainer {
     kept_items_end: Option<usize>,
 }
 
-/// A JSON string that is not closed yet. It is read in parts of about equal size, of which `out` keeps the first and
-/// the last two.
+/// A JSON string that is not closed yet. It is read in parts of about equal size. The truncator's output (`out`) keeps
+/// only the first part, the latest complete part, and the part being read.
 #[derive(Debug, Default)]
 struct OpenString {
     start: usize,
@@ -70,7 +70,7 @@ struct OpenString {
     length: usize,
     /// The end of the first part: its offset in `out`, and its unescaped length.
     head: Option<(usize, usize)>,
-    /// The length without escapes up to the current part.
+    /// The string's unescaped length before the current part.
     length_before_part: usize,
     removed_bytes: usize,
     escape: Escape,
@@ -102,21 +102,21 @@ struct RemovedSpan {
     notice_length: usize,
 }
 
-impl Cutter {
-    /// A cutter for the report of a spec or suite node that is larger than `limit` bytes.
+impl ReportTruncator {
+    /// Creates a truncator for the report of a spec or suite node that is larger than `limit` bytes.
     #[must_use]
     pub fn of_spec(limit: usize) -> Self {
         Self::new(limit, limit / 256, 0)
     }
 
-    /// A cutter for a suite report that is larger than `limit` bytes. It truncates each spec much harder.
+    /// Creates a truncator for a suite report that is larger than `limit` bytes. It keeps much less of each spec.
     #[must_use]
     pub fn of_suite(limit: usize) -> Self {
         Self::new(limit, limit / 8192, 2)
     }
 
     fn new(limit: usize, string_bytes: usize, spec_depth: usize) -> Self {
-        // Keys, states, and times are strings too, and must stay intact.
+        // Never cut short strings, because keys, states, and timestamps must stay intact.
         let string_bytes = string_bytes.max(256);
         Self {
             limit,
@@ -127,7 +127,7 @@ impl Cutter {
             open_containers: Vec::new(),
             string: None,
             last_string: 0..0,
-            cuts: BTreeMap::new(),
+            removed_by_field: BTreeMap::new(),
             removed_writer_output: None,
         }
     }
@@ -174,7 +174,7 @@ impl Cutter {
             b'{' | b'[' if self.open_containers.len() == MAX_DEPTH => return Err(TruncationError),
             b'{' | b'[' => {
                 if self.open_containers.len() == self.spec_depth {
-                    self.cuts.clear();
+                    self.removed_by_field.clear();
                 }
                 let (start, is_list) = (self.out.len(), byte == b'[');
                 self.open_containers.push(OpenContainer {
@@ -193,7 +193,9 @@ impl Cutter {
                 self.end_item();
                 let closed = self.open_containers.pop().ok_or(TruncationError)?;
                 self.out.push(byte);
-                if self.open_containers.len() == self.spec_depth && !self.cuts.is_empty() {
+                if self.open_containers.len() == self.spec_depth
+                    && !self.removed_by_field.is_empty()
+                {
                     self.end_spec(closed.start)?;
                 }
                 return Ok(());
@@ -214,7 +216,7 @@ impl Cutter {
         match list.kept_items_end {
             Some(end) => {
                 self.out.truncate(end);
-                self.cuts.entry(self.field_path()).or_default().items += 1;
+                self.removed_by_field.entry(self.field_path()).or_default().items += 1;
             }
             None if self.out.len() - list.start >= max_bytes => {
                 list.kept_items_end = Some(self.out.len())
@@ -230,14 +232,14 @@ impl Cutter {
             self.out.splice(head_end..head_end, notice.bytes());
             let field = self.field_path();
             if field == WRITER_OUTPUT_FIELD {
-                // Each of the notice's two line breaks is a two-byte escape.
+                // Each of the notice's two `\n` escapes is one byte shorter when unescaped.
                 self.removed_writer_output = Some(RemovedSpan {
                     start: head_length,
                     length: string.removed_bytes,
                     notice_length: notice.len() - 2,
                 });
             }
-            self.cuts.entry(field).or_default().bytes += string.removed_bytes;
+            self.removed_by_field.entry(field).or_default().bytes += string.removed_bytes;
         }
         self.last_string = string.start..self.out.len();
         self.out.push(b'"');
@@ -251,7 +253,8 @@ impl Cutter {
         keys.map(String::from_utf8_lossy).collect::<Vec<_>>().join(".")
     }
 
-    /// Makes a truncated spec report consistent again, and adds the [`ENTRY`].
+    /// Repairs the truncated spec report that begins at `start` in `out`, and adds the report entry that lists what was
+    /// removed.
     fn end_spec(&mut self, start: usize) -> Result<(), TruncationError> {
         let mut spec: Value =
             serde_json::from_slice(&self.out[start..]).map_err(|_| TruncationError)?;
@@ -264,7 +267,7 @@ impl Cutter {
             "Location": {"CustomMessage": "outside of the suite"},
             "Time": time,
             "TimelineLocation": {"Offset": offset, "Order": i32::MAX, "Time": time},
-            "Name": ENTRY,
+            "Name": TRUNCATION_ENTRY_NAME,
             "Value": {"AsJSON": json!(text).to_string(), "Representation": text},
         });
         let fields = spec.as_object_mut().ok_or(TruncationError)?;
@@ -278,7 +281,7 @@ impl Cutter {
 
     fn describe_cuts(&mut self) -> String {
         let mut text = format!("The report was larger than {} MiB. Left out:", self.limit >> 20);
-        for (field, RemovedAmount { bytes, items }) in std::mem::take(&mut self.cuts) {
+        for (field, RemovedAmount { bytes, items }) in std::mem::take(&mut self.removed_by_field) {
             if bytes > 0 {
                 text.push_str(&format!("\n{bytes} bytes in the middle of {field}"));
             }
@@ -306,7 +309,8 @@ impl OpenString {
                 Escape::None if byte == b'"' => break,
                 Escape::None => {
                     let begins_character = byte & 0xC0 != 0x80;
-                    // Bytes that are not UTF-8 must not keep a part from ending.
+                    // End a part at a character boundary. Invalid UTF-8 may have no boundary, so end the part anyway
+                    // after four more bytes.
                     let part_length = written + index - copied;
                     if part_length >= max_part_bytes
                         && (begins_character || part_length >= max_part_bytes + 4)
@@ -337,12 +341,12 @@ impl OpenString {
         bytes.get(index + 1..)
     }
 
-    /// Starts a new part, and drops the second-latest complete part unless it is the first.
+    /// Starts a new part, and removes everything between the first part and the part that was just completed.
     fn next_part(&mut self, out: &mut Vec<u8>) {
-        let (head_end, length) = *self.head.get_or_insert((out.len(), self.length));
+        let (head_end, head_length) = *self.head.get_or_insert((out.len(), self.length));
         if self.part_start > head_end {
             out.drain(head_end..self.part_start);
-            self.removed_bytes = self.length_before_part - length;
+            self.removed_bytes = self.length_before_part - head_length;
         }
         (self.part_start, self.length_before_part) = (out.len(), self.length);
     }

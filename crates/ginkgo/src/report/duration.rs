@@ -1,5 +1,7 @@
 //! Go's `time.Duration`: nanoseconds in an `i64`, and the ways Go prints them.
 
+pub use crate::compat::report_duration_names::*;
+
 const SECOND: i64 = 1_000_000_000;
 const MILLISECOND: i64 = 1_000_000;
 
@@ -23,7 +25,7 @@ pub fn round_to_millis(nanos: i64) -> i64 {
 }
 
 /// `Duration.String` of Go: `1h2m3.5s`, `1.5ms`, `0s`.
-pub fn display(nanos: i64) -> String {
+pub fn format_nanos(nanos: i64) -> String {
     let sign = if nanos < 0 { "-" } else { "" };
     let total = nanos.unsigned_abs();
     let body = match total {
@@ -74,7 +76,7 @@ mod tests {
             (i64::MAX, "2562047h47m16.854775807s"),
             (i64::MIN, "-2562047h47m16.854775808s"),
         ] {
-            assert_eq!(display(nanos), text);
+            assert_eq!(format_nanos(nanos), text);
         }
     }
 

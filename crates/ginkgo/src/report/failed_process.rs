@@ -25,8 +25,9 @@ impl FailedProcess {
     /// The node name in the report. All processes share one name, because results are matched across runs by name.
     pub const NAME: &str = SUITE_PROCESS;
 
-    /// The node type in the report. Ginkgo has no type for processes. `ReportAfterSuite` fits best: such nodes run
-    /// after all specs, have a name, and can appear in any suite, because Ginkgo adds some itself.
+    /// The node type in the report. Ginkgo has no node type for a process, and `ReportAfterSuite` fits best: such nodes
+    /// run after all specs and have a name. They are also plausible in any suite, because Ginkgo itself adds
+    /// `ReportAfterSuite` nodes.
     const NODE_TYPE: &str = "ReportAfterSuite";
 
     /// The limit on the output that a message quotes.

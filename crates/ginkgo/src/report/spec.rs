@@ -248,7 +248,8 @@ impl fmt::Display for Location {
 // === impl Failure ===
 
 impl Failure {
-    /// Whether there was neither a failure nor a Skip().
+    /// Whether this is Go's zero value: the spec neither failed nor called `Skip()`, which Ginkgo also records as a
+    /// `Failure`.
     pub fn is_zero(&self) -> bool {
         self.message.is_empty() && self.location.is_zero()
     }

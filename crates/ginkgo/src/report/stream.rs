@@ -43,7 +43,8 @@ pub fn read_reports<T: DeserializeOwned>(
     Ok(headers)
 }
 
-/// Maximum size of a suite report without its specs. Once parsed, it takes forty times as much memory.
+/// Maximum JSON size of a suite report without its specs. The limit is low because parsed JSON can take forty times as
+/// much memory as its text.
 const MAX_HEADER_BYTES: usize = 4 << 20;
 
 /// Visits the list of suite reports.
@@ -166,8 +167,8 @@ mod tests {
     #[test]
     fn a_report_that_an_editor_has_saved_is_read_or_refused_with_the_cause() {
         let json = r#"[{"SpecReports":[{"LeafNodeText":"a"}],"SuiteDescription":"one"}]"#;
-        let (found, _) = texts(&format!("\u{feff}{json}")).unwrap();
-        assert_eq!(found, ["a"]);
+        let (spec_texts, _) = texts(&format!("\u{feff}{json}")).unwrap();
+        assert_eq!(spec_texts, ["a"]);
         let utf16: Vec<u8> =
             format!("\u{feff}{json}").encode_utf16().flat_map(u16::to_le_bytes).collect();
         let Err(ReportError::Stream(error)) = read_reports(&utf16[..], |_: SpecSummary| {}) else {

@@ -10,7 +10,7 @@ use crate::spec::SpecState;
 
 /// The outcome to record for a spec without a report.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Substitute {
+pub struct SyntheticOutcome {
     /// `interrupted` for a spec that was lost while it ran, and `skipped` for one that never started.
     pub state: SpecState,
     /// The reason, which becomes the failure message. Empty for a spec that was skipped with its whole suite.
@@ -25,9 +25,9 @@ pub struct Substitute {
     pub output: String,
 }
 
-// === impl Substitute ===
+// === impl SyntheticOutcome ===
 
-impl Substitute {
+impl SyntheticOutcome {
     /// Builds a report from the spec's report in a Ginkgo dry run. Fields that describe the spec, such as texts,
     /// locations, and labels, are kept. Fields that describe its execution are replaced.
     ///
@@ -87,7 +87,7 @@ mod tests {
 
     #[test]
     fn describes_the_same_spec_with_another_outcome() {
-        let substitute = Substitute {
+        let outcome = SyntheticOutcome {
             state: SpecState::Interrupted,
             message: "process 3 was killed by signal 9".to_owned(),
             start_time: GoTime::parse("2026-01-01T00:00:00Z").unwrap(),
@@ -95,7 +95,7 @@ mod tests {
             parallel_process: 3,
             output: "last words".to_owned(),
         };
-        let report = substitute
+        let report = outcome
             .report(
                 br#"{"LeafNodeType":"It","LeafNodeText":"a","State":"passed","Unknown":[1],
                     "LeafNodeLocation":{"FileName":"f.go","LineNumber":3},"SpecEvents":[{}]}"#,
@@ -103,7 +103,7 @@ mod tests {
             .unwrap();
         let summary = SpecSummary::parse(&report).unwrap();
         assert_eq!((summary.state, summary.run_time), (SpecState::Interrupted, 2_000_000_000));
-        assert_eq!(summary.failure_message.as_deref(), Some(substitute.message.as_str()));
+        assert_eq!(summary.failure_message.as_deref(), Some(outcome.message.as_str()));
         let spec = SpecReport::parse(&report).unwrap();
         assert_eq!(spec.failure.location.to_string(), "f.go:3");
         assert!(spec.spec_events.is_empty() && !spec.failure.is_zero());

@@ -69,7 +69,8 @@ pub struct PreRunStats {
     pub specs_that_will_run: i64,
 }
 
-/// `types.SuiteConfig`: the settings that reports show. All others are kept in `other`.
+/// `types.SuiteConfig`. The settings that appear in the log or the JUnit file have fields; all others are kept in
+/// `other`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 #[expect(missing_docs, reason = "the fields are those of Ginkgo's type, documented there")]
@@ -108,7 +109,7 @@ pub struct SuiteConfig {
     pub parallel_total: i64,
     #[serde(deserialize_with = "null_is_default")]
     pub parallel_host: String,
-    /// Settings that no report shows.
+    /// All remaining settings, unchanged.
     #[serde(flatten)]
     pub other: Map<String, Value>,
 }
@@ -147,7 +148,8 @@ impl Report {
     /// If the bytes are not a suite report.
     pub fn parse(json: &[u8]) -> Result<Self, ReportError> {
         let error = |source| ReportError::Suite { bytes: json.len(), source };
-        // Two passes, because a flattened map would parse the spec reports.
+        // The specs and the header are parsed in separate passes. A single pass would need `#[serde(flatten)]`, which
+        // cannot keep the spec reports as raw JSON.
         let specs = serde_json::from_slice::<RawSpecReports>(json)
             .map_err(error)?
             .specs

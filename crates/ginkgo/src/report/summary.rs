@@ -93,8 +93,8 @@ impl SpecSummary {
         full_text(&self.container_texts, &self.leaf_text, ginkgo)
     }
 
-    /// Whether the spec is `pending`, or `skipped` without a message. A call to `Skip("")` also counts as unselected,
-    /// as in Ginkgo's JUnit files.
+    /// Whether the spec was not selected to run: it is `pending`, or `skipped` without a message. A spec that calls
+    /// `Skip("")` also counts as unselected, as in Ginkgo's JUnit files.
     pub fn is_unselected(&self) -> bool {
         match self.state {
             SpecState::Pending => true,

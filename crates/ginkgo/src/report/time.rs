@@ -122,7 +122,8 @@ impl GoTime {
     }
 
     /// A timestamp for JUnit: date and time, without fraction and offset.
-    pub fn junit(&self) -> String {
+    #[doc(hidden)]
+    pub fn format_for_junit(&self) -> String {
         let wall = self.wall_clock();
         format!(
             "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}",
@@ -137,7 +138,8 @@ impl GoTime {
 
     /// Ginkgo's `GINKGO_TIME_FORMAT`: the month comes first, the year has two digits, and the fraction of a
     /// second up to three digits without trailing zeros.
-    pub fn console(&self) -> String {
+    #[doc(hidden)]
+    pub fn format_for_console(&self) -> String {
         let wall = self.wall_clock();
         let mut text = format!(
             "{:02}/{:02}/{:02} {:02}:{:02}:{:02}",
@@ -175,7 +177,7 @@ impl Default for GoTime {
 impl fmt::Display for GoTime {
     /// RFC 3339, as in Go's JSON.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut text = self.junit();
+        let mut text = self.format_for_junit();
         push_fraction(&mut text, self.wall_clock().subsec_nanosecond(), 9);
         f.write_str(&text)?;
         let minutes = self.offset.seconds() / 60;
@@ -226,9 +228,9 @@ mod tests {
     #[test]
     fn shows_the_wall_clock_of_its_offset() {
         let time = GoTime::parse("2026-01-02T23:04:05.120999999-08:00").unwrap();
-        assert_eq!(time.junit(), "2026-01-02T23:04:05");
-        assert_eq!(time.console(), "01/02/26 23:04:05.12");
-        assert_eq!(GoTime::zero().console(), "01/01/01 00:00:00");
+        assert_eq!(time.format_for_junit(), "2026-01-02T23:04:05");
+        assert_eq!(time.format_for_console(), "01/02/26 23:04:05.12");
+        assert_eq!(GoTime::zero().format_for_console(), "01/01/01 00:00:00");
     }
 
     #[test]

@@ -1,13 +1,13 @@
 //! The JUnit file for several targets has the same content as their own files.
 
-use crate::render::{Dialect, MatrixTarget, MemorySource, junit, matrix_junit};
+use crate::render::{MatrixTarget, MemorySource, ReportDialect, junit, matrix_junit};
 use crate::report::parse_reports;
 use crate::tests::render_support::generate::report;
 use crate::version::Version;
 
 #[test]
 fn a_matrix_file_has_the_suite_of_every_target_with_its_name() {
-    let dialect = Dialect::new(Version::new(2, 34, 0));
+    let dialect = ReportDialect::new(Version::new(2, 34, 0));
     let sources: Vec<MemorySource> = (1..4)
         .map(|seed| report(seed, dialect.version()).to_string())
         .map(|json| parse_reports(json.as_bytes()).unwrap().remove(0))
@@ -27,14 +27,14 @@ fn a_matrix_file_has_the_suite_of_every_target_with_its_name() {
     let mut tests = 0;
     for (source, name) in sources.iter().zip(["v1.36 / cilium", "v1.35 / &lt;calico&gt;", "v1.34"])
     {
-        let mut own = Vec::new();
-        junit::write(source, dialect, &mut own).unwrap();
-        let own = String::from_utf8(own).unwrap();
-        let start = own.find("\n      <testsuite ").unwrap();
-        let end = own.find("\n  </testsuites>").unwrap();
+        let mut target_junit = Vec::new();
+        junit::write(source, dialect, &mut target_junit).unwrap();
+        let target_junit = String::from_utf8(target_junit).unwrap();
+        let start = target_junit.find("\n      <testsuite ").unwrap();
+        let end = target_junit.find("\n  </testsuites>").unwrap();
         let prefix = format!("<testsuite name=\"[{name}] ");
-        suites += &own[start..end].replacen("<testsuite name=\"", &prefix, 1);
-        tests += own.matches("<testcase ").count();
+        suites += &target_junit[start..end].replacen("<testsuite name=\"", &prefix, 1);
+        tests += target_junit.matches("<testcase ").count();
     }
     let (head, rest) = matrix.split_once("\n      <testsuite ").unwrap();
     assert_eq!(format!("\n      <testsuite {rest}"), format!("{suites}\n  </testsuites>"));

@@ -5,15 +5,15 @@ use std::io::{self, Write};
 
 use multibeam_fixtures::process::{peak_kib, ran_in_child};
 
-use crate::render::{Dialect, ReportSource, console, json, junit};
+use crate::render::{ReportDialect, ReportSource, console, json, junit};
 use crate::report::{SpecSummary, SuiteHeader};
 use crate::version::Version;
 
 const SPECS: usize = 2000;
-const OUTPUT: usize = 1 << 20;
+const OUTPUT_BYTES_PER_SPEC: usize = 1 << 20;
 const LIMIT_KIB: u64 = 150 * 1024;
 
-/// Makes each report only when it is needed.
+/// Generates each report on demand.
 struct SyntheticSource {
     suite: SuiteHeader,
     summaries: Vec<SpecSummary>,
@@ -58,7 +58,7 @@ impl ReportSource for SyntheticSource {
 
     fn load(&self, index: usize) -> Result<Vec<u8>, Self::Error> {
         let line = format!("{}<{index}>\\n", "x".repeat(4000));
-        Ok(report(index, &line.repeat(OUTPUT / line.len() + 1)))
+        Ok(report(index, &line.repeat(OUTPUT_BYTES_PER_SPEC / line.len() + 1)))
     }
 }
 
@@ -83,9 +83,9 @@ fn slow_two_gigabytes_are_rendered_in_little_memory() {
         return;
     }
     let source = SyntheticSource::new();
-    let dialect = Dialect::new(Version::new(2, 34, 0));
+    let dialect = ReportDialect::new(Version::new(2, 34, 0));
     let written = std::thread::scope(|scope| {
-        let run = |render: fn(&SyntheticSource, Dialect, &mut ByteCounter)| {
+        let run = |render: fn(&SyntheticSource, ReportDialect, &mut ByteCounter)| {
             let source = &source;
             scope.spawn(move || {
                 let mut counter = ByteCounter::default();
@@ -100,8 +100,8 @@ fn slow_two_gigabytes_are_rendered_in_little_memory() {
         ]
         .map(|thread| thread.join().unwrap())
     });
-    let all = u64::try_from(SPECS * OUTPUT).unwrap();
-    assert!(written.iter().all(|&bytes| bytes >= all), "{written:?}");
+    let total_output = u64::try_from(SPECS * OUTPUT_BYTES_PER_SPEC).unwrap();
+    assert!(written.iter().all(|&bytes| bytes >= total_output), "{written:?}");
     let peak = peak_kib();
     assert!(peak < LIMIT_KIB, "the peak was {peak} KiB");
 }

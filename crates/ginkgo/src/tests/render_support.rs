@@ -1,4 +1,4 @@
-//! Shared by the rendering tests: the oracle, and the comparison of our renderers with it.
+//! Helpers that compare our renderers with the oracle, a binary that renders reports with Ginkgo's own code.
 
 pub(crate) mod generate;
 
@@ -8,7 +8,7 @@ use std::process::Command;
 
 use multibeam_fixtures::suites;
 
-use crate::render::{Dialect, MemorySource, console, junit};
+use crate::render::{MemorySource, ReportDialect, console, junit};
 use crate::report::parse_reports;
 use crate::version::Version;
 
@@ -37,8 +37,8 @@ pub(crate) fn command(program: &Path) -> Command {
 /// Lets the oracle render every `.json` file of `dir` as `.xml` and `.log` beside it.
 pub(crate) fn run_oracle(dir: &Path, version: Version) {
     let oracle = command(&fixture(version, "oracle")).arg("--batch").arg(dir).output().unwrap();
-    let complaint = String::from_utf8_lossy(&oracle.stderr);
-    assert!(oracle.status.success(), "the oracle of {version} failed: {complaint}");
+    let stderr = String::from_utf8_lossy(&oracle.stderr);
+    assert!(oracle.status.success(), "the oracle of {version} failed: {stderr}");
 }
 
 /// Renders every `.json` file of `dir` with the oracle and with our code, and compares the bytes.
@@ -54,7 +54,7 @@ pub(crate) fn compare_with_oracle(dir: &Path, version: Version) -> usize {
     for report in &reports {
         let json = fs::read(report).unwrap();
         let source = MemorySource::try_from(parse_reports(&json).unwrap().remove(0)).unwrap();
-        let dialect = Dialect::new(version);
+        let dialect = ReportDialect::new(version);
         let mut ours = Vec::new();
         junit::write(&source, dialect, &mut ours).unwrap();
         assert_same(&fs::read(report.with_extension("xml")).unwrap(), &ours, report, version);

@@ -6,12 +6,12 @@ use std::path::Path;
 use std::process::Child;
 
 use crate::render::{MemorySource, ReportSource, json};
-use crate::report::{GoTime, Substitute, SuiteHeader, parse_reports};
+use crate::report::{GoTime, SuiteHeader, SyntheticOutcome, parse_reports};
 use crate::spec::SpecState;
 use crate::tests::render_support::{command, compare_with_oracle, fixture, run_oracle, versions};
 use crate::version::Version;
 
-/// The name of a run, its flags, and the switches of the zoo.
+/// The name of a run, its flags, and its environment variables.
 type Run = (&'static str, &'static [&'static str], &'static [(&'static str, &'static str)]);
 
 const RUNS: [Run; 7] = [
@@ -37,9 +37,12 @@ fn slow_real_reports_are_rendered_as_ginkgo_does() {
         for (run, mut child) in RUNS.iter().zip(children) {
             // The zoo has failing specs, so only the report matters.
             child.wait().unwrap();
-            repeat_without_report(version, run, theirs.path());
+            retry_if_report_is_missing(version, run, theirs.path());
         }
-        substitute(&theirs.path().join("dry.json"), &theirs.path().join("substitutes.json"));
+        write_synthetic_report(
+            &theirs.path().join("dry.json"),
+            &theirs.path().join("substitutes.json"),
+        );
         let mut names = Vec::new();
         for entry in fs::read_dir(theirs.path()).unwrap() {
             let path = entry.unwrap().path();
@@ -81,7 +84,7 @@ fn start(version: Version, (name, flags, switches): &Run, dir: &Path) -> Child {
 
 /// On a busy machine, the timeouts of a suite can expire while it writes its report. Then it runs again,
 /// with nothing else beside it.
-fn repeat_without_report(version: Version, run: &Run, dir: &Path) {
+fn retry_if_report_is_missing(version: Version, run: &Run, dir: &Path) {
     let report = dir.join(format!("{}.json", run.0));
     for _ in 0..3 {
         if fs::read(&report).is_ok_and(|text| parse_reports(&text).is_ok()) {
@@ -109,10 +112,10 @@ fn run_parallel(version: Version, dir: &Path) {
     panic!("{version}: three parallel runs left no report in {}", report.display());
 }
 
-/// Makes a report for specs without one from a dry run.
-fn substitute(dry_run: &Path, to: &Path) {
+/// Writes a report that gives each spec of a dry run a synthetic outcome: lost, or never started.
+fn write_synthetic_report(dry_run: &Path, to: &Path) {
     let report = parse_reports(&fs::read(dry_run).unwrap()).unwrap().remove(0);
-    let lost = Substitute {
+    let lost = SyntheticOutcome {
         state: SpecState::Interrupted,
         message: "process 2 was killed by signal 9".to_owned(),
         start_time: GoTime::from_unix(1_800_000_000, 0).unwrap(),
@@ -120,7 +123,7 @@ fn substitute(dry_run: &Path, to: &Path) {
         parallel_process: 2,
         output: "last\noutput".to_owned(),
     };
-    let never_began = Substitute {
+    let never_started = SyntheticOutcome {
         state: SpecState::Skipped,
         message: "not run: no usable worker".to_owned(),
         start_time: GoTime::zero(),
@@ -129,7 +132,7 @@ fn substitute(dry_run: &Path, to: &Path) {
         output: String::new(),
     };
     let specs = report.specs.iter().enumerate().map(|(index, raw)| {
-        let outcome = if index % 2 == 0 { &lost } else { &never_began };
+        let outcome = if index % 2 == 0 { &lost } else { &never_started };
         outcome.report(raw.get().as_bytes()).unwrap()
     });
     let suite = SuiteHeader {
@@ -152,8 +155,8 @@ fn rewrite(from: &Path, to: &Path) {
 /// Ginkgo's own types accept every key of our report, and the counts are the same.
 fn check_strictly(version: Version, path: &Path) {
     let output = command(&fixture(version, "oracle")).arg("--check").arg(path).output().unwrap();
-    let complaint = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{version}: {complaint}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{version}: {stderr}");
     let counts: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     let report = parse_reports(&fs::read(path).unwrap()).unwrap().remove(0);
     assert_eq!(counts["specs"], report.specs.len());

@@ -7,7 +7,7 @@ use std::process::Stdio;
 use bytes::BytesMut;
 
 use crate::protocol::Answer;
-use crate::protocol::rpc::{CONNECT_REQUEST, CONNECT_RESPONSE, Codec, NewerFields};
+use crate::protocol::rpc::{CONNECT_REQUEST, CONNECT_RESPONSE, Codec, NewerFieldsPolicy};
 use crate::report::{SpecReport, parse_reports};
 use crate::tests::render_support::{command, fixture, versions};
 
@@ -43,13 +43,14 @@ fn slow_reports_match_ginkgos_json_and_round_trip() {
         stream.write_all(CONNECT_RESPONSE).unwrap();
         // A worker learns this from the binary.
         let has_old_json = ["2.32.0", "2.33.0"].contains(&&*version.to_string());
-        let fields = if has_old_json { NewerFields::Never } else { NewerFields::IfRecent };
+        let fields =
+            if has_old_json { NewerFieldsPolicy::Never } else { NewerFieldsPolicy::IfRecent };
         let mut codec = Codec::new(1 << 30, fields);
         let (mut input, mut chunk, mut groups, mut specs) =
             (BytesMut::new(), [0; 999], 0.., Vec::new());
         while let Ok(length @ 1..) = stream.read(&mut chunk) {
             input.extend_from_slice(&chunk[..length]);
-            while let Some((call, body)) = codec.read(&mut input).unwrap() {
+            while let Some((call, body)) = codec.decode_call(&mut input).unwrap() {
                 if call.path == "/did-run" {
                     specs.push(String::from_utf8(body.bytes.into()).unwrap());
                 }
@@ -61,23 +62,23 @@ fn slow_reports_match_ginkgos_json_and_round_trip() {
                     }
                     _ => Answer::Ok,
                 };
-                let _ = stream.write_all(&codec.answer(call, answer).unwrap());
+                let _ = stream.write_all(&codec.encode_answer(call, answer).unwrap());
             }
         }
         suite.wait().unwrap();
         let file = std::fs::read(directory.path().join("r.json")).unwrap();
         let written = parse_reports(&file).unwrap().remove(0).specs;
-        let (own, returned) = written.split_at(written.len() / 2);
-        assert!(own.len() > 100 && own.len() + 1 == specs.len(), "{version}");
-        for ((own, returned), ours) in own.iter().zip(returned).zip(&specs) {
-            assert_eq!(*ours, compact(own.get()), "{version}");
+        let (original, returned) = written.split_at(written.len() / 2);
+        assert!(original.len() > 100 && original.len() + 1 == specs.len(), "{version}");
+        for ((original, returned), ours) in original.iter().zip(returned).zip(&specs) {
+            assert_eq!(*ours, compact(original.get()), "{version}");
             // Go itself turns empty lists into none, and sorts the keys in the values of entries.
-            let [own, returned] = [own, returned].map(|json| {
+            let [original, returned] = [original, returned].map(|json| {
                 let mut report = SpecReport::parse(json.get().as_bytes()).unwrap();
                 report.report_entries.iter_mut().for_each(|entry| entry.value.as_json.clear());
                 format!("{report:?}").replace("Some([])", "None")
             });
-            assert_eq!(returned, own, "{version}");
+            assert_eq!(returned, original, "{version}");
         }
     }
 }

@@ -6,7 +6,7 @@ use multibeam_compare::show::gaps::describe_stop_cause;
 use multibeam_text::{count, plural};
 
 use super::GateReport;
-use crate::digest::Kind;
+use crate::digest::TestClassification;
 use crate::gate::{FIX_JOB_HINT, GateBlocker};
 
 const FIX_TESTS_HINT: &str = "fix the tests, or list them as known failures";
@@ -16,7 +16,9 @@ impl GateReport {
     /// Collects the blockers, and derives the verdict from them.
     pub(crate) fn decide_verdict(mut self) -> Self {
         let mut failing: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        for (target, test) in self.digest.tests(Kind::Failing).chain(self.old_failures()) {
+        for (target, test) in
+            self.digest.tests(TestClassification::Failing).chain(self.old_failures())
+        {
             failing.entry(&target.name).or_default().push(test.test.clone());
         }
         let mut blockers = Vec::from_iter(failing.into_iter().map(|(target, tests)| {
@@ -38,7 +40,7 @@ impl GateReport {
                 GateBlocker::failed(target, message.clone(), RESTORE_SPECS_HINT, specs.clone())
             }));
         }
-        let inconclusive_runs = self.digest.deciding().filter_map(|target| {
+        let inconclusive_runs = self.digest.verdict_targets().filter_map(|target| {
             Some(GateBlocker::unknown(&target.name, target.unclear.clone()?, FIX_JOB_HINT))
         });
         let inconclusive_targets =

@@ -1,6 +1,9 @@
 //! Classifies a test by its results over many runs, for example as consistently failing or flaky.
 
-use multibeam_reader::trend::{Judgement, Mark, Rules, TestObservation, Trend, judge, marks};
+use multibeam_reader::trend::{
+    CountedResult, TestObservation, Trend, TrendAssessment, TrendThresholds, classify_history,
+    counted_results,
+};
 
 use super::{ColumnHeader, Row, RunState};
 use crate::results::CellOutcome;
@@ -45,7 +48,7 @@ pub(super) struct TestClassifier<'a> {
     pub(super) recent_run_count: usize,
     /// The time at which the test was fixed, according to the user's notes file. Earlier results are ignored.
     pub(super) fixed_at: i64,
-    pub(super) rules: &'a Rules,
+    pub(super) thresholds: &'a TrendThresholds,
 }
 
 // === impl State ===
@@ -53,7 +56,8 @@ pub(super) struct TestClassifier<'a> {
 impl State {
     /// Whether the test fails consistently.
     #[must_use]
-    pub fn is_steady(self) -> bool {
+    #[doc(hidden)]
+    pub fn fails_consistently(self) -> bool {
         matches!(self, Self::Steady { .. })
     }
 }
@@ -61,18 +65,20 @@ impl State {
 // === impl TestClassifier ===
 
 impl TestClassifier<'_> {
-    /// Returns the test's state, its number of flakes, and the number of results that these are counted among.
+    /// Returns the test's state, its number of flakes, and its number of results. Both numbers exclude periods of
+    /// consistent failure.
     pub(super) fn classify(&self, row: &Row<'_>) -> (State, usize, usize) {
-        // If the test's reports also list passing tests, then its absence from a run cannot mean that it passed.
-        let is_listed = row.cells.iter().flatten().any(|cell| cell.is_listed);
+        // Some tools list only failed tests, so absence can mean a pass. That is ruled out if the test came from a
+        // report that lists all tests.
+        let is_listed = row.cells.iter().flatten().any(|cell| cell.is_in_full_listing);
         let observed = self.runs.iter().enumerate().rev().map(|(index, run)| {
             let observed = match row.outcome_at(index) {
                 _ if !run.is_counted() || run.column.started < self.fixed_at => {
                     TestObservation::Unknown
                 }
-                CellOutcome::Passed => TestObservation::Result(Mark::Passed),
-                CellOutcome::Retried => TestObservation::Result(Mark::Retried),
-                CellOutcome::Failed => TestObservation::Result(Mark::Failed),
+                CellOutcome::Passed => TestObservation::Result(CountedResult::Passed),
+                CellOutcome::Retried => TestObservation::Result(CountedResult::Retried),
+                CellOutcome::Failed => TestObservation::Result(CountedResult::Failed),
                 CellOutcome::Skipped | CellOutcome::Interrupted => TestObservation::Skipped,
                 CellOutcome::Nothing if is_listed => TestObservation::Skipped,
                 CellOutcome::Nothing if matches!(run.state, RunState::Good | RunState::Failed) => {
@@ -82,12 +88,13 @@ impl TestClassifier<'_> {
             };
             (observed, run.passed)
         });
-        // The oldest comes first.
-        let counted = marks(&Vec::from_iter(observed)).into_iter();
-        let (run_indices, marks): (Vec<usize>, Vec<Mark>) =
-            counted.map(|(index, mark)| (self.runs.len() - 1 - index, mark)).unzip();
+        // `counted_results` works oldest first, so convert its indices back to newest-first run indices.
+        let counted = counted_results(&Vec::from_iter(observed)).into_iter();
+        let (run_indices, history): (Vec<usize>, Vec<CountedResult>) =
+            counted.map(|(index, result)| (self.runs.len() - 1 - index, result)).unzip();
         let first_recent = run_indices.partition_point(|index| *index >= self.recent_run_count);
-        let Judgement { trend, flakes, results } = judge(&marks, first_recent, self.rules);
+        let TrendAssessment { trend, flakes, results } =
+            classify_history(&history, first_recent, self.thresholds);
         let state = match trend {
             _ if run_indices.is_empty() => State::Untold,
             _ if first_recent == run_indices.len() => State::Gone,

@@ -3,7 +3,7 @@
 use multibeam_compare::gaps::heuristics;
 
 use super::{GridContext, Row};
-use crate::results::{CellOutcome, Column, ColumnResults, End};
+use crate::results::{CellOutcome, Column, ColumnResults, ColumnStatus};
 
 /// A run is broken if more than one in this many tests failed, which points to the cluster rather than the tests. Known
 /// failures do not count.
@@ -18,7 +18,7 @@ const MIN_RESULTS_FOR_BROKEN: usize = 10;
 /// The summary of one run in a series (one target's table of tests × runs).
 #[derive(Clone, Debug)]
 pub struct ColumnHeader<'a> {
-    /// The run's metadata. If the run has several targets in the series, that of the first.
+    /// The run's metadata. If the series merges several targets by label, this is the metadata of the first target.
     pub column: &'a Column,
     /// The run's overall state.
     pub state: RunState,
@@ -37,17 +37,18 @@ pub enum RunState {
     Good,
     /// Tests failed, or passed only after failed attempts.
     Failed,
-    /// Results are missing, or the run failed outside its tests. The existing results still count. A run that ended as
-    /// failed is shown as failed, with this reason.
+    /// Results are missing, or the run failed outside its tests; the string says which. The results that exist still
+    /// count.
     Incomplete(String),
-    /// The run's failures say nothing about individual tests, and are not counted against them.
+    /// Most tests failed, or none has a result; the string gives details. This points to the environment, so the
+    /// failures are not counted against the tests.
     Broken(String),
 }
 
 // === impl ColumnHeader ===
 
 impl ColumnHeader<'_> {
-    /// Whether the run's results count for the tests.
+    /// Whether the run's results are used to classify tests. Those of a broken run are not.
     #[must_use]
     #[doc(hidden)]
     pub fn is_counted(&self) -> bool {
@@ -56,7 +57,7 @@ impl ColumnHeader<'_> {
 
     /// Whether the run ended with failed tests. Such a run is shown as failed even if it is also incomplete.
     pub(crate) fn ended_failed(&self) -> bool {
-        self.column.end == End::Failed && self.failed > 0
+        self.column.end == ColumnStatus::Failed && self.failed > 0
     }
 }
 
@@ -81,15 +82,18 @@ pub(super) fn column_headers<'a>(
 ) -> Vec<ColumnHeader<'a>> {
     let size = |index| {
         rows.iter()
-            .filter(|row| !row.is_node && row.outcome_at(index) >= CellOutcome::Passed)
+            .filter(|row| !row.is_suite_node && row.outcome_at(index) >= CellOutcome::Passed)
             .count()
     };
     let sizes: Vec<usize> = (0..runs.len()).map(size).collect();
     let headers = runs.iter().enumerate().filter_map(|(index, run)| {
-        let lacks_record = run.iter().any(|entry| entry.recorded.is_none());
-        let usual_size =
-            heuristics::usual_size_if_truncated(sizes[index], &sizes[index + 1..], &context.rules)
-                .filter(|_| lacks_record);
+        let lacks_metadata = run.iter().any(|entry| entry.metadata.is_none());
+        let usual_size = heuristics::usual_size_if_truncated(
+            sizes[index],
+            &sizes[index + 1..],
+            &context.thresholds,
+        )
+        .filter(|_| lacks_metadata);
         column_header(run, rows, index, (sizes[index], usual_size), context.now)
     });
     headers.collect()
@@ -109,19 +113,20 @@ fn column_header<'a>(
     let [passed, retried, failed] =
         [CellOutcome::Passed, CellOutcome::Retried, CellOutcome::Failed]
             .map(|outcome| rows_with(outcome).count());
-    let [known_failures, failed_tests] = [true, false].map(|is_known| {
+    let [known_failures, unexpected_failures] = [true, false].map(|is_known| {
         rows_with(CellOutcome::Failed)
-            .filter(|row| !row.is_node && row.known.is_some() == is_known)
+            .filter(|row| !row.is_suite_node && row.known.is_some() == is_known)
             .count()
     });
-    let other_tests = tests - known_failures;
-    let failed_node = rows_with(CellOutcome::Failed).find(|row| row.is_node && row.known.is_none());
-    let ends = || run.iter().map(|entry| &entry.column.end);
-    let reason = ends().find_map(|end| match end {
-        End::Incomplete(reason) => Some(reason.clone()),
+    let tests_without_known_failures = tests - known_failures;
+    let failed_node =
+        rows_with(CellOutcome::Failed).find(|row| row.is_suite_node && row.known.is_none());
+    let statuses = || run.iter().map(|entry| &entry.column.end);
+    let reason = statuses().find_map(|status| match status {
+        ColumnStatus::Incomplete(reason) => Some(reason.clone()),
         _ => None,
     });
-    let is_running = ends().any(|end| *end == End::Running);
+    let is_running = statuses().any(|status| *status == ColumnStatus::Running);
     let reason = reason.or_else(|| is_running.then(|| "it has not ended".to_owned()));
     let state = if is_running && now.saturating_sub(column.started) < MAX_RUNNING_NANOS {
         RunState::Running
@@ -131,19 +136,22 @@ fn column_header<'a>(
         RunState::Broken(
             reason.or(node_reason).unwrap_or_else(|| "no test has a result".to_owned()),
         )
-    } else if other_tests >= MIN_RESULTS_FOR_BROKEN
-        && failed_tests * BROKEN_RUN_DIVISOR > other_tests
-        || tests >= MIN_RESULTS_FOR_BROKEN && failed_tests * BROKEN_RUN_DIVISOR > tests
+    } else if tests_without_known_failures >= MIN_RESULTS_FOR_BROKEN
+        && unexpected_failures * BROKEN_RUN_DIVISOR > tests_without_known_failures
+        || tests >= MIN_RESULTS_FOR_BROKEN && unexpected_failures * BROKEN_RUN_DIVISOR > tests
     {
-        RunState::Broken(format!("{} of {tests} tests failed", failed_tests + known_failures))
+        RunState::Broken(format!(
+            "{} of {tests} tests failed",
+            unexpected_failures + known_failures
+        ))
     } else if let Some(reason) = reason {
         RunState::Incomplete(reason)
     } else if let Some(failed_node) = failed_node {
         RunState::Incomplete(format!("it failed outside of its tests, in {}", failed_node.name))
-    } else if failed + retried == 0 && ends().any(|end| *end == End::Failed) {
+    } else if failed + retried == 0 && statuses().any(|status| *status == ColumnStatus::Failed) {
         RunState::Incomplete("it failed outside of its tests".to_owned())
     } else if let Some(usual_size) = usual_size
-        && !ends().all(|end| *end == End::Passed)
+        && !statuses().all(|status| *status == ColumnStatus::Passed)
     {
         RunState::Incomplete(format!("it has only {tests} of {usual_size} tests"))
     } else if rows

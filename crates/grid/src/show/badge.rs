@@ -3,7 +3,7 @@
 use maud::html;
 
 use super::words::count;
-use crate::digest::{Digest, Kind, Verdict};
+use crate::digest::{Digest, TestClassification, Verdict};
 use crate::gate_report::GateReport;
 use crate::grid::Grid;
 use crate::series::Status;
@@ -14,13 +14,15 @@ const CHAR_WIDTH: usize = 65;
 /// The padding on each side of a text, in pixels.
 const MARGIN: usize = 6;
 
-/// An SVG badge with the name of the target, or the number of targets, and the worst status.
+/// An SVG badge. Its left half has the target's name, or the number of targets if there are several. Its right half has
+/// the worst status among them.
 #[must_use]
 pub fn write(grid: &Grid<'_>, digest: &Digest) -> String {
     // Targets that are no longer run do not count.
     let fresh = grid.series.iter().filter(|series| !series.is_stale);
     let status = fresh.map(|series| series.status).min().unwrap_or(Status::Stale);
-    let failing = digest.tests(Kind::Failing).count() + digest.tests(Kind::Old).count();
+    let failing = digest.tests(TestClassification::Failing).count()
+        + digest.tests(TestClassification::Old).count();
     let message = match status {
         Status::Failing => format!("{failing} failing"),
         other => other.to_string(),

@@ -3,12 +3,12 @@
 use std::fmt::Write as _;
 
 use multibeam_compare::show::gaps::{describe_stop_cause, stopped_specs_headline};
-use multibeam_model::github::{data, no_command, property};
-use multibeam_text::{sanitize_line, visible};
+use multibeam_model::github::{escape_legacy_commands, escape_message, escape_property};
+use multibeam_text::{escape_unprintable, sanitize_line};
 
 use super::words;
 pub use crate::compat::github as write;
-use crate::digest::{Kind, Verdict};
+use crate::digest::{TestClassification, Verdict};
 use crate::gate_report::GateReport;
 
 /// How many annotations of one level GitHub shows for a step.
@@ -19,14 +19,22 @@ impl GateReport {
     #[must_use]
     pub fn github_annotations(&self) -> String {
         let (digest, mut out) = (&self.digest, String::new());
-        let failing = digest.tests(Kind::Failing).chain(self.old_failures());
-        for (tests, level) in
-            [(Vec::from_iter(failing), "error"), (digest.tests(Kind::New).collect(), "warning")]
-        {
+        let failing = digest.tests(TestClassification::Failing).chain(self.old_failures());
+        for (tests, level) in [
+            (Vec::from_iter(failing), "error"),
+            (digest.tests(TestClassification::New).collect(), "warning"),
+        ] {
             for (target, test) in tests.into_iter().take(MAX_ANNOTATIONS) {
-                let title = property(&visible(&format!("{}: {}", target.name, test.test)));
-                let text = format!("{}\n{}", words::test(test), test.message);
-                let _ = writeln!(out, "::{level} title={title}::{}", data(&visible(&text)));
+                let title = escape_property(&escape_unprintable(&format!(
+                    "{}: {}",
+                    target.name, test.test
+                )));
+                let text = format!("{}\n{}", words::describe_test(test), test.message);
+                let _ = writeln!(
+                    out,
+                    "::{level} title={title}::{}",
+                    escape_message(&escape_unprintable(&text))
+                );
             }
         }
         let level = if self.is_strict() { "error" } else { "warning" };
@@ -34,21 +42,22 @@ impl GateReport {
             self.gaps.stopped.iter().filter(|group| group.is_coverage_loss()).take(MAX_ANNOTATIONS)
         {
             let (title, text) = (
-                property(&visible(&stopped_specs_headline(group))),
-                data(&visible(&describe_stop_cause(group))),
+                escape_property(&escape_unprintable(&stopped_specs_headline(group))),
+                escape_message(&escape_unprintable(&describe_stop_cause(group))),
             );
             let _ = writeln!(out, "::{level} title={title}::{text}");
         }
         for blocker in &self.blockers {
-            let _ = writeln!(out, "{}", no_command(&sanitize_line(&blocker.to_string())));
+            let _ =
+                writeln!(out, "{}", escape_legacy_commands(&sanitize_line(&blocker.to_string())));
         }
-        let verdict = visible(&self.verdict_sentence()).into_owned();
+        let verdict = escape_unprintable(&self.verdict_sentence()).into_owned();
         match digest.verdict {
             Verdict::Unknown => {
-                let _ = writeln!(out, "::error title=unknown::{}", data(&verdict));
+                let _ = writeln!(out, "::error title=unknown::{}", escape_message(&verdict));
             }
             _ => {
-                let _ = writeln!(out, "{}", no_command(&verdict));
+                let _ = writeln!(out, "{}", escape_legacy_commands(&verdict));
             }
         }
         out

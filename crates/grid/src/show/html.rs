@@ -1,25 +1,27 @@
 //! Renders the test history as HTML: the CI gate's verdict with its reasons, the grid of tests × runs, and then the
 //! details.
 
-mod address;
 mod rows;
+mod urls;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-pub use address::{address, encoded};
 use multibeam_compare::show::gaps;
 use multibeam_model::spec_text::sig;
 use multibeam_pages::{
-    Column as Heading, Markup, Page, State as CellState, badge, card, cell, code, filter, html,
-    more, short_duration, sparkline, table, verdict, visible,
+    Column as Heading, Markup, Page, State as CellState, badge, card, code_block, collapsible,
+    escape_unprintable, filter_input, html, short_duration, sparkline, state_cell, table,
+    verdict_banner,
 };
 use multibeam_text::internal::to_sentence;
-use multibeam_text::list;
+use multibeam_text::join_with_and;
+pub use urls::{encode_url_component, relative_url};
 
-use super::words::{self, count, date};
+use super::words::{self, count, format_date_time};
 pub use crate::compat::page;
-use crate::digest::{Cause, Kind, TargetDigest, Verdict};
+pub use crate::compat::show_html_names::*;
+use crate::digest::{NewFailureGroup, TargetDigest, TestClassification, Verdict};
 use crate::gate::GateBlocker;
 use crate::gate_report::GateReport;
 use crate::grid::Grid;
@@ -32,7 +34,7 @@ const SCRIPT: &str = include_str!("html/order.js");
 /// How many runs are shown, the newest first.
 const MAX_RUNS: usize = 200;
 
-/// How many tests of a [`Cause`] (a group that started failing together) are shown before the rest are collapsed.
+/// How many tests of a [`NewFailureGroup`] are shown before the rest are collapsed.
 const MAX_VISIBLE_TESTS: usize = 5;
 
 /// How many reasons for the verdict are shown before the rest are collapsed.
@@ -44,12 +46,12 @@ const SPARKLINE_POINTS: usize = 60;
 const SHORT_SPARKLINE_POINTS: usize = 15;
 
 /// Returns the URL of a run's HTML report or, given a test name, of that test in the report.
-pub type Link<'a> = &'a dyn Fn(&Column, Option<&str>) -> Option<String>;
+pub type ReportUrlLookup<'a> = &'a dyn Fn(&Column, Option<&str>) -> Option<String>;
 
 impl GateReport {
     /// Renders the grid as a self-contained HTML page.
     #[must_use]
-    pub fn render_html(&self, grid: &Grid<'_>, link: Link<'_>) -> String {
+    pub fn render_html(&self, grid: &Grid<'_>, link: ReportUrlLookup<'_>) -> String {
         let digest = &self.digest;
         let state = match digest.verdict {
             Verdict::Passed => CellState::Passed,
@@ -62,19 +64,20 @@ impl GateReport {
             "{} of {}, as of {}.",
             count(runs.len(), "run"),
             count(grid.series.len(), "target"),
-            date(grid.now)
+            format_date_time(grid.now)
         );
         let introduction = html! {
-            (verdict(state, &to_sentence(&self.verdict_sentence())))
+            (verdict_banner(state, &to_sentence(&self.verdict_sentence())))
             (blocker_list(&self.blockers))
             p { (scope) }
         };
-        // Stopped specs follow the first cause, so that they stay near the top however many causes there are.
+        // The cards for specs that stopped running go right after the first failure group, so that many failure groups
+        // cannot push them far down the page.
         let (first, others) = digest.causes.split_at(digest.causes.len().min(1));
         let cards = html! {
-            (causes(grid, first, 1, link))
+            (failure_group_cards(grid, first, 1, link))
             (gaps::stopped_spec_cards(&self.gaps, true))
-            (causes(grid, others, 2, link))
+            (failure_group_cards(grid, others, 2, link))
         };
         Page::new("Test history")
             .wide()
@@ -98,18 +101,25 @@ fn blocker_list(blockers: &[GateBlocker]) -> Markup {
     let items = |subset: &[GateBlocker]| {
         html! {
             ul.reasons {
-                @for blocker in subset { li { strong { (visible(&blocker.target)) } ": " (visible(&blocker.message)) ". " span.muted { (to_sentence(blocker.hint)) } } }
+                @for blocker in subset { li { strong { (escape_unprintable(&blocker.target)) } ": " (escape_unprintable(&blocker.message)) ". " span.muted { (to_sentence(blocker.hint)) } } }
             }
         }
     };
     let (shown, rest) = blockers.split_at(blockers.len().min(MAX_VISIBLE_REASONS));
     html! {
         @if !shown.is_empty() { (items(shown)) }
-        @if !rest.is_empty() { (more(&count(rest.len(), "more reason"), &items(rest))) }
+        @if !rest.is_empty() { (collapsible(&count(rest.len(), "more reason"), &items(rest))) }
     }
 }
 
-fn causes(grid: &Grid<'_>, causes: &[Cause], first_number: usize, link: Link<'_>) -> Markup {
+/// A card for each group of tests that started failing together. `steady` groups fail consistently; the others may
+/// still turn out to be flaky.
+fn failure_group_cards(
+    grid: &Grid<'_>,
+    causes: &[NewFailureGroup],
+    first_number: usize,
+    link: ReportUrlLookup<'_>,
+) -> Markup {
     html! {
         @for (cause, number) in causes.iter().zip(first_number..) {
             @let frequency = if cause.steady { "consistently" } else { "for the first time" };
@@ -122,26 +132,32 @@ fn causes(grid: &Grid<'_>, causes: &[Cause], first_number: usize, link: Link<'_>
             @let state = if cause.steady { CellState::Failed } else { CellState::Flaky };
             (card(&format!("cause-{number}"), state, &heading, &html! {
                 @if let Some(support) = &cause.support {
-                    p { (visible(&to_sentence(support))) " Failing: " (visible(&list(&cause.targets))) "." }
+                    p { (escape_unprintable(&to_sentence(support))) " Failing: " (escape_unprintable(&join_with_and(&cause.targets))) "." }
                 }
                 @let items = |tests: &[String]| html! {
-                    ul { @for test in tests { li { a href=[failure_url(grid, cause, test, link)] { (visible(test)) } } } }
+                    ul { @for test in tests { li { a href=[failure_url(grid, cause, test, link)] { (escape_unprintable(test)) } } } }
                 };
                 @let (shown, rest) = cause.tests.split_at(cause.tests.len().min(MAX_VISIBLE_TESTS));
                 (items(shown))
-                @if !rest.is_empty() { (more(&count(rest.len(), "more test"), &items(rest))) }
-                @if !cause.message.is_empty() { (code("Example message", &cause.message)) }
+                @if !rest.is_empty() { (collapsible(&count(rest.len(), "more test"), &items(rest))) }
+                @if !cause.message.is_empty() { (code_block("Example message", &cause.message)) }
             }))
         }
     }
 }
 
-/// The URL of a test's newest failure: in the run's HTML report, or else the test's row in the grid.
-fn failure_url(grid: &Grid<'_>, cause: &Cause, test: &str, link: Link<'_>) -> Option<String> {
+/// A link to a test's newest failure. It points into the run's HTML report if there is one, and otherwise to the test's
+/// row on this page.
+fn failure_url(
+    grid: &Grid<'_>,
+    group: &NewFailureGroup,
+    test: &str,
+    link: ReportUrlLookup<'_>,
+) -> Option<String> {
     let mut failing =
-        grid.series.iter().enumerate().filter(|(_, series)| cause.targets.contains(&series.name));
+        grid.series.iter().enumerate().filter(|(_, series)| group.targets.contains(&series.name));
     failing.find_map(|(index, series)| {
-        let (run, row) = (series.newest()?, row_index(series, test)?);
+        let (run, row) = (series.newest_finished_index()?, row_index(series, test)?);
         let url =
             || link(series.runs[run].column, Some(test)).unwrap_or(format!("#test-{index}-{row}"));
         (series.tests[row].outcome_at(run) == CellOutcome::Failed).then(url)
@@ -152,7 +168,7 @@ fn row_index(series: &Series<'_>, test: &str) -> Option<usize> {
     series.tests.binary_search_by(|row| row.name.cmp(test)).ok()
 }
 
-fn targets_table(grid: &Grid<'_>, report: &GateReport, link: Link<'_>) -> Markup {
+fn targets_table(grid: &Grid<'_>, report: &GateReport, link: ReportUrlLookup<'_>) -> Markup {
     let rows = html! {
         @for (index, (series, digest)) in grid.series.iter().zip(&report.digest.targets).enumerate() {
             (target_row(index, series, digest, report, link))
@@ -175,16 +191,16 @@ fn target_row(
     series: &Series<'_>,
     digest: &TargetDigest,
     report: &GateReport,
-    link: Link<'_>,
+    link: ReportUrlLookup<'_>,
 ) -> Markup {
     let stopped_spec_count = report.lost_spec_count(&series.name);
     let run = |index: Option<usize>| match index.map(|index| series.runs[index].column) {
         Some(column) => html! {
             @match link(column, None) {
-                Some(url) => a href=(url) { (visible(&column.run)) },
-                None => (visible(&column.run)),
+                Some(url) => a href=(url) { (escape_unprintable(&column.run)) },
+                None => (escape_unprintable(&column.run)),
             }
-            br; span.muted { (date(column.started)) }
+            br; span.muted { (format_date_time(column.started)) }
         },
         None => html! { span.muted { "none" } },
     };
@@ -197,15 +213,15 @@ fn target_row(
     };
     html! {
         tr {
-            th.short scope="row" { a href={ "#target-" (index) } { (visible(&series.name)) } }
+            th.short scope="row" { a href={ "#target-" (index) } { (escape_unprintable(&series.name)) } }
             td {
                 (badge(state, &report.target_status_label(digest)))
                 @if stopped_spec_count > 0 { " " (badge(CellState::Interrupted, &format!("{stopped_spec_count} stopped"))) }
             }
             td.number { (series.good_run_count()) " of " (series.ended_run_count()) }
-            td.run { (run(series.newest())) @if let Some(reason) = &digest.unclear { br; (visible(reason)) } }
+            td.run { (run(series.newest_finished_index())) @if let Some(reason) = &digest.unclear { br; (escape_unprintable(reason)) } }
             td.run { (run(series.last_good)) }
-            td { @for change in &digest.changes { (visible(&words::change(change))) br; } }
+            td { @for change in &digest.changes { (escape_unprintable(&words::describe_change(change))) br; } }
             td.number { (duration_sparkline(series.runs.iter().map(|run| run.column.seconds))) }
         }
     }
@@ -245,7 +261,7 @@ fn legend(grid: &Grid<'_>) -> Markup {
         p.signs { @for (state, meaning) in symbols { (badge(state, meaning)) } }
         p {
             "The newest run is on the left. A test fails consistently after " (count(rules.failures, "failure"))
-            " in a row, until it passes " (words::times(rules.passes)) " in a row. Other failures are flaky: "
+            " in a row, until it passes " (words::format_times(rules.passes)) " in a row. Other failures are flaky: "
             (badge(CellState::Flaky, "3 of 40")) " means that 3 of 40 results were failures. Results during a consistent "
             "failure do not count for that. In older runs, a line means the same result as the previous cell."
         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_compare::show::json_with_gaps;
 use serde::Serialize;
 
-use crate::Rules;
+use crate::TrendThresholds;
 use crate::digest::Digest;
 use crate::gate::GateBlocker;
 use crate::gate_report::GateReport;
@@ -20,10 +20,11 @@ const FORMAT: u32 = 1;
 #[serde(rename_all = "camelCase")]
 struct GridJson<'a> {
     format: u32,
-    rules: Rules,
+    rules: TrendThresholds,
     targets: Vec<SeriesJson<'a>>,
 }
 
+/// One target's table of tests × runs.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct SeriesJson<'a> {
@@ -52,11 +53,14 @@ struct ColumnJson<'a> {
 struct TestJson<'a> {
     test: &'a str,
     state: &'static str,
-    known: bool,
+    #[serde(rename = "known")]
+    is_known_failure: bool,
+    /// One letter per run, newest first, such as `P` for passed and `F` for failed.
     results: String,
     flakes: usize,
     #[serde(rename = "of")]
     counted: usize,
+    /// The failure messages, by run.
     messages: BTreeMap<&'a str, &'a str>,
 }
 
@@ -153,6 +157,8 @@ fn run<'a>(header: &'a ColumnHeader<'a>) -> ColumnJson<'a> {
     }
 }
 
+/// Converts a test's row. `steady` means consistently failing, `mended` means fixed, and `gone` means that the test has
+/// no result in recent runs.
 fn test<'a>(series: &'a Series<'a>, row: &'a Row<'a>) -> TestJson<'a> {
     let failed =
         (0..series.runs.len()).filter(|index| row.outcome_at(*index) == CellOutcome::Failed);
@@ -169,7 +175,7 @@ fn test<'a>(series: &'a Series<'a>, row: &'a Row<'a>) -> TestJson<'a> {
             State::Gone => "gone",
             State::Untold => "unknown",
         },
-        known: row.known.is_some(),
+        is_known_failure: row.known.is_some(),
         results: row.outcomes().map(CellOutcome::letter).collect(),
         flakes: row.flakes,
         counted: row.results,

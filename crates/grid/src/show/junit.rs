@@ -8,7 +8,7 @@ use multibeam_text::junit::{self, Case, Outcome, Suite};
 
 use super::words;
 pub use crate::compat::junit as write;
-use crate::digest::{Kind, TargetDigest, Verdict};
+use crate::digest::{TargetDigest, TestClassification, Verdict};
 use crate::gate::GateBlocker;
 use crate::gate_report::GateReport;
 use crate::grid::Grid;
@@ -21,7 +21,8 @@ impl GateReport {
     pub fn render_junit(&self, grid: &Grid<'_>) -> String {
         let (digest, old_failures) = (&self.digest, self.old_failures());
         let suites = grid.series.iter().zip(&digest.targets).map(|(series, target_digest)| {
-            let affects_verdict = digest.deciding().any(|target| target.name == target_digest.name);
+            let affects_verdict =
+                digest.verdict_targets().any(|target| target.name == target_digest.name);
             let old_failures =
                 old_failures.iter().filter(|(target, _)| target.name == target_digest.name);
             let mut cases = cases(
@@ -81,6 +82,8 @@ fn add_blocker(suites: &mut Vec<Suite>, blocker: &GateBlocker) {
     }
 }
 
+/// The cases for one target's newest run, with an extra case for the run itself if it is inconclusive (`unclear`).
+/// `old_failures` are the tests that have failed since the oldest run, and fail a strict gate.
 fn cases(
     series: &Series<'_>,
     target_digest: &TargetDigest,
@@ -103,10 +106,12 @@ fn cases(
         case("the newest run", None, outcome, Some((reason.clone(), "")))
     });
     let tests = series.tests.iter().filter_map(|row| {
-        let newest = series.newest()?;
+        let newest = series.newest_finished_index()?;
         let entry = target_digest.tests.iter().find(|entry| entry.test == row.name);
         let outcome = match row.outcome_at(newest) {
-            _ if !target_digest.stale && entry.is_some_and(|entry| entry.kind == Kind::Failing) => {
+            _ if !target_digest.stale
+                && entry.is_some_and(|entry| entry.kind == TestClassification::Failing) =>
+            {
                 Outcome::Failed
             }
             _ if old_failures.contains(row.name) => Outcome::Failed,
@@ -116,7 +121,7 @@ fn cases(
             }
             _ => Outcome::Passed,
         };
-        let description = entry.map(|entry| (words::test(entry), entry.message.as_str()));
+        let description = entry.map(|entry| (words::describe_test(entry), entry.message.as_str()));
         Some(case(row.name, row.seconds(newest), outcome, description))
     });
     run_case.into_iter().chain(tests).collect()

@@ -3,12 +3,12 @@
 use std::fmt::Write as _;
 
 use multibeam_compare::show::gaps;
-use multibeam_model::markdown::{block, cell, code};
+use multibeam_model::markdown::{cell, code, code_block};
 use multibeam_text::internal::capitalize_first;
 
 use super::words::{self, count};
 pub use crate::compat::markdown as write;
-use crate::digest::{Cause, Kind};
+use crate::digest::{NewFailureGroup, TestClassification};
 use crate::gate_report::GateReport;
 
 /// How many lines of a message are shown.
@@ -18,7 +18,8 @@ const MESSAGE_LINES: usize = 8;
 const MAX_TESTS: usize = 100;
 
 impl GateReport {
-    /// Renders the whole report. Text from results is in code spans and blocks, where Markdown has no effect.
+    /// Renders the whole report. Text from test results is put in code spans and blocks, so that it cannot inject
+    /// Markdown.
     #[must_use]
     pub fn render_markdown(&self) -> String {
         let digest = &self.digest;
@@ -33,19 +34,24 @@ impl GateReport {
             );
         }
         out.extend(self.blockers.first().map(|_| '\n'));
-        for cause in digest.causes.iter().take(MAX_TESTS) {
-            write_cause(&mut out, cause);
+        for group in digest.causes.iter().take(MAX_TESTS) {
+            write_failure_group(&mut out, group);
         }
         out.push_str(&gaps::markdown(&self.gaps));
         write_targets_table(&mut out, self);
-        for kind in [Kind::Flaky, Kind::Old, Kind::Known, Kind::Mended] {
+        for kind in [
+            TestClassification::Flaky,
+            TestClassification::Old,
+            TestClassification::Known,
+            TestClassification::Mended,
+        ] {
             let tests: Vec<_> = digest.tests(kind).collect();
             if tests.is_empty() {
                 continue;
             }
             let _ = writeln!(out, "### {}\n", words::heading(kind));
             for (target, test) in tests.iter().take(MAX_TESTS) {
-                let description = code(&words::test(test));
+                let description = code(&words::describe_test(test));
                 let _ = writeln!(
                     out,
                     "- {} in {}: {description}",
@@ -65,22 +71,22 @@ impl GateReport {
 }
 
 /// Writes a group of tests that started failing together.
-fn write_cause(out: &mut String, cause: &Cause) {
-    let subject = count(cause.tests.len(), "test");
-    let frequency = if cause.steady { "consistently" } else { "for the first time" };
-    let fails = if cause.tests.len() == 1 { "fails" } else { "fail" };
-    let explanation = cause.explanation.as_deref().map(|text| format!(": {}", code(text)));
+fn write_failure_group(out: &mut String, group: &NewFailureGroup) {
+    let subject = count(group.tests.len(), "test");
+    let frequency = if group.steady { "consistently" } else { "for the first time" };
+    let fails = if group.tests.len() == 1 { "fails" } else { "fail" };
+    let explanation = group.explanation.as_deref().map(|text| format!(": {}", code(text)));
     let _ = writeln!(out, "### {subject} {fails} {frequency}{}\n", explanation.unwrap_or_default());
-    if let Some(support) = &cause.support {
+    if let Some(support) = &group.support {
         let _ = writeln!(out, "{}.\n", code(support));
     }
-    for test in cause.tests.iter().take(MAX_TESTS) {
+    for test in group.tests.iter().take(MAX_TESTS) {
         let _ = writeln!(out, "- {}", code(test));
     }
     out.push('\n');
-    let lines: Vec<&str> = cause.message.lines().take(MESSAGE_LINES).collect();
-    if !cause.message.trim().is_empty() {
-        let _ = writeln!(out, "{}", block("text", &lines.join("\n")));
+    let lines: Vec<&str> = group.message.lines().take(MESSAGE_LINES).collect();
+    if !group.message.trim().is_empty() {
+        let _ = writeln!(out, "{}", code_block("text", &lines.join("\n")));
     }
 }
 
@@ -90,7 +96,7 @@ fn write_targets_table(out: &mut String, report: &GateReport) {
     for target in &report.digest.targets {
         let run = |run: &Option<String>| run.as_deref().map_or("none".to_owned(), cell);
         let changes: Vec<String> =
-            target.changes.iter().map(|change| cell(&words::change(change))).collect();
+            target.changes.iter().map(|change| cell(&words::describe_change(change))).collect();
         let (newest, good) = (run(&target.run), run(&target.last_good));
         let (name, status, changes) =
             (cell(&target.name), report.target_status_label(target), changes.join(", "));

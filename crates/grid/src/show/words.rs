@@ -5,24 +5,25 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use jiff::Timestamp;
-pub use multibeam_compare::show::words::{count, times};
-use multibeam_text::{list, plural};
+pub use multibeam_compare::show::words::{count, format_times};
+use multibeam_text::{join_with_and, plural};
 
-use crate::digest::{Change, Digest, Kind, TestDigest, Verdict};
+pub use crate::compat::show_words_names::*;
+use crate::digest::{Change, Digest, TestClassification, TestDigest, Verdict};
 use crate::gate_report::GateReport;
 use crate::series::Status;
 
 /// A time in UTC: `2026-12-24 02:00`.
 #[must_use]
-pub fn date(nanos: i64) -> String {
+pub fn format_date_time(nanos: i64) -> String {
     let time = Timestamp::from_nanosecond(i128::from(nanos)).unwrap_or_default();
     time.strftime("%Y-%m-%d %H:%M").to_string()
 }
 
-/// The gate's verdict as a sentence, without a period.
+/// The verdict as a sentence without a period, based only on the digest: the summary of each target's newest runs.
 #[must_use]
 pub fn verdict(digest: &Digest) -> String {
-    let failing = digest.tests(Kind::Failing);
+    let failing = digest.tests(TestClassification::Failing);
     let mut tests: Vec<&str> = failing.map(|(_, entry)| entry.test.as_str()).collect();
     tests.sort_unstable();
     tests.dedup();
@@ -31,7 +32,7 @@ pub fn verdict(digest: &Digest) -> String {
         (Verdict::Failed, tests) => format!("{tests} tests have started failing consistently"),
         (Verdict::Passed, _) => "no test has started failing consistently".to_owned(),
         (Verdict::Unknown, _) => {
-            let explanation = digest.deciding().find_map(|target| {
+            let explanation = digest.verdict_targets().find_map(|target| {
                 let reason = target.unclear.as_ref()?;
                 Some(format!("{}: {reason}", target.name))
             });
@@ -42,7 +43,8 @@ pub fn verdict(digest: &Digest) -> String {
 }
 
 impl GateReport {
-    /// The gate's verdict as a sentence, without a period.
+    /// The gate's verdict as a sentence without a period. Unlike [`verdict`], it includes what fails only a strict
+    /// gate: tests that have always failed, and specs that stopped running.
     #[must_use]
     pub fn verdict_sentence(&self) -> String {
         if self.is_strict() && self.digest.verdict == Verdict::Passed {
@@ -62,7 +64,7 @@ impl GateReport {
             self.coverage_losses().flat_map(|group| &group.specs).map(|spec| &spec.spec);
         let stopped_specs = BTreeSet::from_iter(stopped_specs).len();
         let includes_digest_verdict = old_failure_count + stopped_specs == 0
-            || self.digest.tests(Kind::Failing).next().is_some();
+            || self.digest.tests(TestClassification::Failing).next().is_some();
         let has = |number| plural(number, "has", "have");
         let parts = [
             includes_digest_verdict.then(|| verdict(&self.digest)),
@@ -77,45 +79,55 @@ impl GateReport {
                 format!("{} {} stopped running", count(stopped_specs, "spec"), has(stopped_specs))
             }),
         ];
-        list(&Vec::from_iter(parts.into_iter().flatten()))
+        join_with_and(&Vec::from_iter(parts.into_iter().flatten()))
     }
 }
 
 /// Describes a test's recent results.
 #[must_use]
-pub fn test(digest: &TestDigest) -> String {
+pub fn describe_test(digest: &TestDigest) -> String {
     let since = digest.since.as_deref().unwrap_or_default();
     match digest.kind {
-        Kind::Failing => format!("failed {} since {since}", times(digest.failures)),
-        Kind::New if digest.failures == 1 => format!("failed in {since} for the first time"),
-        Kind::New => format!("failed {} since {since}, not before", times(digest.failures)),
-        Kind::Flaky => format!("failed {} of {} times", digest.failures, digest.results),
-        Kind::Old => format!("failed {}, since the first run", times(digest.failures)),
-        Kind::Known => match digest.reason.as_deref() {
+        TestClassification::Failing => {
+            format!("failed {} since {since}", format_times(digest.failures))
+        }
+        TestClassification::New if digest.failures == 1 => {
+            format!("failed in {since} for the first time")
+        }
+        TestClassification::New => {
+            format!("failed {} since {since}, not before", format_times(digest.failures))
+        }
+        TestClassification::Flaky => {
+            format!("failed {} of {} times", digest.failures, digest.results)
+        }
+        TestClassification::Old => {
+            format!("failed {}, since the first run", format_times(digest.failures))
+        }
+        TestClassification::Known => match digest.reason.as_deref() {
             None | Some("") => "known".to_owned(),
             Some(reason) => format!("known: {reason}"),
         },
-        Kind::Mended => format!("passes since {since}"),
+        TestClassification::Mended => format!("passes since {since}"),
     }
 }
 
 /// Describes a change between two runs.
 #[must_use]
-pub fn change(change: &Change) -> String {
+pub fn describe_change(change: &Change) -> String {
     let value = |value: &Option<String>| value.clone().unwrap_or_else(|| "none".to_owned());
     format!("{}: {} → {}", change.what, value(&change.before), value(&change.now))
 }
 
 /// The heading for tests of a kind.
 #[must_use]
-pub fn heading(kind: Kind) -> &'static str {
+pub fn heading(kind: TestClassification) -> &'static str {
     match kind {
-        Kind::Failing => "Regressions",
-        Kind::New => "Failing, but not often enough to be consistent",
-        Kind::Flaky => "Flaky",
-        Kind::Old => "Failing since the first run",
-        Kind::Known => "Known failures",
-        Kind::Mended => "Fixed",
+        TestClassification::Failing => "Regressions",
+        TestClassification::New => "Failing, but not often enough to be consistent",
+        TestClassification::Flaky => "Flaky",
+        TestClassification::Old => "Failing since the first run",
+        TestClassification::Known => "Known failures",
+        TestClassification::Mended => "Fixed",
     }
 }
 

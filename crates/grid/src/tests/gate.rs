@@ -3,17 +3,17 @@
 use multibeam_compare::input::{Outcome, Target};
 use multibeam_model::SpecState;
 
-use super::{DAY, add, look, of, with};
-use crate::digest::{Kind, Verdict};
+use super::{DAY, add_target, results_of, with_grid, with_queried_grid};
+use crate::digest::{TestClassification, Verdict};
 use crate::query::GridQuery;
-use crate::results::{Column, End, Results};
+use crate::results::{Column, ColumnStatus, Results};
 use crate::series::Status;
 use crate::show::{github, junit, words};
 
 /// Checks the verdict, and the numbers of failures and errors in the outputs.
 #[track_caller]
 fn check(results: &Results, verdict: Verdict, failures: usize, errors: usize) {
-    look(results, |grid, digest| {
+    with_grid(results, |grid, digest| {
         let (junit, github) = (junit::write(grid, digest), github::write(digest));
         let counts = (junit.matches("<failure").count(), junit.matches("<error").count());
         assert_eq!((digest.verdict, counts), (verdict, (failures, errors)), "{junit}");
@@ -23,28 +23,28 @@ fn check(results: &Results, verdict: Verdict, failures: usize, errors: usize) {
 
 #[test]
 fn a_target_that_is_no_longer_run_fails_nothing() {
-    let mut results = of(&[("a", "PPPPPPPPPPPPPP")]);
-    add(&mut results, "old", &[("a", "PFFF")]);
+    let mut results = results_of(&[("a", "PPPPPPPPPPPPPP")]);
+    add_target(&mut results, "old", &[("a", "PFFF")]);
     check(&results, Verdict::Passed, 0, 0);
-    add(&mut results, "u", &[("a", "PPPPPPPPPPPPP-")]);
-    look(&results, |_, digest| assert!(words::verdict(digest).contains("(u: no test has")));
+    add_target(&mut results, "u", &[("a", "PPPPPPPPPPPPP-")]);
+    with_grid(&results, |_, digest| assert!(words::verdict(digest).contains("(u: no test has")));
 }
 
 #[test]
 fn a_broken_run_is_an_error() {
     let tests = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"].map(|test| (test, "PPF"));
-    check(&of(&tests), Verdict::Unknown, 0, 1);
-    check(&of(&[("a", "PP-")]), Verdict::Unknown, 0, 1);
+    check(&results_of(&tests), Verdict::Unknown, 0, 1);
+    check(&results_of(&[("a", "PP-")]), Verdict::Unknown, 0, 1);
 }
 
 #[test]
 fn a_consistent_failure_counts_if_the_newest_run_left_the_test_out() {
-    check(&of(&[("a", "PFFF-"), ("b", "PPPPP")]), Verdict::Failed, 1, 0);
+    check(&results_of(&[("a", "PFFF-"), ("b", "PPPPP")]), Verdict::Failed, 1, 0);
 }
 
 /// Two runs in which three tests pass, and a third one in which only these do.
-fn then(end: End, passed: &[&str], failed_node: Option<&str>) -> Results {
-    let mut results = of(&[("a", "PP"), ("b", "PP"), ("c", "PP")]);
+fn with_third_run(end: ColumnStatus, passed: &[&str], failed_node: Option<&str>) -> Results {
+    let mut results = results_of(&[("a", "PP"), ("b", "PP"), ("c", "PP")]);
     let mut target = Target::default();
     for test in passed {
         target.add((*test).to_owned(), Outcome::Passed);
@@ -63,20 +63,20 @@ fn a_run_that_tested_too_little_or_failed_outside_of_its_tests_is_inconclusive()
     let all = ["a", "b", "c"];
     for (results, reason) in [
         (
-            then(End::Failed, &[], Some("[BeforeSuite]")),
+            with_third_run(ColumnStatus::Failed, &[], Some("[BeforeSuite]")),
             "[BeforeSuite] failed, and no test has a result",
         ),
         (
-            then(End::Failed, &all, Some("[AfterSuite]")),
+            with_third_run(ColumnStatus::Failed, &all, Some("[AfterSuite]")),
             "it failed outside of its tests, in [AfterSuite]",
         ),
-        (then(End::Failed, &all, None), "it failed outside of its tests"),
-        (then(End::Incomplete("cancelled".to_owned()), &all, None), "cancelled"),
-        (then(End::Untold, &["a"], None), "it has only 1 of 3 tests"),
-        (of(&[("a", "PF"), ("b", "P-"), ("c", "P-")]), "it has only 1 of 3 tests"),
+        (with_third_run(ColumnStatus::Failed, &all, None), "it failed outside of its tests"),
+        (with_third_run(ColumnStatus::Incomplete("cancelled".to_owned()), &all, None), "cancelled"),
+        (with_third_run(ColumnStatus::Untold, &["a"], None), "it has only 1 of 3 tests"),
+        (results_of(&[("a", "PF"), ("b", "P-"), ("c", "P-")]), "it has only 1 of 3 tests"),
     ] {
         check(&results, Verdict::Unknown, 0, 1);
-        look(&results, |grid, digest| {
+        with_grid(&results, |grid, digest| {
             assert_eq!(grid.series[0].status, Status::Broken, "{reason}");
             assert_eq!(
                 words::verdict(digest),
@@ -84,42 +84,58 @@ fn a_run_that_tested_too_little_or_failed_outside_of_its_tests_is_inconclusive()
             );
         });
     }
-    // Its failures count all the same.
-    let steady = of(&[("a", "PFFF"), ("b", "PPP-"), ("c", "PPP-")]);
-    look(&steady, |_, digest| assert_eq!(digest.verdict, Verdict::Failed));
+    // The failures of an incomplete run still count.
+    let steady = results_of(&[("a", "PFFF"), ("b", "PPP-"), ("c", "PPP-")]);
+    with_grid(&steady, |_, digest| assert_eq!(digest.verdict, Verdict::Failed));
 }
 
 #[test]
 fn a_run_is_not_too_small_if_it_says_that_it_passed_or_only_one_was_larger() {
-    check(&then(End::Passed, &["a"], None), Verdict::Passed, 0, 0);
-    check(&of(&[("a", "PPPP"), ("b", "-P--"), ("c", "-P--")]), Verdict::Passed, 0, 0);
-    // Runs without any result are no measure.
-    check(&of(&[("a", "P--P"), ("b", "P---"), ("c", "P---")]), Verdict::Unknown, 0, 1);
+    check(&with_third_run(ColumnStatus::Passed, &["a"], None), Verdict::Passed, 0, 0);
+    check(&results_of(&[("a", "PPPP"), ("b", "-P--"), ("c", "-P--")]), Verdict::Passed, 0, 0);
+    // Runs without results do not count toward the usual number of tests.
+    check(&results_of(&[("a", "P--P"), ("b", "P---"), ("c", "P---")]), Verdict::Unknown, 0, 1);
 }
 
 #[test]
 fn a_smaller_selection_becomes_the_usual_one() {
     let dropped = "P-----------";
-    check(&of(&[("a", "PPPPPPPPPPPP"), ("b", dropped), ("c", dropped)]), Verdict::Passed, 0, 0);
+    check(
+        &results_of(&[("a", "PPPPPPPPPPPP"), ("b", dropped), ("c", dropped)]),
+        Verdict::Passed,
+        0,
+        0,
+    );
 }
 
 #[test]
-fn a_test_that_failed_consistently_before_does_not_fail_for_the_first_time() {
-    look(&of(&[("a", "PFFFPFF")]), |_, digest| {
-        assert_eq!((digest.targets[0].tests[0].kind, digest.causes.len()), (Kind::Flaky, 0));
+fn a_test_that_failed_consistently_before_is_flaky_rather_than_new() {
+    with_grid(&results_of(&[("a", "PFFFPFF")]), |_, digest| {
+        assert_eq!(
+            (digest.targets[0].tests[0].kind, digest.causes.len()),
+            (TestClassification::Flaky, 0)
+        );
     });
 }
 
 #[test]
 fn failures_from_before_a_fix_do_not_make_a_target_flaky() {
-    with(&of(&[("a", "PFFPP")]), &GridQuery::default(), "fixed 1970-01-05 a", |grid, digest| {
-        assert_eq!((grid.series[0].status, digest.targets[0].tests.len()), (Status::Passing, 0));
-    });
+    with_queried_grid(
+        &results_of(&[("a", "PFFPP")]),
+        &GridQuery::default(),
+        "fixed 1970-01-05 a",
+        |grid, digest| {
+            assert_eq!(
+                (grid.series[0].status, digest.targets[0].tests.len()),
+                (Status::Passing, 0)
+            );
+        },
+    );
 }
 
 #[test]
 fn an_unreadable_run_hides_no_consistent_failure() {
-    // It is the third run.
+    // The unreadable run is the third.
     for (letters, verdict, failures, errors) in [
         ("PF-F", Verdict::Unknown, 0, 1),
         ("---FFF", Verdict::Unknown, 0, 1),
@@ -127,8 +143,9 @@ fn an_unreadable_run_hides_no_consistent_failure() {
         ("PF-PF", Verdict::Passed, 0, 0),
         ("PF-FP", Verdict::Passed, 0, 0),
     ] {
-        let mut results = of(&[("a", letters)]);
-        let end = End::Incomplete(multibeam_reader::Reason::Unreadable.to_string());
+        let mut results = results_of(&[("a", letters)]);
+        let end =
+            ColumnStatus::Incomplete(multibeam_reader::IncompleteReason::Unreadable.to_string());
         let column = Column { target: "t".to_owned(), end, started: 3 * DAY, ..Column::default() };
         results.add(column, &Target::default());
         check(&results, verdict, failures, errors);

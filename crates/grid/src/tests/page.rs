@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use multibeam_compare::input::{Outcome, Target};
 
-use super::{borrowed, look, matrix, of, ten};
+use super::{borrowed, matrix, results_of, ten_tests, with_grid};
 use crate::results::{Column, Results};
 use crate::show::html;
 
@@ -13,7 +13,7 @@ fn the_page_has_the_findings_and_only_tests_that_did_not_always_pass() {
     let link = |column: &Column, test: Option<&str>| {
         Some(format!("{}/index.html?find={}", column.run, test.unwrap_or_default()))
     };
-    look(&matrix(), |grid, digest| {
+    with_grid(&matrix(), |grid, digest| {
         let page = html::page(grid, digest, &link);
         for expected in [
             "1 test has started failing consistently.",
@@ -26,9 +26,9 @@ fn the_page_has_the_findings_and_only_tests_that_did_not_always_pass() {
         }
         assert!(!page.contains("<x>") && !page.contains('\u{1b}'));
     });
-    let mut tests = ten("PPPFPP");
+    let mut tests = ten_tests("PPPFPP");
     tests[9].1 = "PFPPPP".to_owned();
-    look(&of(&borrowed(&tests)), |grid, digest| {
+    with_grid(&results_of(&borrowed(&tests)), |grid, digest| {
         let page = html::page(grid, digest, &|_, _| None);
         assert_eq!(page.matches(" data-flakes=").count(), 1, "a broken run does not count");
         assert!(page.contains("9 tests never failed"));
@@ -37,7 +37,7 @@ fn the_page_has_the_findings_and_only_tests_that_did_not_always_pass() {
 
 #[test]
 fn new_failures_are_links_and_each_new_result_has_its_sign() {
-    look(&of(&[("a", "PPPPPP"), ("b", "PPPPPF")]), |grid, digest| {
+    with_grid(&results_of(&[("a", "PPPPPP"), ("b", "PPPPPF")]), |grid, digest| {
         let page = html::page(grid, digest, &|_, _| None);
         assert!(page.contains("<li><a href=\"#test-0-1\">b</a>"), "{page}");
         assert!(page.contains("id=\"test-0-1\"") && !page.contains("colspan=\""), "{page}");
@@ -52,7 +52,7 @@ fn short_tests_have_milliseconds() {
     target.add("a".to_owned(), Outcome::Passed);
     target.took.insert("a".to_owned(), Duration::from_millis(340));
     results.add(Column::default(), &target);
-    look(&results, |grid, digest| {
+    with_grid(&results, |grid, digest| {
         assert!(html::page(grid, digest, &|_, _| None).contains(" 340ms<"));
     });
 }

@@ -1,5 +1,5 @@
-//! Reads tables as people, Windows, and spreadsheets save them: in UTF-8 or UTF-16, with commas, semicolons,
-//! or tabs, any line ends, a title above the header, and empty rows.
+//! A lenient CSV reader for files that were edited by hand or in a spreadsheet. It accepts UTF-8 and UTF-16, commas,
+//! semicolons, and tabs as delimiters, any line endings, a title above the header, and empty rows.
 
 use std::io::{Chain, Cursor, Read};
 
@@ -24,7 +24,8 @@ pub(super) struct Records<R: Read> {
     pub(super) header: StringRecord,
     /// Whether numbers have a decimal comma.
     pub(super) decimal_comma: bool,
-    /// A correction for the reader's line numbers: with CRLF, it sees each LF only when it reads the next record.
+    /// Added to the CSV reader's line numbers. They are one too low in CRLF files, because the reader consumes each LF
+    /// only with the next record.
     line_offset: u64,
     record: StringRecord,
 }

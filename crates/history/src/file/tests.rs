@@ -2,24 +2,24 @@ use proptest::prelude::*;
 
 use super::*;
 
-fn origin() -> Origin {
+fn row_defaults() -> RowDefaults {
     let labels = Labels::from([("cni".to_owned(), "calico".to_owned())]);
-    Origin { source: "here".to_owned(), at: Timestamp(5), labels }
+    RowDefaults { source: "here".to_owned(), at: Timestamp(5), labels }
 }
 
-fn told(text: &str) -> (Vec<(String, u32)>, Vec<String>) {
-    let learned = read(text.as_bytes(), &origin()).unwrap();
-    let durations = learned.lessons.into_iter().flat_map(|measurement| measurement.durations);
-    let durations = durations.map(|took| (took.spec, took.millis)).collect();
-    (durations, learned.problems.told.iter().map(ToString::to_string).collect())
+fn durations_and_problems(text: &str) -> (Vec<(String, u32)>, Vec<String>) {
+    let parsed = read(text.as_bytes(), &row_defaults()).unwrap();
+    let durations = parsed.lessons.into_iter().flat_map(|measurement| measurement.durations);
+    let durations = durations.map(|timing| (timing.spec, timing.millis)).collect();
+    (durations, parsed.problems.told.iter().map(ToString::to_string).collect())
 }
 
 #[test]
 fn two_columns_will_do_in_any_order() {
-    let learned = read("seconds,what,spec\n1.5,?,[sig-x] a\n".as_bytes(), &origin()).unwrap();
-    let took = SpecTiming { spec: "[sig-x] a".to_owned(), millis: 1500 };
-    let Origin { source, at, labels } = origin();
-    assert_eq!(learned.lessons, [Measurement { source, at, labels, durations: vec![took] }]);
+    let parsed = read("seconds,what,spec\n1.5,?,[sig-x] a\n".as_bytes(), &row_defaults()).unwrap();
+    let timing = SpecTiming { spec: "[sig-x] a".to_owned(), millis: 1500 };
+    let RowDefaults { source, at, labels } = row_defaults();
+    assert_eq!(parsed.lessons, [Measurement { source, at, labels, durations: vec![timing] }]);
 }
 
 #[test]
@@ -36,7 +36,7 @@ fn invalid_lines_are_reported_by_number_and_skipped() {
         h,1\n\
         i,0x10,,,\n\
         j,86400,,,\n";
-    let (durations, problems) = told(text);
+    let (durations, problems) = durations_and_problems(text);
     assert_eq!(durations, [("a".to_owned(), 1000), ("j".to_owned(), 86_400_000)]);
     let lines: Vec<&str> =
         problems.iter().filter_map(|problem| problem.split(':').next()).collect();
@@ -49,9 +49,9 @@ fn invalid_lines_are_reported_by_number_and_skipped() {
 #[test]
 fn many_problems_are_counted_and_few_are_shown() {
     let text = format!("spec,seconds\n{}", "a,-1\n".repeat(1000));
-    let problems = read(text.as_bytes(), &origin()).unwrap().problems;
+    let problems = read(text.as_bytes(), &row_defaults()).unwrap().problems;
     assert_eq!(
-        (problems.told.len(), problems.count, problems.more()),
+        (problems.told.len(), problems.count, problems.unlisted_count()),
         (MAX_LISTED_PROBLEMS, 1000, 980)
     );
 }
@@ -59,23 +59,23 @@ fn many_problems_are_counted_and_few_are_shown() {
 #[test]
 fn invalid_utf8_affects_only_its_line() {
     let text = b"spec,seconds\n\xff\xfe,1\nb,2\n";
-    let learned = read(text.as_slice(), &origin()).unwrap();
-    assert_eq!((learned.problems.count, learned.lessons[0].durations.len()), (1, 1));
+    let parsed = read(text.as_slice(), &row_defaults()).unwrap();
+    assert_eq!((parsed.problems.count, parsed.lessons[0].durations.len()), (1, 1));
 }
 
 #[test]
 fn a_file_that_is_not_a_history_is_refused() {
-    for (text, shown) in [
+    for (text, expected) in [
         ("", "an empty file"),
         ("format,specs\n2,\n", "\"format,specs\""),
         ("<?xml version=\"1.0\"?>\n", "<?xml"),
     ] {
-        let error = read(text.as_bytes(), &origin()).unwrap_err().to_string();
-        assert!(error.contains("columns spec and seconds") && error.contains(shown), "{error}");
+        let error = read(text.as_bytes(), &row_defaults()).unwrap_err().to_string();
+        assert!(error.contains("columns spec and seconds") && error.contains(expected), "{error}");
     }
 }
 
-/// An output that nobody reads any more.
+/// A pipe whose reader has closed.
 struct ClosedPipe;
 
 impl io::Write for ClosedPipe {
@@ -91,10 +91,11 @@ impl io::Write for ClosedPipe {
 #[test]
 fn a_closed_pipe_is_recognised() {
     let mut history = History::default();
-    // More than is buffered until the end.
-    let took = |number| SpecTiming { spec: format!("{number} {}", "long ".repeat(100)), millis: 1 };
-    let durations = (0..100).map(took).collect();
-    history.learn(&Measurement {
+    // Enough data to fill the buffer before the final flush.
+    let timing =
+        |number| SpecTiming { spec: format!("{number} {}", "long ".repeat(100)), millis: 1 };
+    let durations = (0..100).map(timing).collect();
+    history.add_measurement(&Measurement {
         source: "r".to_owned(),
         at: Timestamp(1),
         labels: Labels::default(),
@@ -120,15 +121,15 @@ proptest! {
             let labels = cni.map(|cni| ("cni".to_owned(), cni)).into_iter().collect();
             let took = |(spec, millis)| SpecTiming { spec, millis };
             let durations = durations.into_iter().map(took).collect();
-            history.learn(&Measurement { source, at: Timestamp(at), labels, durations });
+            history.add_measurement(&Measurement { source, at: Timestamp(at), labels, durations });
         }
         let mut text = Vec::new();
         write(&mut text, &history).unwrap();
-        let learned = read(text.as_slice(), &Origin::default()).unwrap();
+        let learned = read(text.as_slice(), &RowDefaults::default()).unwrap();
         prop_assert_eq!(learned.problems.count, 0);
         let mut again = History::default();
         for measurement in &learned.lessons {
-            again.learn(measurement);
+            again.add_measurement(measurement);
         }
         let mut text_again = Vec::new();
         write(&mut text_again, &again).unwrap();
@@ -137,16 +138,16 @@ proptest! {
 
     #[test]
     fn no_bytes_make_it_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
-        let _ = read(bytes.as_slice(), &Origin::default());
+        let _ = read(bytes.as_slice(), &RowDefaults::default());
         let with_header = [b"spec,seconds,labels,run,ended\n".as_slice(), &bytes].concat();
-        prop_assert!(read(with_header.as_slice(), &Origin::default()).is_ok());
+        prop_assert!(read(with_header.as_slice(), &RowDefaults::default()).is_ok());
     }
 }
 
 #[test]
 fn tables_are_read_as_spreadsheets_save_them() {
     let clean = "spec,serial,seconds\n[sig-a] b,0,0.25\n\"[sig-c] d, e\",0,6.5\n";
-    let expected = told(clean);
+    let expected = durations_and_problems(clean);
     assert_eq!(expected.0.len(), 2);
     let utf16 = |text: &str, unit: fn(u16) -> [u8; 2]| -> Vec<u8> {
         "\u{feff}".encode_utf16().chain(text.encode_utf16()).flat_map(unit).collect()
@@ -165,17 +166,18 @@ fn tables_are_read_as_spreadsheets_save_them() {
         ("empty rows", clean.replace('\n', ",,\n,,,,\n").into()),
     ];
     for (name, bytes) in cases {
-        let learned = read(bytes.as_slice(), &origin()).unwrap();
-        let durations = learned.lessons.into_iter().flat_map(|measurement| measurement.durations);
-        let durations: Vec<_> = durations.map(|took| (took.spec, took.millis)).collect();
-        assert_eq!((&durations, learned.problems.count), (&expected.0, 0), "{name}");
+        let parsed = read(bytes.as_slice(), &row_defaults()).unwrap();
+        let durations = parsed.lessons.into_iter().flat_map(|measurement| measurement.durations);
+        let durations: Vec<_> = durations.map(|timing| (timing.spec, timing.millis)).collect();
+        assert_eq!((&durations, parsed.problems.count), (&expected.0, 0), "{name}");
     }
 }
 
 #[test]
-fn lines_are_counted_whatever_ends_them() {
+fn line_numbers_are_the_same_with_lf_and_crlf() {
     for end in ["\n", "\r\n"] {
-        let (_, problems) = told(&["spec,seconds", "a,1", "b,x", "c,y", ""].join(end));
+        let (_, problems) =
+            durations_and_problems(&["spec,seconds", "a,1", "b,x", "c,y", ""].join(end));
         let lines: Vec<&str> =
             problems.iter().filter_map(|problem| problem.split(':').next()).collect();
         assert_eq!(lines, ["line 3", "line 4"], "{end:?}");
@@ -196,10 +198,10 @@ fn formulas_are_written_as_text_and_read_as_they_were() {
     let names = ["=1+1", "'=1+1", "''=a", "'a", "-5", "+a", "@a", "a;=b"];
     let durations = names.map(|name| SpecTiming { spec: name.to_owned(), millis: 1000 }).into();
     let mut history = History::default();
-    history.learn(&Measurement {
+    history.add_measurement(&Measurement {
         source: "-r".to_owned(),
         at: Timestamp(1),
-        labels: origin().labels,
+        labels: row_defaults().labels,
         durations,
     });
     let mut file = Vec::new();
@@ -209,18 +211,22 @@ fn formulas_are_written_as_text_and_read_as_they_were() {
             assert!(!cell.starts_with(['=', '+', '-', '@', '\t', '\r', ' ']), "{cell:?}");
         }
     }
-    let measurements = read(&file[..], &origin()).unwrap().lessons;
+    let measurements = read(&file[..], &row_defaults()).unwrap().lessons;
     assert_eq!((measurements.len(), measurements[0].source.as_str()), (1, "-r"));
     let mut spec_names: Vec<&str> =
-        measurements[0].durations.iter().map(|took| &*took.spec).collect();
-    spec_names.sort_by_key(|name| names.iter().position(|known| known == name));
+        measurements[0].durations.iter().map(|timing| &*timing.spec).collect();
+    spec_names.sort_by_key(|name| names.iter().position(|original| original == name));
     assert_eq!(spec_names, names);
 
-    let one = |name: &str| vec![(name.to_owned(), 1000)];
-    assert_eq!(told("spec,seconds\n'=a,1\n").0, one("'=a"), "as earlier versions wrote it");
+    let single_row = |name: &str| vec![(name.to_owned(), 1000)];
     assert_eq!(
-        told("spec,seconds,marked\n=a,1,spec\n").0,
-        one("=a"),
+        durations_and_problems("spec,seconds\n'=a,1\n").0,
+        single_row("'=a"),
+        "as earlier versions wrote it"
+    );
+    assert_eq!(
+        durations_and_problems("spec,seconds,marked\n=a,1,spec\n").0,
+        single_row("=a"),
         "as some spreadsheets save it"
     );
 }

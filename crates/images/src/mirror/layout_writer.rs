@@ -11,7 +11,9 @@ use serde_json::{Value, json};
 
 use crate::error::ImageError;
 use crate::files::{FileTree, read_small_file};
-use crate::layout::{FULL_NAME_ANNOTATION, INDEX_FILE, Layout, REF_NAME_ANNOTATION, blob_path};
+use crate::layout::{
+    FULL_NAME_ANNOTATION, INDEX_FILE, ImageLayout, REF_NAME_ANNOTATION, blob_path,
+};
 use crate::limits::MAX_ARCHIVE_BYTES;
 use crate::manifest::{Digest, Manifest, OCI_INDEX};
 use crate::scratch::LockedTempDir;
@@ -28,7 +30,7 @@ pub(super) struct LayoutWriter {
 impl LayoutWriter {
     pub(super) fn new(path: &Path) -> Result<Self, ImageError> {
         let blobs = path.join("blobs/sha256");
-        fs::create_dir_all(&blobs).map_err(ImageError::write(&blobs))?;
+        fs::create_dir_all(&blobs).map_err(ImageError::writing(&blobs))?;
         let (scratch, next) = (LockedTempDir::new(path)?, AtomicU64::new(0));
         let writer = Self { path: path.to_owned(), scratch, next_temp_id: next, lock: None };
         writer.write("oci-layout", &mut &br#"{"imageLayoutVersion":"1.0.0"}"#[..])?;
@@ -39,11 +41,11 @@ impl LayoutWriter {
     pub(super) fn for_archive(archive: &Path, path: &Path) -> Result<Self, ImageError> {
         let is_new = !path.exists();
         let mut writer = Self::new(path)?;
-        let lock = File::open(path).map_err(ImageError::write(path))?;
-        // Some network file systems cannot lock directories.
+        let lock = File::open(path).map_err(ImageError::writing(path))?;
+        // Ignore all other errors, because some network file systems cannot lock directories.
         if let Err(TryLockError::WouldBlock) = lock.try_lock() {
             let busy = io::Error::other("another command is writing it");
-            return Err(ImageError::write(archive)(busy));
+            return Err(ImageError::writing(archive)(busy));
         }
         writer.lock = Some(lock);
         if fs::metadata(archive).is_ok_and(|file| file.len() > 0)
@@ -61,7 +63,7 @@ impl LayoutWriter {
     }
 
     fn unpack(&self, archive: &Path) -> Result<(), ImageError> {
-        let layout = Layout::open(archive, self.scratch.path())?;
+        let layout = ImageLayout::open(archive, self.scratch.path())?;
         let (mut images, blobs) = layout.index_entries_and_blobs()?;
         for digest in blobs.iter().filter(|digest| !self.has_blob(digest)) {
             self.put_blob(digest, &mut layout.blob(digest, MAX_ARCHIVE_BYTES)?.reader())?;
@@ -87,7 +89,7 @@ impl LayoutWriter {
         if self.has_blob(digest) { Ok(()) } else { self.write(&blob_path(digest), content) }
     }
 
-    /// Replaces any older entry with the same name.
+    /// Adds an image to `index.json`, replacing any older entry with the same name.
     pub(super) fn add_to_index(
         &self,
         image: &Reference,
@@ -107,7 +109,7 @@ impl LayoutWriter {
     }
 
     fn edit_index(&self, edit: impl FnOnce(&mut Vec<Value>)) -> Result<(), ImageError> {
-        // Another command may be copying another release to this directory.
+        // Lock out other commands, which may be adding images to the same index.
         let _lock = File::open(self.path.join("blobs")).inspect(|blobs| drop(blobs.lock()));
         let path = self.path.join(INDEX_FILE);
         let mut images: Vec<Value> = match read_small_file(&path) {
@@ -120,7 +122,7 @@ impl LayoutWriter {
                 }
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-            Err(error) => return Err(ImageError::read(&path)(error)),
+            Err(error) => return Err(ImageError::reading(&path)(error)),
         };
         edit(&mut images);
         let index = json!({"schemaVersion": 2, "mediaType": OCI_INDEX, "manifests": images});
@@ -148,13 +150,13 @@ impl LayoutWriter {
         AtomicFile::new(archive, temp_path)
             .synced()
             .write_with(pack)
-            .map_err(ImageError::write(archive))
+            .map_err(ImageError::writing(archive))
     }
 
     /// Deletes the directory.
     pub(super) fn remove(self) -> Result<(), ImageError> {
         drop(self.scratch);
-        fs::remove_dir_all(&self.path).map_err(ImageError::write(&self.path))
+        fs::remove_dir_all(&self.path).map_err(ImageError::writing(&self.path))
     }
 
     /// Writes a file atomically.
@@ -166,7 +168,7 @@ impl LayoutWriter {
         AtomicFile::new(&path, temp_path)
             .synced()
             .write_with(copy)
-            .map_err(ImageError::write(&path))
+            .map_err(ImageError::writing(&path))
     }
 }
 

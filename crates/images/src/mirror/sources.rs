@@ -6,19 +6,19 @@ use std::path::Path;
 use oci_spec::distribution::Reference;
 
 use crate::error::ImageError;
-use crate::layout::Layout;
+use crate::layout::ImageLayout;
 use crate::manifest::{Digest, Manifest};
 use crate::names;
 use crate::registry::{Registry, RegistryAccess};
 use crate::source::SuiteSource;
-use crate::store::Image;
+use crate::store::ImageReader;
 use crate::suite::binaries_dir;
 
-/// The sources to search for an image, in field order.
+/// The sources of images. Local layouts are searched first, then the mirror, and then the image's own registry.
 pub(super) struct ImageSources<'a> {
     /// Local layouts, each with its manifest digests by full image name.
-    layouts: Vec<(Layout, BTreeMap<String, Digest>)>,
-    /// The mirror that the suite is from.
+    layouts: Vec<(ImageLayout, BTreeMap<String, Digest>)>,
+    /// The mirror registry that the suite's image comes from, if any. It may have the other images too.
     mirror: Option<&'a str>,
     /// Whether to fall back to the registry in the image's name.
     uses_origin: bool,
@@ -50,8 +50,8 @@ impl<'a> ImageSources<'a> {
         let mut layouts = Vec::new();
         for (number, (path, tag)) in paths.into_iter().enumerate() {
             let unpacked = scratch.join(number.to_string());
-            std::fs::create_dir(&unpacked).map_err(ImageError::write(&unpacked))?;
-            let layout = Layout::open(path, &unpacked)?;
+            std::fs::create_dir(&unpacked).map_err(ImageError::writing(&unpacked))?;
+            let layout = ImageLayout::open(path, &unpacked)?;
             let mut digests = digests_by_name(&layout);
             if let Some(tag) = tag {
                 let (name, digest) = layout.find_conformance_image(tag)?;
@@ -67,13 +67,13 @@ impl<'a> ImageSources<'a> {
     pub(super) async fn find(
         &mut self,
         image: &Reference,
-    ) -> Result<(Image<'_>, Manifest), ImageError> {
+    ) -> Result<(ImageReader<'_>, Manifest), ImageError> {
         let name = image.whole();
         if let Some(index) =
             self.layouts.iter().position(|(_, digests)| digests.contains_key(&name))
         {
             let (layout, digests) = &self.layouts[index];
-            return Ok((Image::Local(layout), layout.manifest(&digests[&name])?));
+            return Ok((ImageReader::Local(layout), layout.manifest(&digests[&name])?));
         }
         let mirrored = self.mirror.map(|mirror| names::name_in_mirror(image, mirror));
         let mut result = Err(missing_image_error(image));
@@ -83,7 +83,7 @@ impl<'a> ImageSources<'a> {
             }
         }
         let (name, manifest) = result?;
-        Ok((Image::Remote(self.registry(&name).await?, name), manifest))
+        Ok((ImageReader::Remote(self.registry(&name).await?, name), manifest))
     }
 
     async fn manifest(&mut self, image: &Reference) -> Result<Manifest, ImageError> {
@@ -106,8 +106,8 @@ impl<'a> ImageSources<'a> {
     }
 }
 
-/// If two images have the same name, the first wins.
-fn digests_by_name(layout: &Layout) -> BTreeMap<String, Digest> {
+/// Maps the names of a layout's images to their manifest digests. If two images have the same name, the first wins.
+fn digests_by_name(layout: &ImageLayout) -> BTreeMap<String, Digest> {
     let digests = layout.images().iter().rev().flat_map(|image| {
         let image_names = image.names.iter().cloned().chain(image.full_names());
         image_names.filter_map(|name| {

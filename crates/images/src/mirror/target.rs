@@ -30,7 +30,7 @@ impl MirrorTarget {
     /// `../` is a directory. Anything else is a registry.
     ///
     /// # Errors
-    /// When it is none of these.
+    /// If the text is not a valid archive name, directory, or registry.
     pub fn parse(text: &str) -> Result<Self, ImageError> {
         let path = Path::new(text);
         let invalid =
@@ -89,8 +89,8 @@ impl MirrorWriter {
         matches!(self, Self::Registry(_))
     }
 
-    /// Connects to the image's registry, if the target is one.
-    pub(super) async fn prepare(&self, image: &Reference) -> Result<(), ImageError> {
+    /// Connects to the destination registry. Does nothing for a directory or archive.
+    pub(super) async fn connect(&self, image: &Reference) -> Result<(), ImageError> {
         match self {
             Self::Registry(remote) => remote.connect(image).await,
             Self::Directory(_) | Self::Archive(..) => Ok(()),
@@ -143,8 +143,8 @@ impl MirrorWriter {
         }
     }
 
-    /// Packs the archive, if the target is one. Keeps the staging directory if any image failed, so that a retry can
-    /// resume.
+    /// For an archive destination, packs the staging directory into the archive. Keeps the staging directory if any
+    /// image failed, so that a retry can resume.
     pub(super) fn finish(self, is_complete: bool) -> Result<(), ImageError> {
         let Self::Archive(writer, archive) = self else { return Ok(()) };
         writer.pack(&archive)?;

@@ -18,7 +18,8 @@ pub(super) const PLAIN_HTTP_VAR: &str = "MULTIBEAM_PLAIN_HTTP";
 /// The variable that names a file of CAs to trust in addition to the system's.
 pub(super) const EXTRA_CA_VAR: &str = "MULTIBEAM_REGISTRY_CA";
 
-/// How registries are reached. The settings are those of docker and Podman, and two variables of our own.
+/// Settings for connecting to registries. They come from Docker's and Podman's configuration, and from the variables
+/// `MULTIBEAM_PLAIN_HTTP` and `MULTIBEAM_REGISTRY_CA`.
 #[derive(Clone)]
 pub struct RegistryAccess {
     plain_http: Vec<String>,
@@ -31,13 +32,13 @@ pub struct RegistryAccess {
 }
 
 impl RegistryAccess {
-    /// The settings of this process.
+    /// Reads the settings from this process's environment.
     #[must_use]
     pub fn from_environment() -> Self {
         Self::from_variables(|name| std::env::var_os(name))
     }
 
-    /// The settings that follow from these environment variables.
+    /// Reads the settings from environment variables, which `variable` looks up by name.
     #[must_use]
     pub fn from_variables(variable: impl Fn(&str) -> Option<OsString>) -> Self {
         let path = |name| variable(name).filter(|value| !value.is_empty()).map(PathBuf::from);
@@ -86,7 +87,8 @@ impl RegistryAccess {
         Self { sleep: Arc::new(sleep), ..self }
     }
 
-    /// Whether `host` (with its port, if any) may be reached without TLS. As in Docker, loopback always may.
+    /// Whether `host` (with its port, if any) may be reached without TLS. As in Docker, this is always allowed for
+    /// loopback addresses.
     pub(super) fn allows_plain_http(&self, host: &str) -> bool {
         is_loopback(host) || self.plain_http.contains(&host.to_lowercase())
     }

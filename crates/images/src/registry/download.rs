@@ -12,9 +12,9 @@ use tokio::fs::File;
 use tokio::io::{AsyncSeekExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
-use super::fault::{FailureKind, RegistryFailure, RetryState};
+use super::failure::{FailureKind, RegistryFailure, RetryState};
 use super::http::{header_text, with_redirect_host};
-use super::session::Scope;
+use super::session::TokenScope;
 use super::{RESPONSE_TIMEOUT, Registry, blob_path};
 use crate::error::ImageError;
 use crate::manifest::{Descriptor, Digest};
@@ -29,36 +29,39 @@ impl Registry {
         path: &Path,
         on_bytes: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(), ImageError> {
-        let file = File::create_new(path).await.map_err(ImageError::write(path))?;
+        let file = File::create_new(path).await.map_err(ImageError::writing(path))?;
         let mut download = Download { file, hash: Sha256::new(), bytes_written: 0 };
-        let (mut tries, mut furthest) = (RetryState::default(), 0);
+        let (mut retry_state, mut max_bytes_written) = (RetryState::default(), 0);
         while download.bytes_written < blob.size {
             let is_resumed = download.bytes_written > 0;
             let failure = match self.download_remainder(image, blob, &mut download, on_bytes).await
             {
                 Ok(()) => continue,
-                Err(DownloadError::Disk(error)) => return Err(ImageError::write(path)(error)),
+                Err(DownloadError::Disk(error)) => return Err(ImageError::writing(path)(error)),
                 Err(DownloadError::Request(failure)) => failure,
             };
-            if download.bytes_written > furthest {
-                (tries, furthest) = (RetryState::default(), download.bytes_written);
+            if download.bytes_written > max_bytes_written {
+                (retry_state, max_bytes_written) = (RetryState::default(), download.bytes_written);
             }
-            // The registry served this blob before, so it must be rejecting the range request.
+            // The registry has already served part of this blob, so it must be the `Range` header that it rejects.
+            // Start over without one.
             if is_resumed
                 && matches!(
                     failure.kind,
-                    FailureKind::Other | FailureKind::Blocked | FailureKind::Refused
+                    FailureKind::Other | FailureKind::Blocked | FailureKind::Unauthorized
                 )
             {
-                download.restart().await.map_err(ImageError::write(path))?;
+                download.restart().await.map_err(ImageError::writing(path))?;
                 continue;
             }
-            self.back_off(&mut tries, failure).await.map_err(|failure| match failure.kind {
-                FailureKind::NotFound => {
-                    let why = format!("it lacks the blob {}: {}", blob.digest, failure.message);
-                    self.to_image_error(image, RegistryFailure { message: why, ..failure })
+            self.back_off(&mut retry_state, failure).await.map_err(|failure| {
+                match failure.kind {
+                    FailureKind::NotFound => {
+                        let why = format!("it lacks the blob {}: {}", blob.digest, failure.message);
+                        self.to_image_error(image, RegistryFailure { message: why, ..failure })
+                    }
+                    _ => self.to_image_error(image, failure),
                 }
-                _ => self.to_image_error(image, failure),
             })?;
         }
         let actual = Digest::from_hasher(download.hash);
@@ -69,7 +72,7 @@ impl Registry {
                 found: actual.to_string(),
             });
         }
-        download.file.flush().await.map_err(ImageError::write(path))
+        download.file.flush().await.map_err(ImageError::writing(path))
     }
 
     /// Downloads the rest of a blob with one request.
@@ -85,7 +88,7 @@ impl Registry {
             0 => request,
             from => request.header(RANGE, format!("bytes={from}-")),
         };
-        let (path, scope) = (blob_path(image, &blob.digest), Scope::Pull(image.repository()));
+        let (path, scope) = (blob_path(image, &blob.digest), TokenScope::Pull(image.repository()));
         let result =
             timeout(RESPONSE_TIMEOUT, self.session.send(Method::GET, &path, scope, &customize))
                 .await;

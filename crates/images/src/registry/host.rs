@@ -4,7 +4,8 @@ use std::net::IpAddr;
 
 use reqwest::Url;
 
-/// The host and port of a URL. Messages show nothing else of it: the URLs of storage services have signatures.
+/// The host and port of a URL. Error messages show only this part, because the rest of a pre-signed storage URL is a
+/// secret.
 pub(super) fn host_of(url: &Url) -> String {
     let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
     format!("{}{port}", url.host_str().unwrap_or_default())

@@ -9,7 +9,7 @@ use reqwest::redirect::Policy;
 use reqwest::{Client, Method, RequestBuilder, Response, Url};
 
 use super::access::RegistryAccess;
-use super::fault::{FailureKind, RegistryFailure};
+use super::failure::{FailureKind, RegistryFailure};
 use super::host::{host_of, is_loopback};
 use super::tls;
 use crate::error::ImageError;
@@ -25,14 +25,14 @@ pub(super) type RequestCustomizer<'a> =
 
 pub(super) struct RegistryHttpClient {
     registry: String,
-    /// Used for loopback hosts, which no proxy can reach, regardless of `HTTP_PROXY`.
+    /// A client that ignores `HTTP_PROXY`. It is used for loopback hosts, which a proxy cannot reach.
     direct: Client,
     proxied: Client,
 }
 
 impl RegistryHttpClient {
     pub(super) fn new(access: &RegistryAccess, registry: &str) -> Result<Self, ImageError> {
-        let tls = tls::config(access, registry)?;
+        let tls = tls::client_config(access, registry)?;
         let builder = || {
             Client::builder()
                 .tls_backend_preconfigured(tls.clone())
@@ -88,7 +88,8 @@ impl RegistryHttpClient {
     }
 }
 
-/// Adds the failing host to the message if it differs from `base`, because a firewall must allow that host too.
+/// If `url` is not on the registry at `base`, adds its host to the message. The user may have to allow that host in a
+/// firewall too.
 pub(super) fn with_redirect_host(
     failure: RegistryFailure,
     url: &Url,

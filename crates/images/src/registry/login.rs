@@ -26,12 +26,13 @@ pub(super) struct Login {
     pub(super) password: String,
 }
 
-/// The logins to one registry. Without one, requests are anonymous.
+/// The stored logins for one registry. Requests are anonymous if no login applies.
 pub(super) struct Logins {
-    /// Keyed by repository path, which Podman supports. The key `""` covers the whole registry.
+    /// Logins by repository path prefix. Podman can store a different login for each prefix. The key `""` covers the
+    /// whole registry.
     by_path: BTreeMap<String, Login>,
     /// Explains a missing login in error messages.
-    pub(super) problem: &'static str,
+    pub(super) missing_login_note: &'static str,
 }
 
 impl Logins {
@@ -41,7 +42,7 @@ impl Logins {
         let problem = " (the credential helper does not answer)";
         match tokio::time::timeout(HELPER_TIMEOUT, lookup).await {
             Ok(Ok(lookup)) => lookup,
-            _ => Self { by_path: BTreeMap::new(), problem },
+            _ => Self { by_path: BTreeMap::new(), missing_login_note: problem },
         }
     }
 
@@ -56,27 +57,27 @@ impl Logins {
         struct Keys {
             auths: BTreeMap<String, IgnoredAny>,
         }
-        let names = match host {
-            // The name of Docker Hub for docker, and for Podman.
+        let registry_keys = match host {
+            // Docker and Podman store the Docker Hub login under different keys.
             "docker.io" | "index.docker.io" => vec!["https://index.docker.io/v1/", "docker.io"],
             other => vec![other],
         };
-        let mut logins = Self { by_path: BTreeMap::new(), problem: NO_LOGIN_NOTE };
+        let mut logins = Self { by_path: BTreeMap::new(), missing_login_note: NO_LOGIN_NOTE };
         for file in files {
             let bytes = match read_small_file(file) {
                 Ok(bytes) => bytes,
                 Err(error) if error.kind() == io::ErrorKind::FileTooLarge => {
-                    logins.problem = UNREADABLE_NOTE;
+                    logins.missing_login_note = UNREADABLE_NOTE;
                     continue;
                 }
                 Err(_) => continue,
             };
             let keys: Keys = serde_json::from_slice(&bytes).unwrap_or_default();
-            let parts = keys
+            let repository_keys = keys
                 .auths
                 .keys()
                 .filter_map(|key| Some((key.as_str(), key.strip_prefix(host)?.strip_prefix('/')?)));
-            for (key, path) in names.iter().map(|name| (*name, "")).chain(parts) {
+            for (key, path) in registry_keys.iter().map(|name| (*name, "")).chain(repository_keys) {
                 if !logins.by_path.contains_key(path) {
                     logins.add(path, get_credential_from_reader(&*bytes, key));
                 }
@@ -85,11 +86,11 @@ impl Logins {
         logins
     }
 
-    /// Records a login, or a fixed description of the error. The error itself may quote a helper's output, and so a
-    /// password.
+    /// Records a login, or else a fixed note on why there is none. The error's own text is not used, because it may
+    /// quote a password from the credential helper's output.
     fn add(&mut self, path: &str, credential: Result<DockerCredential, CredentialRetrievalError>) {
         use CredentialRetrievalError as E;
-        self.problem = match credential {
+        self.missing_login_note = match credential {
             Ok(DockerCredential::UsernamePassword(user, password)) => {
                 let encoded = STANDARD.encode(format!("{user}:{password}"));
                 self.by_path.insert(path.to_owned(), Login { encoded, password });

@@ -13,15 +13,15 @@ use reqwest::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderValue};
 use reqwest::{Body, Method, RequestBuilder, StatusCode};
 use tokio::time::{Instant, interval};
 
-use super::fault::{FailureKind, RegistryFailure, RetryState};
+use super::failure::{FailureKind, RegistryFailure, RetryState};
 use super::http::location_url;
-use super::session::Scope;
+use super::session::TokenScope;
 use super::{Registry, manifest_path};
 use crate::error::ImageError;
 use crate::files::FileSlice;
 use crate::manifest::{Digest, Manifest};
 
-/// How long a registry may take to check a blob that it got, or to accept more of it.
+/// How long an upload may make no progress. This includes the time that the registry takes to verify the complete blob.
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
@@ -36,7 +36,7 @@ impl Registry {
         image: &Reference,
         blob: &Digest,
     ) -> Result<bool, ImageError> {
-        self.has_blob(image, blob, Scope::Push(image.repository())).await
+        self.has_blob(image, blob, TokenScope::Push(image.repository())).await
     }
 
     /// Mounts a blob from another repository of the registry. Not every registry and login allows this.
@@ -44,7 +44,7 @@ impl Registry {
         let (to, from) = (image.repository(), from.repository());
         let path = format!("{to}/blobs/uploads/?mount={blob}&from={from}");
         let mount =
-            self.session.send(Method::POST, &path, Scope::Mount(to, from), &with_empty_body);
+            self.session.send(Method::POST, &path, TokenScope::Mount(to, from), &with_empty_body);
         let result = tokio::time::timeout(STALL_TIMEOUT, mount).await;
         matches!(result, Ok(Ok(response)) if response.status() == StatusCode::CREATED)
     }
@@ -57,14 +57,14 @@ impl Registry {
         blob: &FileSlice,
         on_bytes: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(), ImageError> {
-        let mut tries = RetryState::default();
+        let mut retry_state = RetryState::default();
         loop {
             let sent = Arc::new(AtomicU64::new(0));
             let push = self.send_blob(image.repository(), digest, blob, &sent);
             let Err(failure) = with_stall_timeout(push, &sent, on_bytes).await.flatten() else {
                 return Ok(());
             };
-            self.back_off(&mut tries, failure)
+            self.back_off(&mut retry_state, failure)
                 .await
                 .map_err(|failure| self.push_error(image, failure))?;
         }
@@ -81,12 +81,12 @@ impl Registry {
         let customize = |request: RequestBuilder| {
             request.header(CONTENT_TYPE, &kind).body(manifest.bytes.clone())
         };
-        let (path, scope) = (manifest_path(image), Scope::Push(image.repository()));
+        let (path, scope) = (manifest_path(image), TokenScope::Push(image.repository()));
         let result =
             self.with_retries(|| self.session.send(Method::PUT, &path, scope, &customize)).await;
         result.map(drop).map_err(|mut failure| {
             // Docker's own registry rejects foreign layers with status 500.
-            if matches!(failure.kind, FailureKind::Other | FailureKind::Busy) && manifest.has_foreign_layers() {
+            if matches!(failure.kind, FailureKind::Other | FailureKind::ServerError) && manifest.has_foreign_layers() {
                 failure.kind = FailureKind::Other;
                 failure.message += " (hint: it may not allow foreign layers, which images for Windows have; allow their URLs there, or leave those images out with `--platform linux/amd64`)";
             }
@@ -101,7 +101,7 @@ impl Registry {
         blob: &FileSlice,
         sent: &Arc<AtomicU64>,
     ) -> Result<(), RegistryFailure> {
-        let (path, scope) = (format!("{repository}/blobs/uploads/"), Scope::Push(repository));
+        let (path, scope) = (format!("{repository}/blobs/uploads/"), TokenScope::Push(repository));
         let response = self.session.send(Method::POST, &path, scope, &with_empty_body).await?;
         let mut upload_url = location_url(&response).ok_or_else(|| {
             RegistryFailure::new(FailureKind::Other, "it returned no upload location")
@@ -117,7 +117,8 @@ impl Registry {
         self.session.send(Method::PUT, upload_url.as_str(), scope, &customize).await.map(drop)
     }
 
-    /// In a push, a 404 is also a rejection: some registries require each repository to be created first.
+    /// Converts a failed push into an error. A 404 counts as a rejection, because some registries require a repository
+    /// to be created before the first push.
     fn push_error(&self, image: &Reference, failure: RegistryFailure) -> ImageError {
         match failure.kind {
             FailureKind::NotFound | FailureKind::Blocked | FailureKind::Other => {

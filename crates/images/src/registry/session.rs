@@ -10,7 +10,7 @@ use serde::Deserialize;
 use tokio::sync::OnceCell;
 
 use super::access::{PLAIN_HTTP_VAR, RegistryAccess};
-use super::fault::{FailureKind, RegistryFailure, error_message};
+use super::failure::{FailureKind, RegistryFailure, error_message};
 use super::host::host_of;
 use super::http::{
     RegistryHttpClient, RequestCustomizer, header_text, read_body, with_redirect_host,
@@ -23,7 +23,7 @@ const MAX_SMALL_BODY_BYTES: u64 = 1 << 20;
 
 /// The repository access that a request needs.
 #[derive(Clone, Copy)]
-pub(super) enum Scope<'a> {
+pub(super) enum TokenScope<'a> {
     Pull(&'a str),
     Push(&'a str),
     /// Push to the first repository, and pull from the second.
@@ -81,10 +81,10 @@ impl Session {
     }
 
     /// Explains why there is no login for a repository. Empty if there is one.
-    pub(super) fn login_problem(&self, repository: &str) -> &'static str {
+    pub(super) fn missing_login_note(&self, repository: &str) -> &'static str {
         let lacking =
             self.logins.get().filter(|logins| logins.for_repository(repository).is_none());
-        lacking.map_or("", |logins| logins.problem)
+        lacking.map_or("", |logins| logins.missing_login_note)
     }
 
     /// Sends a request to a path below `/v2/`, or to a URL that the registry returned. Fails on an error status.
@@ -92,7 +92,7 @@ impl Session {
         &self,
         method: Method,
         path: &str,
-        scope: Scope<'_>,
+        scope: TokenScope<'_>,
         customize: RequestCustomizer<'_>,
     ) -> Result<Response, RegistryFailure> {
         let base = self.base_url().await?;
@@ -103,7 +103,8 @@ impl Session {
             self.http.send(&method, url.clone(), base, authorization.as_ref(), customize).await
         };
         let mut response = send().await?;
-        // Tokens expire, and some registries ask for a login only for some requests.
+        // After a 401, retry once with fresh authorization. The token may have expired, and some registries require a
+        // login only for certain requests.
         if self.record_challenge(&response, base) {
             self.state().tokens.remove(&scope.token_scopes());
             response = send().await?;
@@ -114,6 +115,7 @@ impl Session {
         Err(self.failure_from(response, base, Some(scope)).await)
     }
 
+    /// Requests `/v2/` to choose between HTTPS and plain HTTP, and records the registry's authentication challenge.
     async fn discover_base_url(&self) -> Result<Url, RegistryFailure> {
         let host = if self.host == "docker.io" { "index.docker.io" } else { &self.host };
         let ping = async |scheme: &str| {
@@ -159,7 +161,7 @@ impl Session {
     async fn authorization(
         &self,
         base: &Url,
-        scope: Scope<'_>,
+        scope: TokenScope<'_>,
     ) -> Result<Option<HeaderValue>, RegistryFailure> {
         let login =
             self.logins().await.and_then(|logins| logins.for_repository(scope.repository()));
@@ -171,7 +173,7 @@ impl Session {
         let token = match cached {
             Some(token) => token,
             None => {
-                let token = self.token(base, &realm, service.as_deref(), scope, login).await;
+                let token = self.fetch_token(base, &realm, service.as_deref(), scope, login).await;
                 let token = token.map_err(|failure| {
                     if realm.origin() == base.origin() {
                         failure
@@ -187,12 +189,12 @@ impl Session {
         sensitive_header(&format!("Bearer {token}")).map(Some)
     }
 
-    async fn token(
+    async fn fetch_token(
         &self,
         base: &Url,
         realm: &Url,
         service: Option<&str>,
-        scope: Scope<'_>,
+        scope: TokenScope<'_>,
         login: Option<&Login>,
     ) -> Result<String, RegistryFailure> {
         #[derive(Deserialize)]
@@ -221,7 +223,7 @@ impl Session {
             let failure = self.failure_from(response, realm, Some(scope)).await;
             let is_refusal = matches!(failure.kind, FailureKind::NotFound | FailureKind::Other);
             return Err(if is_refusal {
-                RegistryFailure { kind: FailureKind::Refused, ..failure }
+                RegistryFailure { kind: FailureKind::Unauthorized, ..failure }
             } else {
                 failure
             });
@@ -243,12 +245,13 @@ impl Session {
         &self,
         response: Response,
         base: &Url,
-        scope: Option<Scope<'_>>,
+        scope: Option<TokenScope<'_>>,
     ) -> RegistryFailure {
         let (code, url) = (response.status().as_u16(), response.url().clone());
         let wait = header_text(&response, RETRY_AFTER).and_then(|seconds| seconds.parse().ok());
         let is_same_origin = url.origin() == base.origin();
-        // Storage services repeat the signature of a URL in their errors.
+        // Ignore the body of an error from another host, because storage services echo the secret signature of a
+        // pre-signed URL.
         let mut text = if is_same_origin {
             error_message(&read_body(response, MAX_SMALL_BODY_BYTES).await.unwrap_or_default())
         } else {
@@ -284,9 +287,9 @@ fn sensitive_header(text: &str) -> Result<HeaderValue, RegistryFailure> {
     Ok(value)
 }
 
-// === impl Scope ===
+// === impl TokenScope ===
 
-impl<'a> Scope<'a> {
+impl<'a> TokenScope<'a> {
     fn repository(self) -> &'a str {
         let (Self::Pull(repository) | Self::Push(repository) | Self::Mount(repository, _)) = self;
         repository

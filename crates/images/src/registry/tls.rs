@@ -16,7 +16,10 @@ use crate::files::read_small_file;
 
 /// Trusts the system's CAs, the user's extra ones, and each `*.crt` in the registry's `certs.d` directories. A `*.cert`
 /// there, with its `*.key`, is used as the client certificate.
-pub(super) fn config(access: &RegistryAccess, host: &str) -> Result<ClientConfig, ImageError> {
+pub(super) fn client_config(
+    access: &RegistryAccess,
+    host: &str,
+) -> Result<ClientConfig, ImageError> {
     let files = cert_files(access, host);
     let with_extension = |extension: &'static str| {
         files.iter().filter(move |file| file.extension().is_some_and(|actual| actual == extension))
@@ -38,7 +41,7 @@ pub(super) fn config(access: &RegistryAccess, host: &str) -> Result<ClientConfig
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));
     let with_client_cert = with_extension("cert").find_map(|file| {
-        let config = identity(file).and_then(|(chain, key)| {
+        let config = read_client_cert_and_key(file).and_then(|(chain, key)| {
             let config = builder.clone().with_client_auth_cert(chain, key);
             config.map_err(|error| ImageError::malformed(file.display(), error))
         });
@@ -47,7 +50,8 @@ pub(super) fn config(access: &RegistryAccess, host: &str) -> Result<ClientConfig
     Ok(with_client_cert.unwrap_or_else(|| builder.with_no_client_auth()))
 }
 
-/// Docker's and Podman's files may be readable only by root, and the registry may not need them.
+/// Logs an error as a warning, and continues. An unreadable file in `certs.d` is not fatal: such files are often
+/// readable only by root, and the registry may not need them.
 fn ok_or_warn<T>(read: Result<T, ImageError>) -> Option<T> {
     read.inspect_err(|error| tracing::warn!("{error}; it is not used")).ok()
 }
@@ -57,7 +61,7 @@ fn cert_files(access: &RegistryAccess, host: &str) -> Vec<PathBuf> {
         let dir = dir.join(host);
         let entries = match fs::read_dir(&dir) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            entries => ok_or_warn(entries.map_err(ImageError::read(&dir))),
+            entries => ok_or_warn(entries.map_err(ImageError::reading(&dir))),
         };
         let mut files: Vec<PathBuf> =
             entries.into_iter().flatten().flatten().map(|entry| entry.path()).collect();
@@ -68,7 +72,7 @@ fn cert_files(access: &RegistryAccess, host: &str) -> Vec<PathBuf> {
 }
 
 fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, ImageError> {
-    let pem = read_small_file(file).map_err(ImageError::read(file))?;
+    let pem = read_small_file(file).map_err(ImageError::reading(file))?;
     let parsed: Vec<_> = CertificateDer::pem_slice_iter(&pem).flatten().collect();
     if parsed.is_empty() {
         return Err(ImageError::malformed(file.display(), "expected certificates in PEM"));
@@ -76,12 +80,12 @@ fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, ImageError>
     Ok(parsed)
 }
 
-fn identity(
+fn read_client_cert_and_key(
     file: &Path,
 ) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), ImageError> {
     let path = file.with_extension("key");
     let key =
-        PrivateKeyDer::from_pem_slice(&read_small_file(&path).map_err(ImageError::read(&path))?)
+        PrivateKeyDer::from_pem_slice(&read_small_file(&path).map_err(ImageError::reading(&path))?)
             .map_err(|_| ImageError::malformed(path.display(), "expected a private key in PEM"))?;
     Ok((certificates(file)?, key))
 }

@@ -13,7 +13,7 @@ use sha2::{Digest as _, Sha256};
 
 /// How a layer is compressed.
 #[derive(Clone, Copy)]
-pub(crate) enum Packing {
+pub(crate) enum LayerCompression {
     Plain,
     Gzip,
     Zstd,
@@ -54,15 +54,15 @@ pub(crate) fn archive(files: &[(&str, &[u8])]) -> Vec<u8> {
     builder.into_inner().unwrap()
 }
 
-pub(crate) fn pack(packing: Packing, bytes: &[u8]) -> Vec<u8> {
-    match packing {
-        Packing::Plain => bytes.to_owned(),
-        Packing::Gzip => {
+pub(crate) fn compress(compression: LayerCompression, bytes: &[u8]) -> Vec<u8> {
+    match compression {
+        LayerCompression::Plain => bytes.to_owned(),
+        LayerCompression::Gzip => {
             let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
             encoder.write_all(bytes).unwrap();
             encoder.finish().unwrap()
         }
-        Packing::Zstd => zstd::encode_all(bytes, 1).unwrap(),
+        LayerCompression::Zstd => zstd::encode_all(bytes, 1).unwrap(),
     }
 }
 
@@ -77,7 +77,7 @@ fn descriptor(kind: &str, bytes: &[u8]) -> Value {
 
 impl Image {
     /// An image for one platform. The lowest layer is the first.
-    pub(crate) fn new(architecture: &str, layers: &[(Packing, Vec<u8>)]) -> Self {
+    pub(crate) fn new(architecture: &str, layers: &[(LayerCompression, Vec<u8>)]) -> Self {
         let plain: Vec<Vec<u8>> = layers.iter().map(|(_, plain)| plain.clone()).collect();
         let ids: Vec<String> = plain.iter().map(|layer| digest(layer)).collect();
         let config = json!({
@@ -87,7 +87,7 @@ impl Image {
         });
         let config = config.to_string().into_bytes();
         let packed: Vec<Vec<u8>> =
-            layers.iter().map(|(packing, plain)| pack(*packing, plain)).collect();
+            layers.iter().map(|(compression, plain)| compress(*compression, plain)).collect();
         let kind = "application/vnd.oci.image.layer.v1.tar";
         let manifest = json!({
             "schemaVersion": 2,
@@ -100,16 +100,17 @@ impl Image {
         Self { manifest: manifest.to_string().into_bytes(), parts, plain, config }
     }
 
-    /// The conformance image for a platform: programs that print who they are, above a layer that nobody needs.
+    /// A fake conformance image for a platform: scripts that print their name and release, on top of an unneeded base
+    /// layer.
     pub(crate) fn conformance(architecture: &str, release: &str) -> Self {
         let suite = format!("#!/bin/sh\necho e2e.test {release} {architecture}\n");
         let kubectl = format!("#!/bin/sh\necho kubectl {release}\n");
         let base = archive(&[("etc/os-release", b"base"), ("usr/local/bin/e2e.test", b"old")]);
         let layers = [
-            (Packing::Gzip, base),
-            (Packing::Gzip, archive(&[("usr/local/bin/e2e.test", suite.as_bytes())])),
-            (Packing::Zstd, archive(&[("opt/kubectl", kubectl.as_bytes())])),
-            (Packing::Plain, archive(&[("usr/local/bin/kubectl -> /opt/kubectl", b"")])),
+            (LayerCompression::Gzip, base),
+            (LayerCompression::Gzip, archive(&[("usr/local/bin/e2e.test", suite.as_bytes())])),
+            (LayerCompression::Zstd, archive(&[("opt/kubectl", kubectl.as_bytes())])),
+            (LayerCompression::Plain, archive(&[("usr/local/bin/kubectl -> /opt/kubectl", b"")])),
         ];
         Self::new(architecture, &layers)
     }
@@ -117,42 +118,42 @@ impl Image {
     /// An image for several platforms.
     pub(crate) fn index(images: Vec<(&str, Self)>) -> Self {
         let mut parts = BTreeMap::new();
-        let mut listed = Vec::new();
+        let mut manifests = Vec::new();
         for (architecture, image) in images {
             let kind = "application/vnd.oci.image.manifest.v1+json";
-            let mut one = descriptor(kind, &image.manifest);
-            one["platform"] = json!({"os": "linux", "architecture": architecture});
-            listed.push(one);
+            let mut entry = descriptor(kind, &image.manifest);
+            entry["platform"] = json!({"os": "linux", "architecture": architecture});
+            manifests.push(entry);
             parts.insert(digest(&image.manifest), image.manifest);
             parts.extend(image.parts);
         }
         let kind = "application/vnd.oci.image.index.v1+json";
-        let index = json!({"schemaVersion": 2, "mediaType": kind, "manifests": listed});
+        let index = json!({"schemaVersion": 2, "mediaType": kind, "manifests": manifests});
         let (plain, config) = (Vec::new(), Vec::new());
         Self { manifest: index.to_string().into_bytes(), parts, plain, config }
     }
 
     /// Writes an OCI layout that lists images by name.
-    pub(crate) fn write_layout(images: &[(&str, &Self)], folder: &Path) {
-        let blobs = folder.join("blobs/sha256");
+    pub(crate) fn write_layout(images: &[(&str, &Self)], directory: &Path) {
+        let blobs = directory.join("blobs/sha256");
         fs::create_dir_all(&blobs).unwrap();
-        let mut listed = Vec::new();
+        let mut manifests = Vec::new();
         for (name, image) in images {
             let top = (digest(&image.manifest), image.manifest.clone());
             for (digest, blob) in image.parts.clone().into_iter().chain([top]) {
                 fs::write(blobs.join(&digest["sha256:".len()..]), blob).unwrap();
             }
-            let mut one = descriptor("application/vnd.oci.image.index.v1+json", &image.manifest);
-            one["annotations"] = json!({"org.opencontainers.image.ref.name": name});
-            listed.push(one);
+            let mut entry = descriptor("application/vnd.oci.image.index.v1+json", &image.manifest);
+            entry["annotations"] = json!({"org.opencontainers.image.ref.name": name});
+            manifests.push(entry);
         }
-        let index = json!({"schemaVersion": 2, "manifests": listed});
-        fs::write(folder.join("index.json"), index.to_string()).unwrap();
-        fs::write(folder.join("oci-layout"), r#"{"imageLayoutVersion":"1.0.0"}"#).unwrap();
+        let index = json!({"schemaVersion": 2, "manifests": manifests});
+        fs::write(directory.join("index.json"), index.to_string()).unwrap();
+        fs::write(directory.join("oci-layout"), r#"{"imageLayoutVersion":"1.0.0"}"#).unwrap();
     }
 
-    /// What `docker save` writes for an image for one platform.
-    pub(crate) fn saved(&self, name: &str) -> Vec<u8> {
+    /// The archive that `docker save` writes for a single-platform image.
+    pub(crate) fn docker_archive(&self, name: &str) -> Vec<u8> {
         let layers: Vec<String> =
             (0..self.plain.len()).map(|number| format!("{number}/layer.tar")).collect();
         let list = json!([{"Config": "config.json", "RepoTags": [name], "Layers": layers}]);

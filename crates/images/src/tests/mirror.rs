@@ -7,9 +7,11 @@ use multibeam_fixtures::{ClosedPort, ImageRegistry};
 use tempfile::tempdir;
 
 use crate::error::ImageError;
-use crate::mirror::{MirrorOutcome, MirrorTarget, Mirroring, images_in, mirror_with, plan};
+use crate::fetch_suite_files;
+use crate::mirror::{
+    MirrorOutcome, MirrorRequest, MirrorTarget, images_in, mirror_with, plan_copies,
+};
 use crate::source::SuiteSource;
-use crate::suite;
 use crate::tests::build::{Image, architectures};
 use crate::tests::server::without_pauses;
 
@@ -20,14 +22,14 @@ fn images(names: &[&str]) -> Vec<String> {
     names.iter().map(|name| (*name).to_owned()).collect()
 }
 
-/// A folder with two images that share layers.
-fn folder(path: &Path) {
-    let both = || {
-        let (here, other) = architectures();
+/// Writes an OCI layout with two images that share layers.
+fn write_sample_layout(path: &Path) {
+    let multi_platform = || {
+        let (native, other) = architectures();
         let image = |architecture| (architecture, Image::conformance(architecture, "v1.36.2"));
-        Image::index(vec![image(here), image(other)])
+        Image::index(vec![image(native), image(other)])
     };
-    Image::write_layout(&[(CONFORMANCE, &both()), (AGNHOST, &both())], path);
+    Image::write_layout(&[(CONFORMANCE, &multi_platform()), (AGNHOST, &multi_platform())], path);
 }
 
 async fn copy(
@@ -38,108 +40,108 @@ async fn copy(
 ) -> Vec<MirrorOutcome> {
     let cache = tempdir().unwrap();
     let to = MirrorTarget::parse(to).unwrap();
-    let what = Mirroring { images, from, to: &to, platforms, cache: cache.path() };
-    let copied = mirror_with(&without_pauses(), &what, |_| ()).await.unwrap();
+    let request = MirrorRequest { images, from, to: &to, platforms, cache: cache.path() };
+    let copied = mirror_with(&without_pauses(), &request, |_| ()).await.unwrap();
     let left: Vec<_> = fs::read_dir(cache.path().join("mirror")).unwrap().collect();
     assert!(left.is_empty(), "{left:?}");
     copied
 }
 
-fn sent(copied: &[MirrorOutcome]) -> Vec<u64> {
-    copied.iter().map(|one| *one.result.as_ref().unwrap()).collect()
+fn bytes_sent(copied: &[MirrorOutcome]) -> Vec<u64> {
+    copied.iter().map(|outcome| *outcome.result.as_ref().unwrap()).collect()
 }
 
 #[tokio::test]
 async fn images_are_copied_from_a_directory_through_registries_to_an_archive() {
-    let here = tempdir().unwrap();
-    let at = |name: &str| here.path().join(name);
-    fs::create_dir(at("registry")).unwrap();
-    let Some(registry) = ImageRegistry::start(&at("registry")) else { return };
-    folder(&at("layout"));
-    let names = images_in(&at("layout"), here.path()).unwrap();
+    let directory = tempdir().unwrap();
+    let path_of = |name: &str| directory.path().join(name);
+    fs::create_dir(path_of("registry")).unwrap();
+    let Some(registry) = ImageRegistry::start(&path_of("registry")) else { return };
+    write_sample_layout(&path_of("layout"));
+    let names = images_in(&path_of("layout"), directory.path()).unwrap();
     assert_eq!(names, images(&[CONFORMANCE, AGNHOST]));
 
     let first = format!("{}/first", registry.address());
-    let copied = copy(&names, Some(&at("layout")), &first, &[]).await;
-    let [whole, shared] = sent(&copied)[..] else { panic!("{copied:?}") };
+    let copied = copy(&names, Some(&path_of("layout")), &first, &[]).await;
+    let [whole, shared] = bytes_sent(&copied)[..] else { panic!("{copied:?}") };
     assert!(whole > 0);
     assert_eq!(shared, 0, "its layers are taken from the first image");
     assert_eq!(copied[1].to, format!("{first}/e2e-test-images/agnhost:2.55"));
-    let again = copy(&names, Some(&at("layout")), &first, &[]).await;
-    assert_eq!(sent(&again), [0, 0]);
+    let again = copy(&names, Some(&path_of("layout")), &first, &[]).await;
+    assert_eq!(bytes_sent(&again), [0, 0]);
 
-    // From there, they have the names of the mirror.
-    let names: Vec<String> = copied.into_iter().map(|one| one.to).collect();
+    // The next copy uses the images' names in the first mirror.
+    let names: Vec<String> = copied.into_iter().map(|outcome| outcome.to).collect();
     let second = format!("{}/second", registry.address());
     let copied = copy(&names, None, &second, &[]).await;
     assert_eq!(copied[0].to, format!("{second}/conformance:v1.36.2"));
-    assert_eq!(sent(&copied), [0, 0], "a registry copies within itself");
+    assert_eq!(bytes_sent(&copied), [0, 0], "a registry copies within itself");
 
-    let archive = at("images.tar");
-    sent(&copy(&names, None, archive.to_str().unwrap(), &[]).await);
-    assert!(!at("images.tar.partial").exists());
+    let archive = path_of("images.tar");
+    bytes_sent(&copy(&names, None, archive.to_str().unwrap(), &[]).await);
+    assert!(!path_of("images.tar.partial").exists());
     for source in [archive.to_str().unwrap(), &second, &first] {
         let source = SuiteSource::parse(source).unwrap();
         let cache = tempdir().unwrap();
-        let files = suite(&source, "v1.36.2", cache.path(), |_| ()).await.unwrap();
+        let files = fetch_suite_files(&source, "v1.36.2", cache.path(), |_| ()).await.unwrap();
         assert!(files.e2e_test.is_file());
     }
 }
 
 #[tokio::test]
 async fn one_image_that_fails_does_not_stop_the_others() {
-    let here = tempdir().unwrap();
-    let at = |name: &str| here.path().join(name);
-    folder(&at("layout"));
+    let directory = tempdir().unwrap();
+    let path_of = |name: &str| directory.path().join(name);
+    write_sample_layout(&path_of("layout"));
     let names = images(&["registry.k8s.io/pause:3.10", CONFORMANCE]);
-    let archive = at("images.tar");
-    let copied = copy(&names, Some(&at("layout")), archive.to_str().unwrap(), &[]).await;
+    let archive = path_of("images.tar");
+    let copied = copy(&names, Some(&path_of("layout")), archive.to_str().unwrap(), &[]).await;
     let error = copied[0].result.as_ref().unwrap_err().to_string();
     assert_eq!(error, "there is no image registry.k8s.io/pause:3.10");
     assert!(copied[1].result.is_ok());
-    assert_eq!(images_in(&archive, here.path()).unwrap(), images(&[CONFORMANCE]));
-    let partial = at("images.tar.partial");
-    assert_eq!(images_in(&partial, here.path()).unwrap(), images(&[CONFORMANCE]));
+    assert_eq!(images_in(&archive, directory.path()).unwrap(), images(&[CONFORMANCE]));
+    let partial = path_of("images.tar.partial");
+    assert_eq!(images_in(&partial, directory.path()).unwrap(), images(&[CONFORMANCE]));
 }
 
 #[tokio::test]
 async fn an_unreachable_registry_is_reported() {
-    let here = tempdir().unwrap();
-    let at = |name: &str| here.path().join(name);
-    folder(&at("layout"));
+    let directory = tempdir().unwrap();
+    let path_of = |name: &str| directory.path().join(name);
+    write_sample_layout(&path_of("layout"));
     let port = ClosedPort::new();
     let closed = port.address().to_string();
     let names = [format!("{closed}/a:1"), format!("{closed}/b:1"), CONFORMANCE.to_owned()];
-    let copied = copy(&names[..2], None, at("copy").to_str().unwrap(), &[]).await;
-    for one in copied {
-        let error = one.result.unwrap_err().to_string();
+    let copied = copy(&names[..2], None, path_of("copy").to_str().unwrap(), &[]).await;
+    for outcome in copied {
+        let error = outcome.result.unwrap_err().to_string();
         assert!(error.starts_with(&format!("cannot reach the registry {closed}: ")), "{error}");
     }
     let to = MirrorTarget::parse(&closed).unwrap();
-    let (images, from, cache) = (&names[2..], at("layout"), here.path());
-    let what = Mirroring { images, from: Some(&from), to: &to, platforms: &[], cache };
-    let error = mirror_with(&without_pauses(), &what, |_| ()).await.unwrap_err();
+    let (images, from, cache) = (&names[2..], path_of("layout"), directory.path());
+    let request = MirrorRequest { images, from: Some(&from), to: &to, platforms: &[], cache };
+    let error = mirror_with(&without_pauses(), &request, |_| ()).await.unwrap_err();
     assert!(matches!(error, ImageError::Unreachable { .. }), "{error}");
 }
 
 #[tokio::test]
 async fn only_the_chosen_platforms_are_copied() {
-    let here = tempdir().unwrap();
-    let at = |name: &str| here.path().join(name);
-    folder(&at("layout"));
+    let directory = tempdir().unwrap();
+    let path_of = |name: &str| directory.path().join(name);
+    write_sample_layout(&path_of("layout"));
     let (architecture, other) = architectures();
     let names = images(&[CONFORMANCE]);
-    let to = at("small");
+    let to = path_of("small");
     let platforms = [format!("linux/{architecture}")];
-    sent(&copy(&names, Some(&at("layout")), to.to_str().unwrap(), &platforms).await);
-    let count = |path: &str| fs::read_dir(at(path).join("blobs/sha256")).unwrap().count();
+    bytes_sent(&copy(&names, Some(&path_of("layout")), to.to_str().unwrap(), &platforms).await);
+    let count = |path: &str| fs::read_dir(path_of(path).join("blobs/sha256")).unwrap().count();
     assert!(count("small") < count("layout"));
     let cache = tempdir().unwrap();
     let source = SuiteSource::Directory(to.clone());
-    assert!(suite(&source, "v1.36.2", cache.path(), |_| ()).await.is_ok());
+    assert!(fetch_suite_files(&source, "v1.36.2", cache.path(), |_| ()).await.is_ok());
 
     let platforms = [format!("linux/{other}")];
-    let copied = copy(&names, Some(&to), at("none").to_str().unwrap(), &platforms).await;
+    let copied = copy(&names, Some(&to), path_of("none").to_str().unwrap(), &platforms).await;
     let error = copied[0].result.as_ref().unwrap_err().to_string();
     assert!(error.ends_with(&format!("only for linux/{architecture}")), "{error}");
 }
@@ -156,8 +158,8 @@ fn destinations_and_names_are_checked_before_anything_is_copied() {
     }
     let to = MirrorTarget::parse("localhost:5000").unwrap();
     let same = images(&["registry.k8s.io/pause:3.10", "example.com/pause:3.10"]);
-    let error = plan(&same, &to).unwrap_err().to_string();
+    let error = plan_copies(&same, &to).unwrap_err().to_string();
     assert!(error.contains("would both be localhost:5000/pause:3.10"), "{error}");
-    let twice = plan(&images(&[AGNHOST, AGNHOST]), &to).unwrap();
+    let twice = plan_copies(&images(&[AGNHOST, AGNHOST]), &to).unwrap();
     assert_eq!(twice.len(), 1);
 }

@@ -11,20 +11,20 @@ use serde_json::json;
 use crate::registry::RegistryAccess;
 use crate::tests::build::{Image, digest};
 
-/// No settings, and no waiting between tries.
+/// Registry access without environment variables, and without pauses between retries.
 pub(crate) fn without_pauses() -> RegistryAccess {
     RegistryAccess::from_variables(|_| None).pausing_with(drop)
 }
 
-/// What happens to the next request for a path.
+/// A fault to inject into the next request for a path.
 pub(crate) enum Fault {
-    /// Another status.
+    /// Responds with this status and an empty body.
     Status(u16),
     /// The connection breaks after this many bytes of the body.
-    Cut(usize),
-    /// The first byte of the body is another one.
-    Damage,
-    /// Another answer: status, lines of headers, and body.
+    Truncate(usize),
+    /// The first byte of the body is corrupted.
+    Corrupt,
+    /// Responds with this status, header lines, and body.
     Answer(u16, String, String),
     /// The connection is closed without an answer.
     Close,
@@ -35,10 +35,10 @@ struct State {
     /// Manifests, blobs, and lists of tags, by path.
     content: BTreeMap<String, Vec<u8>>,
     faults: Vec<(String, Fault)>,
-    asked: Vec<String>,
+    requests: Vec<String>,
     /// Only requests with this token are answered.
     token: Option<String>,
-    /// Requests for images are sent on to this host.
+    /// Requests for images are redirected to this host.
     redirect: Option<String>,
     authorizations: Vec<String>,
     closed: bool,
@@ -64,7 +64,7 @@ impl Server {
                 }
                 // A client may open a connection that it never uses, and `drop` waits for this thread.
                 connection.set_read_timeout(Some(std::time::Duration::from_secs(20))).unwrap();
-                // A client that is gone is none of our business.
+                // Ignore clients that disconnect.
                 let _ = answer(connection, address, &shared);
             }
         });
@@ -83,7 +83,7 @@ impl Server {
         self.state.lock().unwrap().redirect = Some(host.to_owned());
     }
 
-    /// The logins and tokens that it got so far.
+    /// The `Authorization` headers received so far.
     pub(crate) fn authorizations(&self) -> Vec<String> {
         self.state.lock().unwrap().authorizations.clone()
     }
@@ -106,18 +106,18 @@ impl Server {
         state.content.insert(format!("{top}/tags/list"), tags.into_bytes());
     }
 
-    /// The next request for a path that contains a text fails.
+    /// Injects `fault` into the next request whose path contains `path`.
     pub(crate) fn fail(&self, path: &str, fault: Fault) {
         self.state.lock().unwrap().faults.push((path.to_owned(), fault));
     }
 
-    pub(crate) fn demand(&self, token: &str) {
+    pub(crate) fn require_token(&self, token: &str) {
         self.state.lock().unwrap().token = Some(token.to_owned());
     }
 
-    /// What was asked for so far: path and range.
-    pub(crate) fn asked(&self) -> Vec<String> {
-        self.state.lock().unwrap().asked.clone()
+    /// The path and range of each request so far.
+    pub(crate) fn requests(&self) -> Vec<String> {
+        self.state.lock().unwrap().requests.clone()
     }
 }
 
@@ -153,7 +153,7 @@ fn answer(
         }
     }
     let mut state = state.lock().unwrap();
-    state.asked.push(from.map_or(path.to_owned(), |from| format!("{path} from {from}")));
+    state.requests.push(from.map_or(path.to_owned(), |from| format!("{path} from {from}")));
     state.authorizations.extend(authorization.clone());
     let token = authorization.and_then(|header| header.strip_prefix("Bearer ").map(str::to_owned));
     let fault = state.faults.iter().position(|(part, _)| path.contains(part.as_str()));
@@ -178,8 +178,8 @@ fn answer(
     let mut length = body.len();
     match fault {
         Some(Fault::Status(other)) => (status, length, body) = (other, 0, Vec::new()),
-        Some(Fault::Cut(after)) => body.truncate(after),
-        Some(Fault::Damage) => body[0] ^= 1,
+        Some(Fault::Truncate(after)) => body.truncate(after),
+        Some(Fault::Corrupt) => body[0] ^= 1,
         Some(Fault::Answer(code, lines, text)) => {
             (status, headers, length, body) = (code, lines, text.len(), text.into_bytes());
         }

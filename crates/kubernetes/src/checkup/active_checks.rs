@@ -19,7 +19,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped, status_message};
-use crate::diagnosis::admission::{attribute_mutations, detect_admission_mutations};
+use crate::diagnosis::admission::{add_mutation_sources, detect_admission_mutations};
 use crate::diagnosis::doctor::capacity::{FIRST_NODE_CHECKUP_PODS, PodAllowance};
 use crate::diagnosis::doctor::node::NodeView;
 use crate::diagnosis::probe::ProbeSettings;
@@ -28,7 +28,7 @@ use crate::observe::inspect::mask_text;
 use crate::pods::exec::{self, ExecOutcome};
 use crate::pods::namespace::ScratchNamespace;
 
-/// How many nodes get pods.
+/// The maximum number of nodes on which the checks start pods.
 const MAX_NODES: usize = 3;
 
 /// How many scripts run at once.
@@ -37,8 +37,8 @@ const MAX_SCRIPTS: usize = 8;
 /// How many bytes of a script's output are read.
 const MAX_OUTPUT: u64 = 16 << 10;
 
-/// A step proves a fault once it has been failing for long enough. One wrong response adds at most this much to that
-/// time, so that a slow cluster does not look faulty.
+/// The most that one wrong response adds to the time for which a step has been failing. A step counts as a fault once
+/// that time is long enough, so without this limit a slow cluster would look faulty.
 const MAX_TIME_PER_RESPONSE: Duration = Duration::from_secs(6);
 
 /// The reason for skipping a check whose pod does not fit on its node.
@@ -47,7 +47,7 @@ const NO_CAPACITY: &str = "nodes have no capacity for more probe pods";
 /// An HTTP status, and the response body or error message.
 type StepResponse = (u16, Arc<str>);
 
-/// The last outcome of a request, and its time. It is locked while the request is in progress.
+/// The time and outcome of the last attempt at a request. The mutex is held while the request is in progress.
 type CachedResponse = tokio::sync::Mutex<Option<(Instant, Option<StepResponse>)>>;
 
 /// The results of the checks so far.
@@ -55,7 +55,8 @@ type CachedResponse = tokio::sync::Mutex<Option<(Instant, Option<StepResponse>)>
 pub(super) struct CheckResults {
     /// Keyed by requirement id, then by node name (empty for checks without a node).
     verdicts: BTreeMap<&'static str, BTreeMap<String, StepVerdict>>,
-    /// The mutations found by the dry run, if it succeeded.
+    /// The requirements that admission control violated by mutating objects in a dry run. `None` until the dry run has
+    /// succeeded.
     admission: Option<Vec<UnmetNeed>>,
 }
 
@@ -78,29 +79,30 @@ pub(super) struct CheckRunner<'a> {
 
 impl CheckResults {
     /// Sorts the requirements into met, unmet, and unchecked. Only proven failures count as unmet.
-    pub(super) fn checkup(&self) -> Checkup {
-        self.checkup_with(Certainty::Proven)
+    pub(super) fn to_checkup(&self) -> Checkup {
+        self.to_checkup_with_certainty(Certainty::Proven)
     }
 
-    /// Returns the requirements that are unmet with this certainty. Omits requirements that a healthy cluster may not
-    /// meet.
+    /// Returns the requirements that are unmet with at least `certainty`. Omits requirements that even a healthy
+    /// cluster can fail to meet.
     pub(super) fn faults(&self, certainty: Certainty) -> Vec<UnmetNeed> {
-        let is_fault = |need: &Need| need.fields.is_empty() && !need.only_explains;
-        let mut unmet = self.checkup_with(certainty).unmet;
+        let is_fault = |need: &Need| need.protected_fields.is_empty() && !need.only_explains;
+        let mut unmet = self.to_checkup_with_certainty(certainty).unmet;
         unmet.retain(|unmet| unmet.need().is_some_and(is_fault));
         unmet
     }
 
-    fn checkup_with(&self, certainty: Certainty) -> Checkup {
+    fn to_checkup_with_certainty(&self, certainty: Certainty) -> Checkup {
         let mut checkup = Checkup::default();
         if let Some(unmet) = &self.admission {
             let is_met = |need: &&Need| {
-                !need.fields.is_empty() && unmet.iter().all(|unmet| unmet.kind != need.id)
+                !need.protected_fields.is_empty()
+                    && unmet.iter().all(|unmet| unmet.need_id != need.id)
             };
             checkup.met.extend(NEEDS.iter().filter(is_met).map(|need| need.id.clone()));
             checkup.unmet.clone_from(unmet);
         } else if !self.verdicts.is_empty() {
-            checkup.untried.insert(
+            checkup.unchecked.insert(
                 "changed-objects".to_owned(),
                 "a dry-run request got no response".to_owned(),
             );
@@ -127,7 +129,7 @@ impl CheckResults {
                 checkup.unmet.push(unmet);
             } else if let Some(message) = inconclusive {
                 checkup
-                    .untried
+                    .unchecked
                     .insert((*id).to_owned(), UnmetNeed::new(id, &mask_text(message)).proof);
             } else {
                 checkup.met.insert((*id).to_owned());
@@ -164,10 +166,12 @@ impl<'a> CheckRunner<'a> {
         let Self { cluster, scratch, settings, .. } = *self;
         let client = cluster.connection.client(RetryBudget::Short);
         let version = cluster.version_info(RetryBudget::Short).await?.version();
-        let release = version.served_release().map_or(0, |served| served.minor.into());
-        let needs = |scope| {
+        let server_minor_version = version.api_release().map_or(0, |served| served.minor.into());
+        let needs_in_scope = |scope| {
             NEEDS.iter().filter(move |need| {
-                !need.expect.is_empty() && need.since <= release && need.scope == scope
+                !need.check_steps.is_empty()
+                    && need.min_minor_version <= server_minor_version
+                    && need.scope == scope
             })
         };
         let mut nodes = list_mapped(
@@ -178,45 +182,47 @@ impl<'a> CheckRunner<'a> {
             NodeView::from_node,
         )
         .await?;
-        // Specs register nodes without a kubelet, which have no address.
+        // Some specs register fake nodes that have no kubelet. Such nodes have no IP address.
         nodes.retain(|node| node.is_usable() && node.os != "windows" && !node.ips.is_empty());
         let has_nodes = !nodes.is_empty();
         nodes.retain(|node| self.capacity.for_node(&node.name) > 0);
         if has_nodes && nodes.is_empty() {
-            for need in needs(Scope::EachNode).chain(needs(Scope::OneNode)) {
+            for need in needs_in_scope(Scope::EachNode).chain(needs_in_scope(Scope::OneNode)) {
                 self.record(need, "", StepVerdict::Impossible(NO_CAPACITY.to_owned()));
             }
         }
         let mut nodes: Vec<_> =
             nodes.iter().step_by(nodes.len().div_ceil(MAX_NODES).max(1)).collect();
-        // The first node gets the most pods.
+        // The first node runs the most pods, so a node with enough capacity is sorted first.
         nodes.sort_by_key(|node| {
             Reverse(self.capacity.for_node(&node.name).min(FIRST_NODE_CHECKUP_PODS))
         });
 
         let mut variables = Variables::default();
         variables.set("NS", &scratch.name);
-        // Two checkups of one cluster may overlap. These ports are below node ports and ephemeral ones.
+        // The ports vary with the time, because two sets of checks may run on one cluster at once. They lie below the
+        // NodePort range and the ephemeral range.
         let port = 24_000 + unix_millis() % 500;
         variables.set("PORT", &port.to_string());
         variables.set("LOCAL_PORT", &(port + 500).to_string());
         variables.set("IMAGE", &settings.image);
         variables.set("DOMAIN", &settings.domain);
         variables.set("NODES", &nodes.len().to_string());
-        let api_needs = Vec::from_iter(needs(Scope::Api));
+        let api_needs = Vec::from_iter(needs_in_scope(Scope::Api));
         if !self.set_up(&SETUP_STEPS.namespace, &api_needs, "", &mut variables).await {
             return Ok(());
         }
         if nodes.is_empty() {
             self.pod_startup_time.get_or_init(|| Duration::ZERO);
         }
-        let on_node = async |index: usize| {
+        let check_node = async |index: usize| {
             let (mut variables, name) = (variables.clone(), &nodes[index].name);
             variables.set("NODE", name);
             variables.set("INDEX", &index.to_string());
             variables.set("NEXT", &((index + 1) % nodes.len()).to_string());
             let node_needs = Vec::from_iter(
-                needs(Scope::EachNode).chain(needs(Scope::OneNode).filter(|_| index == 0)),
+                needs_in_scope(Scope::EachNode)
+                    .chain(needs_in_scope(Scope::OneNode).filter(|_| index == 0)),
             );
             let is_set_up = self.set_up(&SETUP_STEPS.node, &node_needs, name, &mut variables).await;
             self.pod_startup_time.get_or_init(|| self.started_at.elapsed());
@@ -230,11 +236,11 @@ impl<'a> CheckRunner<'a> {
             else {
                 return;
             };
-            attribute_mutations(cluster, &mut unmet).await;
+            add_mutation_sources(cluster, &mut unmet).await;
             lock(self.outcomes).admission = Some(unmet);
         };
-        let on_nodes = Vec::from_iter((0..nodes.len()).map(|index| on_node(index)));
-        join3(admission, self.check_all(&api_needs, "", &variables), join_all(on_nodes)).await;
+        let node_checks = Vec::from_iter((0..nodes.len()).map(|index| check_node(index)));
+        join3(admission, self.check_all(&api_needs, "", &variables), join_all(node_checks)).await;
         Ok(())
     }
 
@@ -266,8 +272,8 @@ impl<'a> CheckRunner<'a> {
 
     async fn check_one(&self, need: &'static Need, node: &str, mut variables: Variables) {
         let record = |verdict| self.record(need, node, verdict);
-        if self.set_up(&need.given, &[need], node, &mut variables).await
-            && self.run_steps(&need.expect, &mut variables, &record).await
+        if self.set_up(&need.setup_steps, &[need], node, &mut variables).await
+            && self.run_steps(&need.check_steps, &mut variables, &record).await
         {
             record(StepVerdict::Passed);
         }
@@ -277,8 +283,8 @@ impl<'a> CheckRunner<'a> {
         lock(self.outcomes).verdicts.entry(&need.id).or_default().insert(node.to_owned(), verdict);
     }
 
-    /// Returns whether all steps passed. `record` receives the reason for a failure, and `Failed` only once the failure
-    /// is final.
+    /// Runs the steps in order, and retries each until it passes or its failure is final. Returns whether all steps
+    /// passed. `record` receives interim verdicts too, but receives `Failed` only for a final failure.
     async fn run_steps(
         &self,
         steps: &[Step],
@@ -298,13 +304,14 @@ impl<'a> CheckRunner<'a> {
                         .copied()
                         .unwrap_or_else(|| self.started_at.elapsed()),
                 );
-                time.mul_f32(if step.is_queued { 1.5 } else { 1.0 })
+                time.mul_f32(if step.waits_on_work_queue { 1.5 } else { 1.0 })
             };
             let (mut failing_for, mut last_response_at) = (Duration::ZERO, Instant::now());
             loop {
                 let limit = if step.must_answer { MAX_TIME_PER_RESPONSE } else { Duration::MAX };
                 let response =
-                    timeout(limit, self.send_cached(step.request(variables), step.is_final)).await;
+                    timeout(limit, self.send_cached(step.request(variables), step.is_cacheable))
+                        .await;
                 let verdict = match response.unwrap_or_else(|_| Some((408, "no answer".into()))) {
                     Some((status, body)) => step.check_response(status, &body, variables),
                     None => StepVerdict::Unknown("no answer".to_owned()),
@@ -321,7 +328,8 @@ impl<'a> CheckRunner<'a> {
                         record(StepVerdict::Unknown(message))
                     }
                     StepVerdict::Failed(message)
-                        if !step.is_final && failing_for < min_failing_time(Certainty::Proven) =>
+                        if !step.is_cacheable
+                            && failing_for < min_failing_time(Certainty::Proven) =>
                     {
                         failing_for += took.min(MAX_TIME_PER_RESPONSE);
                         record(if is_suspected {
@@ -352,15 +360,16 @@ impl<'a> CheckRunner<'a> {
         pods.contains(&pod) || pods.len() < max_pods as usize && pods.insert(pod)
     }
 
-    /// Sends a request, unless the cache has a recent or final response to it.
-    async fn send_cached(&self, request: Request, is_final: bool) -> Option<StepResponse> {
+    /// Sends a request, unless the cache has a recent response to it. With `is_cacheable`, a definitive response is
+    /// reused regardless of its age, and any other response yields `None`.
+    async fn send_cached(&self, request: Request, is_cacheable: bool) -> Option<StepResponse> {
         let cache_entry = Arc::clone(lock(&self.responses).entry(request.clone()).or_default());
         let mut cached = cache_entry.lock().await;
         let is_definitive =
             |(status, _): &StepResponse| matches!(status, 200..=400 | 403..=406 | 422);
         let is_valid = |(at, response): &(Instant, Option<StepResponse>)| {
             at.elapsed() < self.settings.poll
-                || is_final && response.as_ref().is_some_and(is_definitive)
+                || is_cacheable && response.as_ref().is_some_and(is_definitive)
         };
         if !cached.as_ref().is_some_and(is_valid) {
             let response = match request {
@@ -374,7 +383,7 @@ impl<'a> CheckRunner<'a> {
             };
             *cached = Some((Instant::now(), response));
         }
-        cached.as_ref()?.1.clone().filter(|response| !is_final || is_definitive(response))
+        cached.as_ref()?.1.clone().filter(|response| !is_cacheable || is_definitive(response))
     }
 
     async fn send(

@@ -9,7 +9,8 @@ use crate::client::{Cluster, RetryBudget, read, server_now};
 /// The maximum number of objects to read per kind.
 const MAX_OBJECTS: usize = 20;
 
-/// The kinds that have a controller, or that restrict others: the path of the group, the plural, and the kind.
+/// The kinds to read: those that a controller acts on, and those that restrict other objects. Each entry is
+/// `[API group path, plural name, kind]`.
 const KINDS: [[&str; 3]; 14] = [
     ["api/v1", "pods", "Pod"],
     ["api/v1", "services", "Service"],

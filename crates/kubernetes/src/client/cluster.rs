@@ -8,19 +8,19 @@ use std::time::Duration;
 use http::Request;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, ResourceExt};
-use multibeam_text::release::Minor;
+use multibeam_text::release::MinorRelease;
 use multibeam_text::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use super::connection::Connection;
 use super::error::ClusterError;
-use super::kubeconfig::Access;
+use super::kubeconfig::ClusterAccess;
 use super::login::CredentialReplacements;
 use super::retry::RetryBudget;
 use super::session::Timeouts;
 
-/// How often a new cluster is checked for its namespaces.
+/// How often to check whether a newly started cluster has created kube-system yet.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A connection to a cluster under test. Cheap to clone.
@@ -32,8 +32,8 @@ pub struct Cluster {
 /// The UID, version, and platform of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// UID of the namespace kube-system. It never changes, whatever the cluster's address. Two names with the
-    /// same UID are one cluster.
+    /// The UID of the namespace kube-system, or the server URL if a policy denies reading that namespace. The UID does
+    /// not depend on the cluster's address, so it reveals when two configured clusters are the same.
     pub uid: String,
     /// The version reported by `/version`, such as `v1.36.2`.
     pub git_version: String,
@@ -42,9 +42,11 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// Major and minor number of the version; `None` if it has none.
-    pub fn minor(&self) -> Option<(u32, u32)> {
-        Minor::parse(&self.git_version).map(|version| (version.major.into(), version.minor.into()))
+    /// The major and minor version, or `None` if `git_version` cannot be parsed.
+    #[doc(hidden)]
+    pub fn major_minor(&self) -> Option<(u32, u32)> {
+        MinorRelease::parse(&self.git_version)
+            .map(|version| (version.major.into(), version.minor.into()))
     }
 }
 
@@ -60,7 +62,8 @@ pub(crate) struct VersionInfo {
 
 impl VersionInfo {
     pub(crate) fn version(&self) -> ClusterVersion {
-        let emulated = Minor::parse(&format!("{}.{}", self.emulation_major, self.emulation_minor));
+        let emulated =
+            MinorRelease::parse(&format!("{}.{}", self.emulation_major, self.emulation_minor));
         ClusterVersion::new(&self.git_version, emulated)
     }
 }
@@ -74,7 +77,7 @@ pub enum Readiness {
     NotReady {
         /// HTTP status of `/readyz`.
         status: u16,
-        /// The checks that fail, such as `etcd`; empty if it named none.
+        /// The checks that fail, such as `etcd`. Empty if the response names none.
         failing: Vec<String>,
     },
     /// The server answers, but does not accept the credentials. Retrying does not help.
@@ -95,7 +98,7 @@ impl Cluster {
     /// # Errors
     /// All errors about kubeconfigs, credentials, and unreachable servers. [`ClusterError::is_transient`]
     /// tells whether to try again.
-    pub async fn connect(access: &Access, timeouts: Timeouts) -> Result<Self, ClusterError> {
+    pub async fn connect(access: &ClusterAccess, timeouts: Timeouts) -> Result<Self, ClusterError> {
         let cluster = Self::open(access, timeouts).await?;
         cluster.identify().await?;
         Ok(cluster)
@@ -106,7 +109,7 @@ impl Cluster {
     ///
     /// # Errors
     /// If the kubeconfig or its credentials cannot be used.
-    pub async fn open(access: &Access, timeouts: Timeouts) -> Result<Self, ClusterError> {
+    pub async fn open(access: &ClusterAccess, timeouts: Timeouts) -> Result<Self, ClusterError> {
         let connection = Connection::open(access, timeouts).await?;
         Ok(Self { connection: Arc::new(connection) })
     }
@@ -147,7 +150,11 @@ impl Cluster {
         let deadline = Instant::now() + self.connection.timeouts.request;
         let kube_system = loop {
             let request = namespaces.get("kube-system");
-            match self.connection.with_context("read the namespace kube-system", request).await {
+            match self
+                .connection
+                .with_error_context("read the namespace kube-system", request)
+                .await
+            {
                 // The server of a new cluster answers a moment before it has created its namespaces.
                 Err(error) if error.is_not_found() && Instant::now() < deadline => {
                     sleep(POLL_INTERVAL).await
@@ -156,7 +163,7 @@ impl Cluster {
                     return Err(not_kubernetes("it has no namespace kube-system"));
                 }
                 // The suite does not need to read kube-system, so fall back to the server URL as the cluster's UID.
-                Err(error) if error.is_refusal() => {
+                Err(error) if error.is_denied_by_policy() => {
                     return Ok((identity(self.server().to_owned()), version));
                 }
                 other => break other?,
@@ -185,12 +192,11 @@ impl Cluster {
         let (client, request) =
             (self.connection.client(retry_budget), Request::get("/version").body(Vec::new()));
         let read = async { client.request(request.map_err(kube::Error::HttpError)?).await };
-        self.connection.with_context("read /version", read).await
+        self.connection.with_error_context("read /version", read).await
     }
 
-    /// Writes a kubeconfig for the suite's processes into `dir`, which must exist, like
-    /// [`write_private`](crate::kubeconfig::write_private). It is updated whenever the credentials are
-    /// renewed.
+    /// Writes a kubeconfig for the suite's processes into `dir`, which must exist, as
+    /// [`crate::kubeconfig::write_private_copy`] does. The file is updated whenever the credentials are renewed.
     ///
     /// # Errors
     /// If it cannot be written.
@@ -206,7 +212,7 @@ impl Cluster {
         self.connection.sessions.secrets()
     }
 
-    /// The renewal history of the credentials.
+    /// The history of when the credentials were replaced by new ones.
     #[doc(hidden)]
     #[must_use]
     pub fn credential_replacements(&self) -> CredentialReplacements {
@@ -216,7 +222,7 @@ impl Cluster {
     /// Completes once the exec plugin is blocked on an interactive login, which also blocks all requests.
     #[doc(hidden)]
     pub async fn wait_until_blocked_on_login(&self) {
-        // `self` owns the sender, so this cannot fail.
+        // `wait_for` fails only if the channel's sender is dropped, and `self` keeps the sender alive.
         let _ = self.connection.info.awaits_login.subscribe().wait_for(|awaits| *awaits).await;
     }
 
@@ -227,9 +233,10 @@ impl Cluster {
         self.connection.sessions.login_advice().unwrap_or_else(|| "log in again".to_owned())
     }
 
-    /// Asks `/readyz`, and waits at most `deadline` for the answer. Renewing the credentials first may take
-    /// longer: a plugin that is stopped halfway never returns any.
-    pub async fn ready(&self, deadline: Duration) -> Readiness {
+    /// Requests `/readyz`, and waits at most `deadline` for the response. Credential renewal is exempt from the
+    /// deadline, because an interrupted exec plugin returns no credentials.
+    #[doc(hidden)]
+    pub async fn check_readiness(&self, deadline: Duration) -> Readiness {
         match self.probe("/readyz", deadline).await {
             // Some clusters restrict access to `/readyz`. Fall back to `/version`.
             Ok(Readiness::NotReady { status: 403 | 404, .. }) => {
@@ -240,11 +247,11 @@ impl Cluster {
         }
     }
 
-    /// Like [`Self::ready`], but also sends a request that needs authentication, because a proxy may allow anonymous
+    /// Like [`Self::check_readiness`], but also sends a request that needs authentication, because a proxy may allow anonymous
     /// health checks.
     #[doc(hidden)]
     pub async fn authenticated_readiness(&self, deadline: Duration) -> Readiness {
-        match self.ready(deadline).await {
+        match self.check_readiness(deadline).await {
             Readiness::Ready => match self.probe("/api", deadline).await {
                 Ok(denied @ Readiness::Denied { .. }) => denied,
                 _ => Readiness::Ready,
@@ -254,7 +261,7 @@ impl Cluster {
     }
 
     async fn probe(&self, path: &str, deadline: Duration) -> Result<Readiness, ClusterError> {
-        let response = self.connection.get_within(path, RetryBudget::None, deadline).await?;
+        let response = self.connection.get_with_timeout(path, RetryBudget::None, deadline).await?;
         Ok(match response.status {
             200..300 => Readiness::Ready,
             401 => Readiness::Denied {
@@ -311,7 +318,7 @@ mod tests {
                 git_version: git_version.into(),
                 platform: String::new(),
             }
-            .minor()
+            .major_minor()
         };
         assert_eq!(minor("v1.36.2"), Some((1, 36)));
         assert_eq!(minor("v1.33.1-eks-1a2b"), Some((1, 33)));

@@ -18,7 +18,7 @@ use tower::{BoxError, ServiceExt, service_fn};
 
 use super::error::ClusterError;
 use super::explain::{ConnectionInfo, status_message};
-use super::kubeconfig::Access;
+use super::kubeconfig::ClusterAccess;
 use super::retry::{RetryBudget, RetryPolicy, SendError};
 use super::session::{RequestTimeout, SessionManager, Timeouts};
 
@@ -36,7 +36,10 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    pub(crate) async fn open(access: &Access, timeouts: Timeouts) -> Result<Self, ClusterError> {
+    pub(crate) async fn open(
+        access: &ClusterAccess,
+        timeouts: Timeouts,
+    ) -> Result<Self, ClusterError> {
         let selected = access.load_context()?;
         let info =
             Arc::new(ConnectionInfo::new(&access.cluster, &selected.server, timeouts.connect));
@@ -68,21 +71,25 @@ impl Connection {
 
     /// Awaits a request, and converts its error into a [`ClusterError`]. `operation` is a verb phrase, such as
     /// `read /version`.
-    pub(crate) async fn with_context<T>(
+    pub(crate) async fn with_error_context<T>(
         &self,
         operation: &str,
         request: impl Future<Output = kube::Result<T>>,
     ) -> Result<T, ClusterError> {
-        request.await.map_err(|error| self.info.explain(operation, error))
+        request.await.map_err(|error| self.info.explain_error(operation, error))
     }
 
     /// Deletes an object if it exists, without waiting for the deletion to finish.
-    pub(crate) async fn delete<K>(&self, api: &Api<K>, name: &str) -> Result<(), ClusterError>
+    pub(crate) async fn delete_if_exists<K>(
+        &self,
+        api: &Api<K>,
+        name: &str,
+    ) -> Result<(), ClusterError>
     where
         K: Clone + Debug + DeserializeOwned,
     {
         let params = DeleteParams::default();
-        match self.with_context(&format!("delete {name}"), api.delete(name, &params)).await {
+        match self.with_error_context(&format!("delete {name}"), api.delete(name, &params)).await {
             Err(error) if !error.is_not_found() => Err(error),
             _ => Ok(()),
         }
@@ -94,11 +101,11 @@ impl Connection {
         path: &str,
         retry_budget: RetryBudget,
     ) -> Result<ApiResponse, ClusterError> {
-        self.get_within(path, retry_budget, self.timeouts.request).await
+        self.get_with_timeout(path, retry_budget, self.timeouts.request).await
     }
 
     /// Parses the JSON response to `operation`. Any status but 200 is an error.
-    pub(crate) fn parse<T: DeserializeOwned>(
+    pub(crate) fn parse_response<T: DeserializeOwned>(
         &self,
         operation: &str,
         response: &ApiResponse,
@@ -111,7 +118,7 @@ impl Connection {
             ));
         }
         serde_json::from_slice(&response.body)
-            .map_err(|error| self.info.explain(operation, kube::Error::SerdeError(error)))
+            .map_err(|error| self.info.explain_error(operation, kube::Error::SerdeError(error)))
     }
 
     /// Sends a GET request without retries, and streams the response body. Fails on an error status.
@@ -134,11 +141,11 @@ impl Connection {
 
     /// Converts a transport error of [`Connection::stream`] into a [`ClusterError`].
     pub(crate) fn stream_error(&self, path: &str, error: BoxError) -> ClusterError {
-        self.info.explain(&describe_get(path), kube::Error::Service(error))
+        self.info.explain_error(&describe_get(path), kube::Error::Service(error))
     }
 
-    /// Like [`Connection::get`], with another limit for the server's response time.
-    pub(crate) async fn get_within(
+    /// Like [`Connection::get`], but waits at most `limit` for the response instead of the default request timeout.
+    pub(crate) async fn get_with_timeout(
         &self,
         path: &str,
         retry_budget: RetryBudget,
@@ -149,7 +156,7 @@ impl Connection {
     }
 
     /// Sends a request with a JSON body, without retries. Returns `Ok` for any status.
-    pub(crate) async fn send(
+    pub(crate) async fn send_json(
         &self,
         method: &str,
         path: &str,
@@ -175,7 +182,7 @@ impl Connection {
         retry_budget: RetryBudget,
     ) -> Result<ApiResponse, ClusterError> {
         let client = self.client(retry_budget);
-        self.with_context(operation, async {
+        self.with_error_context(operation, async {
             let request = request.map_err(kube::Error::HttpError)?;
             let (head, body) = client.send(request).await?.into_parts();
             let body = body.collect().await?.to_bytes().to_vec();

@@ -1,4 +1,5 @@
-//! The credentials that a kubeconfig provides, chosen as kubectl does, and how long they are valid.
+//! Obtains the credentials that a kubeconfig specifies, with kubectl's order of precedence, and decides when to renew
+//! them.
 
 mod exec;
 mod oidc;
@@ -17,8 +18,8 @@ use tokio::sync::watch;
 
 pub(crate) use oidc::OidcTokenCache;
 
+use super::bounded_file;
 use super::error::ClusterError;
-use super::input;
 use super::kubeconfig::SelectedContext;
 use super::tls::{ClientIdentity, ServerTrust};
 use super::transport::basic_auth_header;
@@ -42,7 +43,7 @@ pub(crate) struct Credentials {
 }
 
 impl Credentials {
-    /// Whether the server would see a difference.
+    /// Whether `other` has a different authorization header or client certificate.
     pub(crate) fn differs_from(&self, other: &Self) -> bool {
         (&self.authorization, &self.identity) != (&other.authorization, &other.identity)
     }
@@ -53,19 +54,27 @@ impl Credentials {
         let header = self.authorization.iter().filter_map(|header| header.to_str().ok());
         let header_secret = header.filter_map(|header| Some(header.split_once(' ')?.1));
         let key = self.identity.iter().filter_map(|identity| str::from_utf8(&identity.key).ok());
-        let inline = [&user.token, &user.password].into_iter().flatten();
-        let inline = inline.map(|secret| secret.expose_secret());
+        let inline_secrets = [&user.token, &user.password].into_iter().flatten();
+        let inline_secrets = inline_secrets.map(|secret| secret.expose_secret());
 
-        let provider = user.auth_provider.iter().flat_map(|provider| &provider.config);
+        let provider_settings =
+            user.auth_provider.iter().flat_map(|provider_settings| &provider_settings.config);
         let variables = user.exec.iter().flat_map(|exec| exec.env.iter().flatten());
         let variables =
             variables.filter_map(|variable| variable.get("name").zip(variable.get("value")));
-        let named = provider.chain(variables).map(|(name, value)| (name.as_str(), value));
+        let named_settings =
+            provider_settings.chain(variables).map(|(name, value)| (name.as_str(), value));
         let urls = [&cluster.server, &cluster.proxy_url].into_iter().flatten();
-        let others = named.chain(urls.filter(|url| url.contains('@')).map(|url| ("", url)));
-        let others = others.filter(|(name, value)| is_secret(name, value));
-        let others = others.map(|(_, value)| value.as_str());
-        header_secret.chain(key).chain(inline).chain(others).map(str::to_owned).collect()
+        let other_secrets =
+            named_settings.chain(urls.filter(|url| url.contains('@')).map(|url| ("", url)));
+        let other_secrets = other_secrets.filter(|(name, value)| is_secret(name, value));
+        let other_secrets = other_secrets.map(|(_, value)| value.as_str());
+        header_secret
+            .chain(key)
+            .chain(inline_secrets)
+            .chain(other_secrets)
+            .map(str::to_owned)
+            .collect()
     }
 }
 
@@ -85,17 +94,17 @@ impl CredentialSource<'_> {
     /// Gets the credentials. If the kubeconfig has several kinds, the first one in kubectl's order is used.
     pub(crate) async fn fetch(&self) -> Result<Credentials, ClusterError> {
         let auth = self.selected.user();
-        let identity = self.identity(&auth)?;
+        let identity = self.client_identity(&auth)?;
         if let Some(credentials) = self.static_credentials(&auth, identity.clone())? {
             return Ok(credentials);
         }
         match (&auth.auth_provider, &auth.exec) {
             (Some(provider), _) => {
-                let credentials = oidc::fetch(self, provider).await?;
+                let credentials = oidc::fetch_credentials(self, provider).await?;
                 Ok(Credentials { identity, ..credentials })
             }
             // A plugin is used only if there is no client certificate.
-            (None, Some(exec)) if identity.is_none() => exec::fetch(self, exec).await,
+            (None, Some(exec)) if identity.is_none() => exec::fetch_credentials(self, exec).await,
             _ => Ok(Credentials { identity, ..Credentials::default() }),
         }
     }
@@ -112,7 +121,7 @@ impl CredentialSource<'_> {
         let mut credentials = Credentials { identity, ..Credentials::default() };
         if let Some(file) = file {
             // Prefer the token file, which is more up to date than a token in the kubeconfig.
-            let read = match input::read_text(file) {
+            let read = match bounded_file::read_text(file) {
                 Ok(text) if text.trim().is_empty() => Err(std::io::Error::other("it is empty")),
                 read => read.map(|text| text.trim().to_owned()),
             };
@@ -143,7 +152,7 @@ impl CredentialSource<'_> {
         Ok(Some(credentials))
     }
 
-    fn identity(&self, auth: &AuthInfo) -> Result<Option<ClientIdentity>, ClusterError> {
+    fn client_identity(&self, auth: &AuthInfo) -> Result<Option<ClientIdentity>, ClusterError> {
         let certificate = self.data_or_file(
             "client-certificate",
             auth.client_certificate_data.as_deref(),
@@ -184,7 +193,8 @@ impl CredentialSource<'_> {
         )
     }
 
-    /// The value of `NAME-data` in the kubeconfig, or else the content of the file that `NAME` names.
+    /// Returns the decoded `data`, or else the content of `file`. These are the kubeconfig's fields `{name}-data` and
+    /// `{name}`.
     fn data_or_file(
         &self,
         name: &str,
@@ -199,7 +209,7 @@ impl CredentialSource<'_> {
             });
         }
         let Some(file) = file.filter(|file| !file.is_empty()) else { return Ok(None) };
-        input::read(file)
+        bounded_file::read(file)
             .map(Some)
             .map_err(|error| self.unusable_error(format!("cannot read `{name}` {file} ({error})")))
     }

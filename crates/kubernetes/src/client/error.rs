@@ -8,8 +8,8 @@ use jiff::Timestamp;
 
 /// A failed operation on the cluster under test.
 ///
-/// Every variant names the cluster as the run file does. No variant contains an error of the client library,
-/// because some of those quote the output of an exec plugin or a piece of the kubeconfig.
+/// Every variant has the cluster's name from the run file (the run's configuration). No variant wraps a `kube` error,
+/// because `kube` errors can quote secrets from an exec plugin's output or from the kubeconfig.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ClusterError {
@@ -35,8 +35,8 @@ pub enum ClusterError {
         #[source]
         source: io::Error,
     },
-    /// A kubeconfig is not YAML of the right shape. The parser's message quotes the file, so only the
-    /// position is kept.
+    /// A kubeconfig cannot be parsed. Only the position of the error is kept, because the parser's message may quote
+    /// secrets from the file.
     #[error("cluster `{cluster}`: {} is not a valid kubeconfig{} (hint: `kubectl config view` must be able to read it)", .path.display(), format_position(*.line, *.column))]
     InvalidKubeconfig {
         /// Name of the cluster.
@@ -139,10 +139,10 @@ pub enum ClusterError {
         cluster: String,
         /// URL of the API server.
         server: String,
-        /// The reason.
-        obstacle: Obstacle,
-        /// How often the request was sent.
-        tries: Tries,
+        /// Why the server cannot be reached.
+        obstacle: UnreachableReason,
+        /// How many times the request was sent.
+        tries: RequestAttempts,
     },
     /// The server answered, but not like an API server.
     #[error(
@@ -169,8 +169,8 @@ pub enum ClusterError {
         status: u16,
         /// The server's message.
         message: String,
-        /// How often the request was sent.
-        tries: Tries,
+        /// How many times the request was sent.
+        tries: RequestAttempts,
     },
     /// A private copy of the kubeconfig cannot be written.
     #[error("cluster `{cluster}`: cannot write the private kubeconfig {}", .path.display())]
@@ -189,7 +189,7 @@ impl ClusterError {
     /// Whether RBAC or an admission policy rejected the request. Policies may respond with 400, 403, or 422.
     #[doc(hidden)]
     #[must_use]
-    pub fn is_refusal(&self) -> bool {
+    pub fn is_denied_by_policy(&self) -> bool {
         matches!(self, Self::Forbidden { .. } | Self::Api { status: 400 | 422, .. })
     }
 
@@ -203,7 +203,8 @@ impl ClusterError {
     }
 
     /// Whether the kubeconfig is readable, but the context is unknown or incomplete.
-    pub fn is_of_context(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_context_error(&self) -> bool {
         matches!(self, Self::UnknownContext { .. } | Self::IncompleteContext { .. })
     }
 
@@ -227,8 +228,8 @@ impl ClusterError {
         }
     }
 
-    /// Adds to the error how often the request was sent.
-    pub(crate) fn with_tries(mut self, attempts: Tries) -> Self {
+    /// Records in the error how many times the request was sent.
+    pub(crate) fn with_attempts(mut self, attempts: RequestAttempts) -> Self {
         if let Self::Unreachable { tries, .. } | Self::Api { tries, .. } = &mut self {
             *tries = attempts;
         }
@@ -247,7 +248,7 @@ impl ClusterError {
 /// Why an API server cannot be reached.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
-pub enum Obstacle {
+pub enum UnreachableReason {
     /// The host name has no address.
     #[error(
         "the host name cannot be resolved (hint: check `server` in the kubeconfig and the DNS of this host)"
@@ -274,7 +275,7 @@ pub enum Obstacle {
         "its certificate has expired or is not valid yet (hint: renew the API server's certificate, and check the clocks)"
     )]
     ServerCertificateExpired,
-    /// The server presents the certificate of a certificate authority, signed by another one.
+    /// The server uses an intermediate CA's certificate as its own server certificate.
     #[error(
         "its certificate is a CA certificate, signed by another CA (hint: use this certificate itself as \
          `certificate-authority`)"
@@ -293,7 +294,7 @@ pub enum Obstacle {
     Proxy(String),
 }
 
-impl Obstacle {
+impl UnreachableReason {
     fn is_transient(&self) -> bool {
         matches!(self, Self::Dns | Self::Refused | Self::Timeout(_) | Self::Broken(_))
     }
@@ -307,7 +308,8 @@ fn format_paths(paths: &[PathBuf]) -> String {
     shown.join(", ")
 }
 
-/// The end of the message for an unreadable kubeconfig. It names an exceeded limit, because many callers show no causes.
+/// The end of the message for an unreadable kubeconfig. If a size or time limit was exceeded, the text repeats
+/// `source`, because many callers do not print an error's source.
 fn unreadable_hint(source: &io::Error) -> String {
     match source.kind() {
         io::ErrorKind::FileTooLarge | io::ErrorKind::TimedOut => {
@@ -339,16 +341,16 @@ fn format_stderr(stderr: &str) -> String {
     if stderr.is_empty() { String::new() } else { format!(", it said: {stderr}") }
 }
 
-/// How often a failed request was sent, and over what period.
+/// How many times a failed request was sent, and over what period.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Tries {
+pub struct RequestAttempts {
     /// The number of attempts; 0 and 1 mean that the request was not retried.
     pub count: u32,
     /// The total duration of all attempts.
     pub over: Duration,
 }
 
-impl fmt::Display for Tries {
+impl fmt::Display for RequestAttempts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.count < 2 {
             return Ok(());

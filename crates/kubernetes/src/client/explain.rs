@@ -14,7 +14,7 @@ use serde::Deserialize;
 use tokio::sync::watch;
 use tower::BoxError;
 
-use super::error::{ClusterError, Obstacle, Tries};
+use super::error::{ClusterError, RequestAttempts, UnreachableReason};
 use super::redact::redact;
 
 /// Details of a connection that its error messages need.
@@ -44,7 +44,7 @@ impl ConnectionInfo {
     }
 
     /// Explains why `operation`, a verb phrase such as `list pods`, failed.
-    pub(crate) fn explain(&self, operation: &str, error: kube::Error) -> ClusterError {
+    pub(crate) fn explain_error(&self, operation: &str, error: kube::Error) -> ClusterError {
         match error {
             kube::Error::Api(status) => {
                 self.explain_status(operation, status.code, &status.message)
@@ -60,11 +60,11 @@ impl ConnectionInfo {
                 self.not_kubernetes_error("the answer is not text")
             }
             kube::Error::Service(error) => self.explain_service_error(operation, error),
-            other => self.explain_chain(&other),
+            other => self.explain_cause_chain(&other),
         }
     }
 
-    /// Explains an error from the layers below the client.
+    /// Explains an error from the tower services beneath the `kube` client: retries, credentials, and transport.
     fn explain_service_error(&self, operation: &str, error: BoxError) -> ClusterError {
         match error.downcast::<ClusterError>().map_err(|other| other.downcast::<RetriesExhausted>())
         {
@@ -77,9 +77,9 @@ impl ConnectionInfo {
                         self.explain_status(operation, status.as_u16(), &status_message(&body))
                     }
                 };
-                error.with_tries(tries)
+                error.with_attempts(tries)
             }
-            Err(Err(other)) => self.explain_chain(other.as_ref()),
+            Err(Err(other)) => self.explain_cause_chain(other.as_ref()),
         }
     }
 
@@ -96,7 +96,7 @@ impl ConnectionInfo {
             401 => self.authentication_error(),
             403 => ClusterError::Forbidden { cluster, operation: operation.to_owned(), message },
             _ => {
-                let (operation, tries) = (operation.to_owned(), Tries::default());
+                let (operation, tries) = (operation.to_owned(), RequestAttempts::default());
                 ClusterError::Api { cluster, operation, status, message, tries }
             }
         }
@@ -114,15 +114,15 @@ impl ConnectionInfo {
         request: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
         let result = tokio::time::timeout(limit, request).await;
-        result.map_err(|_| self.unreachable_error(Obstacle::Timeout(limit)))?
+        result.map_err(|_| self.unreachable_error(UnreachableReason::Timeout(limit)))?
     }
 
-    pub(crate) fn unreachable_error(&self, obstacle: Obstacle) -> ClusterError {
+    pub(crate) fn unreachable_error(&self, reason: UnreachableReason) -> ClusterError {
         ClusterError::Unreachable {
             cluster: self.cluster.clone(),
             server: self.server.clone(),
-            obstacle,
-            tries: Tries::default(),
+            obstacle: reason,
+            tries: RequestAttempts::default(),
         }
     }
 
@@ -136,52 +136,56 @@ impl ConnectionInfo {
         }
     }
 
-    fn explain_chain(&self, error: &(dyn Error + 'static)) -> ClusterError {
+    fn explain_cause_chain(&self, error: &(dyn Error + 'static)) -> ClusterError {
         let mut recognised = None;
         any_cause(error, &mut |cause| {
-            recognised = self.recognise(cause);
+            recognised = self.explain_known_cause(cause);
             recognised.is_some()
         });
         recognised.unwrap_or_else(|| {
-            self.unreachable_error(Obstacle::Broken(redact(&root_cause(error), [])))
+            self.unreachable_error(UnreachableReason::Broken(redact(&root_cause(error), [])))
         })
     }
 
-    fn recognise(&self, cause: &(dyn Error + 'static)) -> Option<ClusterError> {
+    fn explain_known_cause(&self, cause: &(dyn Error + 'static)) -> Option<ClusterError> {
         if let Some(tls) = cause.downcast_ref::<rustls::Error>() {
             return Some(self.explain_tls(tls));
         }
         if let Some(io) = cause.downcast_ref::<io::Error>() {
-            let obstacle = match io.kind() {
-                io::ErrorKind::ConnectionRefused => Obstacle::Refused,
-                io::ErrorKind::TimedOut => Obstacle::Timeout(self.connect_timeout),
+            let reason = match io.kind() {
+                io::ErrorKind::ConnectionRefused => UnreachableReason::Refused,
+                io::ErrorKind::TimedOut => UnreachableReason::Timeout(self.connect_timeout),
                 // Errors of the resolver can be recognised only by their text.
-                _ if io.to_string().starts_with("failed to lookup address") => Obstacle::Dns,
+                _ if io.to_string().starts_with("failed to lookup address") => {
+                    UnreachableReason::Dns
+                }
                 _ => return None,
             };
-            return Some(self.unreachable_error(obstacle));
+            return Some(self.unreachable_error(reason));
         }
         None
     }
 
     fn explain_tls(&self, error: &rustls::Error) -> ClusterError {
-        let obstacle = match error {
+        let reason = match error {
             rustls::Error::InvalidCertificate(certificate) => match certificate {
-                CertificateError::UnknownIssuer => Obstacle::UnknownAuthority,
+                CertificateError::UnknownIssuer => UnreachableReason::UnknownAuthority,
                 CertificateError::NotValidForName
-                | CertificateError::NotValidForNameContext { .. } => Obstacle::WrongName,
+                | CertificateError::NotValidForNameContext { .. } => UnreachableReason::WrongName,
                 CertificateError::Expired
                 | CertificateError::ExpiredContext { .. }
                 | CertificateError::NotValidYet
-                | CertificateError::NotValidYetContext { .. } => Obstacle::ServerCertificateExpired,
+                | CertificateError::NotValidYetContext { .. } => {
+                    UnreachableReason::ServerCertificateExpired
+                }
                 // The CA has the right name but a different key.
-                CertificateError::BadSignature => Obstacle::UnknownAuthority,
+                CertificateError::BadSignature => UnreachableReason::UnknownAuthority,
                 CertificateError::Other(other)
                     if other.to_string().contains("CaUsedAsEndEntity") =>
                 {
-                    Obstacle::CertificateOfAuthority
+                    UnreachableReason::CertificateOfAuthority
                 }
-                other => Obstacle::Tls(other.to_string()),
+                other => UnreachableReason::Tls(other.to_string()),
             },
             rustls::Error::AlertReceived(
                 AlertDescription::CertificateExpired
@@ -191,14 +195,14 @@ impl ConnectionInfo {
                 | AlertDescription::UnknownCA
                 | AlertDescription::AccessDenied,
             ) => return self.authentication_error(),
-            other => Obstacle::Tls(other.to_string()),
+            other => UnreachableReason::Tls(other.to_string()),
         };
-        self.unreachable_error(obstacle)
+        self.unreachable_error(reason)
     }
 }
 
-/// Whether `predicate` holds for `error` or any of its causes. `source()` of an `io::Error` skips the wrapped error, so
-/// that is visited explicitly.
+/// Whether `predicate` holds for `error` or any of its causes. The error inside an `io::Error` is visited explicitly,
+/// because `io::Error::source` skips it.
 fn any_cause(
     error: &(dyn Error + 'static),
     predicate: &mut dyn FnMut(&(dyn Error + 'static)) -> bool,
@@ -244,7 +248,7 @@ pub(crate) fn is_permanent_error(error: &(dyn Error + 'static)) -> bool {
 /// The cause of an error in a few words, for a log.
 pub(crate) fn short_cause(error: &(dyn Error + 'static)) -> String {
     match error.downcast_ref::<ClusterError>() {
-        Some(ClusterError::Unreachable { obstacle, .. }) => obstacle.to_string(),
+        Some(ClusterError::Unreachable { obstacle: reason, .. }) => reason.to_string(),
         _ => redact(&root_cause(error), []),
     }
 }
@@ -263,7 +267,7 @@ fn without_password(server: &str) -> String {
 #[derive(Debug, thiserror::Error)]
 #[error("{last}{tries}")]
 pub(crate) struct RetriesExhausted {
-    pub(crate) tries: Tries,
+    pub(crate) tries: RequestAttempts,
     pub(crate) last: LastFailure,
 }
 

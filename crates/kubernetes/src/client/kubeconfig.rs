@@ -9,19 +9,20 @@ use std::{fmt, io};
 
 use kube::config::{AuthInfo, Cluster, Kubeconfig, KubeconfigError};
 use multibeam_model::run::ClusterSpec;
-pub use private::write_private;
+pub use private::write_private_copy;
 
+use super::bounded_file;
 use super::error::ClusterError;
-use super::input;
+pub use crate::compat::client_kubeconfig_names::*;
 
 /// The kubeconfig and context with which to connect to a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Access {
-    /// The cluster's name in the run file; every error names it.
+pub struct ClusterAccess {
+    /// The name that the user's configuration gives the cluster. It appears in every error message.
     pub cluster: String,
-    /// The kubeconfig. None: the files of `KUBECONFIG`, else `~/.kube/config`, as kubectl does.
+    /// The path of the kubeconfig. Defaults to the files in `KUBECONFIG`, or else `~/.kube/config`, as in kubectl.
     pub kubeconfig: Option<PathBuf>,
-    /// The context to use. None: the kubeconfig's current context.
+    /// The context to use. Defaults to the kubeconfig's current context.
     pub context: Option<String>,
 }
 
@@ -29,7 +30,8 @@ pub struct Access {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Server {
     url: String,
-    /// The same address may be another server behind a proxy.
+    /// The proxy's URL. It is compared too, because one server URL may lead to different servers through different
+    /// proxies.
     proxy: Option<String>,
     /// A gateway may distinguish clusters by the server name in the TLS handshake.
     tls_name: Option<String>,
@@ -43,8 +45,8 @@ impl fmt::Display for Server {
 
 /// A resolved kubeconfig context.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Entry {
-    /// The files that were read, with absolute paths. There may be several only if none was named.
+pub struct ResolvedContext {
+    /// The absolute paths of the files that were read. There are several only if `KUBECONFIG` supplied them.
     pub files: Vec<PathBuf>,
     /// The name of the context.
     pub context: String,
@@ -79,7 +81,7 @@ impl SelectedContext {
     }
 }
 
-impl From<&ClusterSpec> for Access {
+impl From<&ClusterSpec> for ClusterAccess {
     fn from(cluster: &ClusterSpec) -> Self {
         Self {
             cluster: cluster.name.clone(),
@@ -89,7 +91,7 @@ impl From<&ClusterSpec> for Access {
     }
 }
 
-impl Access {
+impl ClusterAccess {
     /// Reads the kubeconfig and reduces it to the selected context.
     pub(crate) fn load_context(&self) -> Result<SelectedContext, ClusterError> {
         let (kubeconfig, files) = self.read()?;
@@ -98,13 +100,14 @@ impl Access {
 
     fn read(&self) -> Result<(Kubeconfig, Vec<PathBuf>), ClusterError> {
         match &self.kubeconfig {
-            Some(named) => self.merge(std::slice::from_ref(named), false),
-            None => self.merge(&default_paths(), true),
+            Some(named) => self.merge_files(std::slice::from_ref(named), false),
+            None => self.merge_files(&default_paths(), true),
         }
     }
 
-    /// Merges kubeconfig files as kubectl does. A file that was not named by the user may be absent.
-    fn merge(
+    /// Merges kubeconfig files as kubectl does. Also returns the paths of the files that were read. With
+    /// `may_be_absent`, missing files are skipped.
+    fn merge_files(
         &self,
         candidates: &[PathBuf],
         may_be_absent: bool,
@@ -112,8 +115,8 @@ impl Access {
         let mut merged: Option<Kubeconfig> = None;
         let mut files = Vec::new();
         for path in candidates {
-            // Relative entries are resolved against the file's directory. It must be absolute, because the suite
-            // processes have a different working directory.
+            // Make the path absolute, because relative paths in the file are resolved against its directory, and must
+            // also work for suite processes, which have a different working directory.
             let path = std::path::absolute(path).unwrap_or_else(|_| path.clone());
             let mut kubeconfig = match read_file(&path) {
                 Ok(kubeconfig) => kubeconfig,
@@ -125,7 +128,8 @@ impl Access {
                 Err(error) => return Err(self.load_error(path, error)),
             };
             files.push(path.clone());
-            // `kubectl config unset current-context` leaves an empty string, and the next file's value then applies.
+            // Treat the empty string that `kubectl config unset current-context` leaves as unset, so that the next
+            // file's current context applies.
             kubeconfig.current_context.take_if(|name| name.is_empty());
             merged = Some(match merged {
                 None => kubeconfig,
@@ -214,17 +218,17 @@ impl Access {
     }
 }
 
-/// Finds the wanted context, or else the current one, and checks that it is complete. This connects to nothing,
-/// and does not check the files that the kubeconfig names, such as certificates.
+/// Resolves the named context, or else the current one, and checks that it is complete. Does not connect, and does not
+/// check referenced files, such as certificates.
 ///
 /// # Errors
 /// If the user's kubeconfig cannot be read, or lacks the context or a part of it.
-pub fn look_up(access: &Access) -> Result<Entry, ClusterError> {
+pub fn resolve_context(access: &ClusterAccess) -> Result<ResolvedContext, ClusterError> {
     let selected = access.load_context()?;
     let Cluster { proxy_url: proxy, tls_server_name: tls_name, .. } = selected.cluster();
     let url = selected.server.trim_end_matches('/').to_owned();
     let cluster = selected.kubeconfig.clusters.first().map(|named| named.name.clone());
-    Ok(Entry {
+    Ok(ResolvedContext {
         files: selected.files,
         context: selected.context,
         cluster: cluster.unwrap_or_default(),
@@ -232,17 +236,18 @@ pub fn look_up(access: &Access) -> Result<Entry, ClusterError> {
     })
 }
 
-/// Validates the context like [`look_up`], and returns only its API server.
+/// Validates the context like [`resolve_context`], and returns only its API server.
 ///
 /// # Errors
-/// As [`look_up`].
-pub fn check(access: &Access) -> Result<Server, ClusterError> {
-    look_up(access).map(|entry| entry.server)
+/// As [`resolve_context`].
+pub fn resolve_server(access: &ClusterAccess) -> Result<Server, ClusterError> {
+    resolve_context(access).map(|entry| entry.server)
 }
 
-/// Reads one kubeconfig, and makes the paths in it absolute. The YAML parser has limits for nesting and aliases.
+/// Reads one kubeconfig, and makes the paths in it absolute. The YAML parser limits nesting and alias expansion, so a
+/// small file cannot exhaust memory.
 fn read_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
-    let text = input::read_text(path);
+    let text = bounded_file::read_text(path);
     let text = text.map_err(|error| KubeconfigError::ReadConfig(error, path.to_owned()))?;
     let mut kubeconfig = Kubeconfig::from_yaml(&text)?;
     let clusters = kubeconfig.clusters.iter_mut().filter_map(|named| named.cluster.as_mut());

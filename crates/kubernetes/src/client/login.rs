@@ -4,14 +4,14 @@ use std::path::Path;
 
 use super::kubeconfig::SelectedContext;
 
-/// A snapshot of a connection's credential replacements.
+/// How many times a connection's credentials have been replaced so far, and how the last replacement happened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CredentialReplacements {
     /// How often credentials were replaced after they had stopped working. Timely renewals are not counted.
     pub replacements: u32,
     /// Whether an exec plugin provided the last replacement without an interactive login. If so, other clients can also
     /// renew their credentials unattended.
-    pub is_automatic: bool,
+    pub last_was_automatic: bool,
 }
 
 /// Advice for the user when the credentials are rejected.

@@ -15,7 +15,10 @@ pub(crate) enum ProxyError {
 }
 
 /// The proxy for `server`: the kubeconfig's `proxy-url` if set, or else the one in the environment.
-pub(crate) fn choose(proxy_url: Option<&str>, server: &Uri) -> Result<Option<Uri>, ProxyError> {
+pub(crate) fn select_proxy(
+    proxy_url: Option<&str>,
+    server: &Uri,
+) -> Result<Option<Uri>, ProxyError> {
     match proxy_url.map(str::trim).filter(|url| !url.is_empty()) {
         Some(url) => parse_proxy_url(url).map(Some),
         None => environment_proxy(server),

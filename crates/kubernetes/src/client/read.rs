@@ -32,7 +32,7 @@ where
     let mut params = params.limit(PAGE_SIZE);
     let mut items = Vec::new();
     loop {
-        let page = cluster.connection.with_context(&operation, api.list(&params)).await?;
+        let page = cluster.connection.with_error_context(&operation, api.list(&params)).await?;
         items.extend(page.items.into_iter().map(&mut convert));
         match page.metadata.continue_.filter(|token| !token.is_empty()) {
             Some(token) => params.continue_token = Some(token),
@@ -74,7 +74,7 @@ pub(crate) async fn list_untyped(
             let request = kube::core::Request::new(path).list(&params);
             client.request::<Value>(request.map_err(kube::Error::BuildRequest)?).await
         };
-        let mut page = cluster.connection.with_context(&operation, page).await?;
+        let mut page = cluster.connection.with_error_context(&operation, page).await?;
         if let Some(Value::Array(items)) = page.get_mut("items").map(Value::take) {
             let remaining = limit;
             limit = limit.saturating_sub(items.len().max(1));

@@ -6,8 +6,8 @@ use multibeam_model::secrets::internal::mask_error;
 /// they gave up.
 const MAX_CHARS: usize = 1_000;
 
-/// Cleans `text`. Each of `secrets` (environment values and arguments given to the program that
-/// wrote it) is blanked out, as is everything that looks like a token or a PEM block.
+/// Turns a program's output into one line of limited length. Masks each of `secrets` (the program's environment values
+/// and arguments), and everything that looks like a token or a PEM block.
 pub(crate) fn redact<'a>(text: &str, secrets: impl IntoIterator<Item = &'a str>) -> String {
     let text = mask_error(text, secrets);
     let clean: Vec<&str> = text

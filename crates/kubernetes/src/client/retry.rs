@@ -15,7 +15,7 @@ use tower::retry::backoff::{Backoff, ExponentialBackoff, ExponentialBackoffMaker
 use tower::util::rng::HasherRng;
 use tracing::warn;
 
-use super::error::Tries;
+use super::error::RequestAttempts;
 use super::explain::{LastFailure, RetriesExhausted, is_permanent_error, short_cause};
 
 const MIN_BACKOFF: Duration = Duration::from_millis(250);
@@ -26,16 +26,16 @@ const MAX_BACKOFF: Duration = Duration::from_secs(5);
 pub(crate) enum RetryBudget {
     /// No retries: the caller needs the server's current state.
     None,
-    /// Briefly: a user is waiting, or the caller retries anyway.
+    /// Retry only briefly, because a user is waiting or the caller has its own retry loop.
     Short,
-    /// As long as a server takes to restart.
+    /// Retry for long enough to outlast a restart of the API server.
     Full,
 }
 
-/// An upper limit for waits that a server asks for, so that adding them to a time cannot overflow.
+/// Caps the delay in a `Retry-After` header, so that adding it to an `Instant` cannot overflow.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// An error instead of a response.
+/// The error of an attempt that got no HTTP response.
 #[derive(Debug)]
 pub(crate) struct SendError(pub(crate) BoxError);
 
@@ -92,7 +92,7 @@ impl RetryPolicy {
                 LastFailure::Error(std::mem::replace(error, "repeated".into()))
             }
         };
-        let tries = Tries { count: self.tries, over: self.started_at.elapsed() };
+        let tries = RequestAttempts { count: self.tries, over: self.started_at.elapsed() };
         *outcome = Err(SendError(Box::new(RetriesExhausted { tries, last })));
     }
 }
@@ -109,12 +109,14 @@ impl Policy<Request<Bytes>, Response<Bytes>, SendError> for RetryPolicy {
         let failure = classify_failure(outcome)?;
         let limit =
             if failure == TransientFailure::Busy { self.busy_limit } else { self.default_limit };
-        let backoff = self.backoff.next_backoff().deadline();
-        let requested = retry_after(outcome).map(|wait| Instant::now() + wait.min(MAX_RETRY_AFTER));
-        let next = requested.map_or(backoff, |requested| requested.max(backoff));
+        let backoff_until = self.backoff.next_backoff().deadline();
+        let requested_until =
+            retry_after(outcome).map(|wait| Instant::now() + wait.min(MAX_RETRY_AFTER));
+        let next_attempt_at = requested_until
+            .map_or(backoff_until, |requested_until| requested_until.max(backoff_until));
         let may_retry =
             failure != TransientFailure::MaybeApplied || is_idempotent(request.method());
-        if !may_retry || next > self.started_at + limit {
+        if !may_retry || next_attempt_at > self.started_at + limit {
             self.give_up(outcome);
             return None;
         }
@@ -122,10 +124,10 @@ impl Policy<Request<Bytes>, Response<Bytes>, SendError> for RetryPolicy {
             Ok(response) => format!("answered {}", response.status()),
             Err(SendError(error)) => short_cause(error.as_ref()),
         };
-        let wait = next.saturating_duration_since(Instant::now()).as_secs_f32();
+        let wait = next_attempt_at.saturating_duration_since(Instant::now()).as_secs_f32();
         let (method, path) = (request.method(), request.uri().path());
         warn!("the API server did not serve {method} {path}, retrying in {wait:.1} s: {reason}");
-        Some(sleep_until(next))
+        Some(sleep_until(next_attempt_at))
     }
 
     fn clone_request(&mut self, request: &Request<Bytes>) -> Option<Request<Bytes>> {
@@ -145,7 +147,7 @@ fn classify_failure(outcome: &AttemptResult) -> Option<TransientFailure> {
                 Some(TransientFailure::Busy)
             }
             StatusCode::NOT_IMPLEMENTED | StatusCode::HTTP_VERSION_NOT_SUPPORTED => None,
-            // Including timeouts of etcd.
+            // Any other server error, such as an etcd timeout, may occur after the write was applied.
             status if status.is_server_error() => Some(TransientFailure::MaybeApplied),
             _ => None,
         },

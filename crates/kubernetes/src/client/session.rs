@@ -14,25 +14,26 @@ use hyper::body::Incoming;
 use jiff::Timestamp;
 use kube::Config;
 use kube::client::ConfigExt;
-use multibeam_trust::not_after;
+use multibeam_trust::certificate_expiry;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 use tower::{BoxError, ServiceBuilder, ServiceExt};
 use tracing::{info, warn};
 
 use super::credentials::{CredentialSource, Credentials, OidcTokenCache};
-use super::error::{ClusterError, Obstacle};
+use super::error::{ClusterError, UnreachableReason};
 use super::explain::{ConnectionInfo, is_tls_error};
-use super::kubeconfig::{Access, SelectedContext, private};
+use super::kubeconfig::{ClusterAccess, SelectedContext, private};
 use super::login::{self, CredentialReplacements};
 use super::proxy;
 use super::tls::{self, ServerTrust};
 use super::transport::{self, ConnectOptions, HttpClient};
 
-/// The pause after a renewal that failed or whose result was rejected. Each renewal may open a browser.
+/// How long to wait before renewing again, after a renewal failed or the server rejected the new credentials. Renewals
+/// are throttled because an exec plugin may open a browser each time.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(10);
 
-/// How many secrets of earlier sessions are remembered.
+/// How many secrets of earlier sessions are remembered, so that they can still be redacted.
 const MAX_SECRETS: usize = 32;
 
 /// Only one renewal at a time, because a refresh token may work only once.
@@ -44,10 +45,11 @@ pub(crate) struct RequestTimeout(pub(crate) Duration);
 
 /// Holds the current [`Session`] for one API server, and replaces it when its credentials need renewal.
 pub(crate) struct SessionManager {
-    access: Access,
+    access: ClusterAccess,
     info: Arc<ConnectionInfo>,
     timeouts: Timeouts,
     current: Mutex<Arc<Session>>,
+    /// When a renewal last failed to produce credentials that the server accepts.
     last_refusal: StdMutex<Option<Instant>>,
     /// The time and error of the last renewal, if it failed.
     last_failure: StdMutex<Option<(Instant, ClusterError)>>,
@@ -59,7 +61,7 @@ pub(crate) struct SessionManager {
     secrets: StdMutex<Vec<String>>,
 }
 
-/// Connections with the same credentials.
+/// An HTTP client with one set of credentials.
 pub(crate) struct Session {
     selected: SelectedContext,
     credentials: Credentials,
@@ -72,13 +74,13 @@ pub(crate) struct Session {
 impl SessionManager {
     /// Gets credentials. Does not connect yet.
     pub(crate) async fn open(
-        access: Access,
+        access: ClusterAccess,
         selected: SelectedContext,
         info: Arc<ConnectionInfo>,
         timeouts: Timeouts,
     ) -> Result<Self, ClusterError> {
-        // The cluster stays the same, even if the current context changes later.
-        let access = Access { context: Some(selected.context.clone()), ..access };
+        // Pin the context by name, so that a later change of the current context does not switch clusters.
+        let access = ClusterAccess { context: Some(selected.context.clone()), ..access };
         let oidc_tokens = OidcTokenCache::default();
         let first = new_session(&access, selected, &info, timeouts, &oidc_tokens).await?;
         Ok(Self {
@@ -95,19 +97,19 @@ impl SessionManager {
         })
     }
 
-    /// Sends a request and awaits the complete response. If the server refuses the credentials and there are
-    /// new ones, the request is sent once more: the server has not processed it.
+    /// Sends a request and awaits the complete response. If the server rejects the credentials and new ones are
+    /// available, sends the request once more. That is safe, because a rejected request was not processed.
     pub(crate) async fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, BoxError> {
         let session = self.current().await?;
-        let outcome = self.exchange(&session, request.clone()).await;
+        let outcome = self.send_and_read_body(&session, request.clone()).await;
         if !is_denied(&outcome) {
             return outcome;
         }
         let Some(next) = self.replacement_for(&session).await? else { return outcome };
-        let outcome = self.exchange(&next, request).await;
+        let outcome = self.send_and_read_body(&next, request).await;
         *self.last_refusal() = is_denied(&outcome).then(Instant::now);
-        // A 401 can also come from a kubelet behind the API server. It then recurs with the new credentials, so the old
-        // ones were not at fault.
+        // Count a replacement only if the new credentials helped. If they are rejected too, the 401 may come from a
+        // kubelet behind the API server, and the old credentials may have been fine.
         if !is_denied(&outcome) {
             self.count_replacement(&next);
         }
@@ -123,7 +125,7 @@ impl SessionManager {
         self.info.with_timeout(self.timeouts.request, session.send(request)).await
     }
 
-    async fn exchange(
+    async fn send_and_read_body(
         &self,
         session: &Session,
         request: Request<Bytes>,
@@ -139,6 +141,7 @@ impl SessionManager {
         self.info.with_timeout(limit, response).await
     }
 
+    /// Returns the current session, after renewing its credentials if they are due.
     async fn current(&self) -> Result<Arc<Session>, ClusterError> {
         let mut current = self.current.lock().await;
         if current.credentials.renew_at.is_some_and(|due| due <= Timestamp::now()) {
@@ -213,14 +216,14 @@ impl SessionManager {
         Ok(next)
     }
 
-    /// Counts a session as the replacement of one that did not work any more, unless it was counted before.
+    /// Records that `session` replaced credentials that had stopped working. Each session is counted at most once.
     fn count_replacement(&self, session: &Session) {
         if !session.is_counted.swap(true, Ordering::Relaxed) {
             let mut history =
                 self.credential_replacements.lock().unwrap_or_else(PoisonError::into_inner);
             history.replacements += 1;
             let Credentials { is_from_plugin, needed_login, .. } = session.credentials;
-            history.is_automatic = is_from_plugin && !needed_login;
+            history.last_was_automatic = is_from_plugin && !needed_login;
         }
     }
 
@@ -299,20 +302,20 @@ impl Session {
 }
 
 /// Reloads the context. Falls back to `last` if that fails or the server has changed.
-fn reread(access: &Access, last: &SelectedContext) -> SelectedContext {
+fn reread(access: &ClusterAccess, last: &SelectedContext) -> SelectedContext {
     let reloaded = access.load_context().ok().filter(|reloaded| reloaded.server == last.server);
     reloaded.unwrap_or_else(|| last.clone())
 }
 
 /// Gets credentials, and prepares connections with them.
 async fn new_session(
-    access: &Access,
+    access: &ClusterAccess,
     mut selected: SelectedContext,
     info: &ConnectionInfo,
     timeouts: Timeouts,
     oidc_tokens: &OidcTokenCache,
 ) -> Result<Session, ClusterError> {
-    // The lock is held until this function ends.
+    // Serialize OIDC renewals. The guard is held until this function returns.
     let renewal_guard = if selected.user().auth_provider.is_some() {
         Some(RENEWAL_LOCK.lock().await)
     } else {
@@ -349,15 +352,18 @@ async fn new_session(
     let cluster = selected.cluster();
     let unusable = |error: tls::TlsError| source.unusable_error(error);
     let http = transport::http_client(ConnectOptions {
-        tls: tls::config(&trust, credentials.identity.as_ref()).map_err(unusable)?,
+        tls: tls::client_config(&trust, credentials.identity.as_ref()).map_err(unusable)?,
         server_name: cluster.tls_server_name.as_deref().filter(|name| !name.is_empty()),
-        proxy: proxy::choose(cluster.proxy_url.as_deref(), &url)
-            .map_err(|error| info.unreachable_error(Obstacle::Proxy(error.to_string())))?,
+        proxy: proxy::select_proxy(cluster.proxy_url.as_deref(), &url)
+            .map_err(|error| info.unreachable_error(UnreachableReason::Proxy(error.to_string())))?,
         connect_timeout: timeouts.connect,
     })
     .map_err(unusable)?;
     info.set_certificate_expiry(
-        credentials.identity.as_ref().and_then(|identity| not_after(&identity.certificate)),
+        credentials
+            .identity
+            .as_ref()
+            .and_then(|identity| certificate_expiry(&identity.certificate)),
     );
     let http =
         with_base_uri_and_impersonation(http, &transport::without_credentials(&url), &selected)
@@ -382,8 +388,8 @@ fn with_base_uri_and_impersonation(
     Ok(HttpClient::new(service))
 }
 
-/// Whether a server refuses the credentials, or presents a certificate that is not trusted. Either may have
-/// been renewed.
+/// Whether the server rejected the credentials, or presented an untrusted certificate. In both cases, rereading the
+/// kubeconfig may help.
 fn is_denied(outcome: &Result<Response<Bytes>, BoxError>) -> bool {
     match outcome {
         Ok(response) => response.status() == StatusCode::UNAUTHORIZED,
@@ -394,12 +400,12 @@ fn is_denied(outcome: &Result<Response<Bytes>, BoxError>) -> bool {
 /// How long to wait for an API server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
-    /// For a connection, TLS included.
+    /// The timeout for establishing a connection, including the TLS handshake.
     pub connect: Duration,
-    /// For one request, from sending it to the end of the response. Temporary problems are retried for as
-    /// long, and for twice as long while the server says that it is busy.
+    /// The timeout for one request, from sending it to the end of the response. Transient failures are retried for up
+    /// to this duration, or twice as long if the server reports that it is busy.
     pub request: Duration,
-    /// For an exec plugin to print a credential, and for an identity provider to renew one.
+    /// The timeout for an exec plugin to print a credential, and for an identity provider to renew a token.
     pub exec_plugin: Duration,
 }
 

@@ -14,7 +14,7 @@ use rustls_native_certs::load_native_certs;
 /// Which server certificates are accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ServerTrust {
-    /// Certificates that are in this PEM text, or signed by one in it.
+    /// Accept the certificates in this PEM bundle, and certificates signed by any of them.
     Authorities(Vec<u8>),
     /// Certificates that this host trusts.
     System,
@@ -22,7 +22,7 @@ pub(crate) enum ServerTrust {
     Insecure,
 }
 
-/// A client certificate with its key, PEM.
+/// A client certificate and its private key, both PEM-encoded.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct ClientIdentity {
     pub(crate) certificate: Vec<u8>,
@@ -59,8 +59,9 @@ pub(crate) enum TlsError {
     Setup(tower::BoxError),
 }
 
-/// The TLS configuration that accepts the servers of `trust`, and presents `identity`.
-pub(crate) fn config(
+/// Builds a TLS configuration that verifies servers according to `trust`, and presents `identity` as the client
+/// certificate.
+pub(crate) fn client_config(
     trust: &ServerTrust,
     identity: Option<&ClientIdentity>,
 ) -> Result<ClientConfig, TlsError> {
@@ -118,12 +119,13 @@ fn load_certified_key(
     let certified = CertifiedKey::new(chain, key);
     match certified.keys_match() {
         Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch)) => Err(TlsError::KeyMismatch),
-        // Certificates of version 1, as `openssl x509 -req` makes them, cannot be compared.
+        // Ignore other errors: rustls cannot compare the key with an X.509 v1 certificate, such as `openssl x509 -req`
+        // creates.
         _ => Ok(certified),
     }
 }
 
-/// Trusts every server, because the kubeconfig says so.
+/// Accepts every server certificate, for kubeconfigs with `insecure-skip-tls-verify`.
 #[derive(Debug)]
 struct InsecureVerifier(Vec<SignatureScheme>);
 

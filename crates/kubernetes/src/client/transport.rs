@@ -119,7 +119,7 @@ pub(crate) fn without_credentials(url: &Uri) -> Uri {
     Uri::from_parts(parts).unwrap_or_else(|_| url.clone())
 }
 
-/// Reads the `server` of a kubeconfig; without a scheme it is plain HTTP, as for kubectl.
+/// Parses the `server` of a kubeconfig. As in kubectl, the scheme defaults to `http`.
 pub(crate) fn parse_server_url(text: &str) -> Option<Uri> {
     let text = text.trim();
     let with_scheme = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };

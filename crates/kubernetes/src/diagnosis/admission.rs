@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::client::{Cluster, read};
 use crate::diagnosis::doctor::abbreviated_list;
-use crate::diagnosis::doctor::hook::{selector_matches, test_namespace_labels};
+use crate::diagnosis::doctor::webhook::{selector_matches, test_namespace_labels};
 use crate::leftovers::mark::SuiteMark;
 use crate::observe::inspect::mask_text;
 
@@ -22,7 +22,8 @@ pub async fn detect_admission_mutations(
     image: &str,
 ) -> Option<Vec<UnmetNeed>> {
     let metadata = json!({"name": "multibeam-dry-run"});
-    // Defaults are set explicitly, because a changed value cannot be detected otherwise.
+    // Set the default values explicitly, because changes are detected by comparing the admitted object with the
+    // submitted one.
     let container = json!({
         "name": "main", "image": image, "imagePullPolicy": "IfNotPresent", "terminationMessagePolicy": "File"});
     let pod = json!({"metadata": metadata, "spec": {
@@ -32,7 +33,8 @@ pub async fn detect_admission_mutations(
     let mut mutations = Vec::new();
     for (plural, kind, submitted) in [("pods", "pod", pod), ("configmaps", "ConfigMap", config)] {
         let path = format!("/api/v1/namespaces/{namespace}/{plural}?dryRun=All");
-        let response = cluster.connection.send("POST", &path, submitted.to_string()).await.ok();
+        let response =
+            cluster.connection.send_json("POST", &path, submitted.to_string()).await.ok();
         let admitted =
             serde_json::from_slice(&response.filter(|response| response.status == 201)?.body)
                 .ok()?;
@@ -45,10 +47,11 @@ pub async fn detect_admission_mutations(
     Some(mutations)
 }
 
-/// Appends the webhooks or policies that may have caused each mutation to its proof. The API server names the actual
-/// cause only in its audit log.
-pub async fn attribute_mutations(cluster: &Cluster, mutations: &mut [UnmetNeed]) {
-    let is_mutation = |unmet: &UnmetNeed| unmet.need().is_some_and(|need| !need.fields.is_empty());
+/// Appends the names of the webhooks or policies that may have caused each mutation to its `proof`, the evidence shown
+/// to the user. These are only candidates, because the API server records the actual cause only in its audit log.
+pub async fn add_mutation_sources(cluster: &Cluster, mutations: &mut [UnmetNeed]) {
+    let is_mutation =
+        |unmet: &UnmetNeed| unmet.need().is_some_and(|need| !need.protected_fields.is_empty());
     if !mutations.iter().any(is_mutation) {
         return;
     }
@@ -59,10 +62,12 @@ pub async fn attribute_mutations(cluster: &Cluster, mutations: &mut [UnmetNeed])
         let _ = read::list_untyped(cluster, &path, MAX_MUTATORS, keep).await;
     }
     for unmet in mutations.iter_mut().filter(|unmet| is_mutation(unmet)) {
-        // The source code of a policy contains the names of the items that the policy adds, such as labels.
-        let has_name =
-            |source: &str| unmet.names.iter().any(|name| !name.is_empty() && source.contains(name));
-        if let Some((name, _)) = mutators.iter().find(|(_, source)| has_name(source)) {
+        // A policy is the likely cause if its source code mentions the name of an injected item, such as a label.
+        let mentions_injected_name = |source: &str| {
+            unmet.injected_names.iter().any(|name| !name.is_empty() && source.contains(name))
+        };
+        if let Some((name, _)) = mutators.iter().find(|(_, source)| mentions_injected_name(source))
+        {
             unmet.proof += &format!(", from {name}");
         } else if !mutators.is_empty() {
             let names = Vec::from_iter(mutators.iter().map(|(name, _)| name.clone()));
@@ -71,27 +76,30 @@ pub async fn attribute_mutations(cluster: &Cluster, mutations: &mut [UnmetNeed])
     }
 }
 
-/// Returns the name and source of each webhook or policy in `object` that may mutate the pods of specs. A webhook's
-/// source is empty.
+/// Returns the name and source code of each webhook or policy in `object` that may mutate the pods of specs. Webhooks
+/// have an empty string as source code. Ignores objects that a suite process created.
 fn mutators_in(object: &Value) -> Vec<(String, String)> {
     let mut managers = json_items(&object["metadata"]["managedFields"]).iter();
-    if managers.any(|entry| SuiteMark::of_manager(json_str(&entry["manager"])).is_some()) {
+    if managers.any(|entry| SuiteMark::from_field_manager(json_str(&entry["manager"])).is_some()) {
         return Vec::new();
     }
-    let applies = |part: &Value, rules: &str| {
+    let applies_to_test_pods = |part: &Value, rules_key: &str| {
         let selector =
             serde_json::from_value(part["namespaceSelector"].clone()).unwrap_or_default();
         let mut resources =
-            json_items(&part[rules]).iter().flat_map(|rule| json_items(&rule["resources"]));
+            json_items(&part[rules_key]).iter().flat_map(|rule| json_items(&rule["resources"]));
         resources.any(|name| ["pods", "*", "*/*"].contains(&json_str(name)))
             && selector_matches(&selector, &test_namespace_labels())
     };
-    let hooks = json_items(&object["webhooks"]).iter().filter(|hook| applies(hook, "rules"));
+    let hooks =
+        json_items(&object["webhooks"]).iter().filter(|hook| applies_to_test_pods(hook, "rules"));
     let hooks =
         hooks.map(|hook| (format!("the webhook {}", json_str(&hook["name"])), String::new()));
     let (name, spec) = (json_str(&object["metadata"]["name"]), &object["spec"]);
-    let policy = applies(&spec["matchConstraints"], "resourceRules");
+    let policy_applies = applies_to_test_pods(&spec["matchConstraints"], "resourceRules");
     hooks
-        .chain(policy.then(|| (format!("the policy {name}"), spec["mutations"].to_string())))
+        .chain(
+            policy_applies.then(|| (format!("the policy {name}"), spec["mutations"].to_string())),
+        )
         .collect()
 }

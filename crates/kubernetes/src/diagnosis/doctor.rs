@@ -1,20 +1,21 @@
 //! Read-only checks of whether a cluster is ready for a suite, as run by `multibeam doctor`.
 //!
-//! `collect` reads the cluster's state. `checks` turns it into findings, without I/O. The checks mirror the conditions
-//! and timeouts of Kubernetes' e2e framework before its first spec and after each one.
+//! `collect` reads the cluster's state, and `checks` turns that state into findings without I/O. The checks use the
+//! same conditions and timeouts as the waits that Kubernetes' e2e framework performs before the suite and after each
+//! spec.
 
 #[doc(hidden)]
 pub mod capacity;
 mod checks;
 mod collect;
-pub(crate) mod hook;
 mod kubelet;
 pub mod load;
 pub(crate) mod node;
 mod pod;
 mod quantity;
-mod start;
+mod startup;
 mod wait;
+pub(crate) mod webhook;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -25,7 +26,7 @@ use serde::Serialize;
 pub(crate) use checks::abbreviated_list;
 #[doc(hidden)]
 pub use {
-    kubelet::cluster_domain, start::UserWaitFlags, wait::StartupWaitResult,
+    kubelet::cluster_domain, startup::UserWaitFlags, wait::StartupWaitResult,
     wait::wait_for_cluster_startup,
 };
 
@@ -38,7 +39,7 @@ pub const NO_WAIT_FOR_PODS: &str = "--minStartupPods=-1";
 /// The [`Finding::check`] for a cluster that may still be starting.
 const CLUSTER_STARTING_CHECK: &str = "starting";
 
-/// The [`Finding::check`] for an inconclusive check of the probe, which tests a cluster by starting pods.
+/// The [`Finding::check`] used when the probe, which tests a cluster by starting pods, could not reach a result.
 pub(crate) const INCONCLUSIVE_PROBE_CHECK: &str = "unprobed";
 
 /// The run that the cluster is checked for.
@@ -79,7 +80,7 @@ pub struct Finding {
 
 /// Basic properties of a cluster, such as its version and nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Facts {
+pub struct ClusterFacts {
     /// The version reported by `/version`, such as `v1.36.2`.
     pub git_version: String,
     /// How many nodes there are; `None` if they cannot be listed.
@@ -102,15 +103,16 @@ pub struct Diagnosis {
     /// The findings, most severe first.
     pub findings: Vec<Finding>,
     /// Basic properties of the cluster.
-    pub facts: Facts,
-    /// Flags for `e2e.test`, without which its wait for nodes would time out. Empty if its defaults
-    /// fit.
+    pub facts: ClusterFacts,
+    /// The flags that `e2e.test` needs on this cluster so that its startup wait does not time out. Empty if the
+    /// defaults work.
     pub suite_flags: Vec<String>,
 }
 
 impl Diagnosis {
     /// Adds findings of other checks, such as [`PullReport::findings`](crate::pull::Pulled::findings).
-    pub fn add(&mut self, findings: impl IntoIterator<Item = Finding>) {
+    #[doc(hidden)]
+    pub fn add_findings(&mut self, findings: impl IntoIterator<Item = Finding>) {
         self.findings.extend(findings);
         self.findings.sort_by_key(|finding| finding.severity);
     }
@@ -160,21 +162,21 @@ pub async fn diagnose_after_wait(
     requirements: &RunRequirements,
 ) -> Result<Diagnosis, ClusterError> {
     let observed = collect::ObservedCluster {
-        waited: Duration::MAX,
+        time_waited: Duration::MAX,
         ..collect::read_cluster(cluster, true).await?
     };
     Ok(checks::run_all(&observed, requirements))
 }
 
 /// Like [`diagnose`], for a run that has reserved the cluster. Objects created by its specs are not reported.
-pub(crate) async fn diagnose_in_run(
+pub(crate) async fn diagnose_during_run(
     cluster: &Cluster,
     requirements: &RunRequirements,
 ) -> Result<Diagnosis, ClusterError> {
     let mut observed = collect::read_cluster(cluster, false).await?;
     // The run has already waited for the cluster to start, so allow no more startup time.
-    observed.waited = Duration::MAX;
-    observed.broken_apis.retain(|(name, _)| !name.ends_with(".example.com"));
+    observed.time_waited = Duration::MAX;
+    observed.unavailable_apis.retain(|(name, _)| !name.ends_with(".example.com"));
     Ok(checks::run_all(&observed, requirements))
 }
 
@@ -184,7 +186,7 @@ pub(crate) async fn diagnose_in_run(
 /// If the nodes or the pods in kube-system cannot be read.
 pub async fn suite_flags(cluster: &Cluster) -> Result<Vec<String>, ClusterError> {
     let (nodes, pods, now) = collect::nodes_and_system_pods(cluster).await?;
-    Ok(start::StartupState {
+    Ok(startup::StartupState {
         nodes: &nodes,
         pods: &pods,
         now,

@@ -5,9 +5,9 @@
 //! the others, and a transient error does not count as a fault.
 
 mod checks;
-mod objects;
 #[doc(hidden)]
-pub mod overtime;
+pub mod deadline;
+mod manifests;
 mod setup;
 
 use std::sync::{Mutex, OnceLock};
@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use futures::future::join;
 use multibeam_probe::suspicion::Certainty;
-use multibeam_probe::{CheckTracker, Observations, diagnose, doubts};
+use multibeam_probe::{CheckTracker, Observations, describe_inconclusive, diagnose};
 use tokio::time::timeout;
 
 use crate::client::Cluster;
@@ -24,7 +24,7 @@ use crate::diagnosis::doctor::{Finding, INCONCLUSIVE_PROBE_CHECK, Severity};
 use crate::pods::namespace::{ScratchNamespace, ScratchPurpose};
 use crate::pods::pull_secret::PullSecret;
 use checks::ProbeRunner;
-use overtime::{ChecksOutcome, DeadlineExtension};
+use deadline::{ChecksOutcome, DeadlineExtension};
 use setup::ProbeError;
 
 /// How long the API server may take to accept the deletion of the probe's objects.
@@ -88,7 +88,8 @@ pub async fn probe(
     probe_with_limits(cluster, settings, &capacity, &DeadlineExtension::default(), stop).await
 }
 
-/// Like [`probe`], but only on nodes with `capacity`, and with extra time while the result is inconclusive.
+/// Like [`probe`], but starts pods only where `capacity` allows them. `extension` may extend the deadline to confirm a
+/// suspected fault.
 #[doc(hidden)]
 pub async fn probe_with_limits(
     cluster: &Cluster,
@@ -102,11 +103,13 @@ pub async fn probe_with_limits(
         &ProbeSettings { deadline: extension.extended_deadline(base_deadline), ..settings.clone() };
     let scratch = ScratchNamespace::new(cluster, ScratchPurpose::Probe, settings.secret.clone());
     let tracker = OnceLock::new();
-    // Creation is never cancelled, or the namespace might appear after its deletion.
+    // The request that creates the namespace is never canceled: a canceled request could still take effect after the
+    // clean-up below.
     let created = scratch.create().await;
     let work = async {
         created?;
-        let topology = setup::prepare(cluster, &scratch, &settings.domain, capacity).await?;
+        let topology =
+            setup::prepare_topology(cluster, &scratch, &settings.domain, capacity).await?;
         let tracker = tracker
             .get_or_init(|| Mutex::new(CheckTracker::new(topology.clone(), settings.patience)));
         ProbeRunner {
@@ -136,7 +139,9 @@ pub async fn probe_with_limits(
     extension.set_network_fault(!faults(Certainty::Proven).is_empty());
     let observations = match tracker.get() {
         Some(tracker) => checks::lock_tracker(tracker).observations(),
-        None => Observations::none(result.err().map(|error| error.to_string()).unwrap_or_default()),
+        None => Observations::not_started(
+            result.err().map(|error| error.to_string()).unwrap_or_default(),
+        ),
     };
     let delete_all = async {
         // Delete the namespace first, so that nothing more is created in it.
@@ -149,7 +154,8 @@ pub async fn probe_with_limits(
 
 impl Probe {
     /// Waits for the namespace to be deleted. Returns its name if it still exists after `time`.
-    pub async fn left_after(&self, time: Duration) -> Option<&str> {
+    #[doc(hidden)]
+    pub async fn namespace_remaining_after(&self, time: Duration) -> Option<&str> {
         (!self.scratch.wait_until_deleted(time, self.poll).await).then_some(&self.scratch.name)
     }
 
@@ -163,7 +169,7 @@ impl Probe {
             why: format!("{} ({})", fault.specs, fault.proof),
             todo: fault.advice,
         });
-        let inconclusive = doubts(&self.seen).into_iter().map(|what| Finding {
+        let inconclusive = describe_inconclusive(&self.seen).into_iter().map(|what| Finding {
             check: INCONCLUSIVE_PROBE_CHECK,
             severity: Severity::Warning,
             what,

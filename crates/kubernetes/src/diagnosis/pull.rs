@@ -4,7 +4,7 @@
 //! deleted. If `multibeam` is killed, the pods terminate by themselves, and [`clean`](crate::clean) finds the
 //! namespace.
 
-mod verdict;
+mod state;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,9 +23,9 @@ use crate::diagnosis::doctor::capacity::{ClusterActivity, PodAllowance};
 use crate::diagnosis::doctor::{Finding, INCONCLUSIVE_PROBE_CHECK, Severity, abbreviated_list};
 use crate::pods::namespace::{ScratchNamespace, ScratchPurpose};
 use crate::pods::pull_secret::PullSecret;
-use verdict::PullState;
+use state::PullState;
 
-/// Concurrency, timeouts, and credentials for [`pull`].
+/// Concurrency, timeouts, and credentials for [`check_image_pulls`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PullSettings {
     /// The maximum number of concurrent pods. A kubelet usually pulls images serially.
@@ -67,14 +67,14 @@ pub struct PullFailure {
     pub why: String,
 }
 
-/// The outcome of [`pull`].
+/// The outcome of [`check_image_pulls`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PullReport {
     /// The failed pulls.
     pub failed: Vec<PullFailure>,
     /// How many pulls have no result, because the user stopped the check.
     pub untried: usize,
-    /// The temporary namespace's name, if it still exists.
+    /// The name of the temporary namespace, if it was left behind because its deletion did not finish in time.
     pub left: Option<String>,
 }
 
@@ -87,11 +87,11 @@ struct PullAttempt<'a> {
     failing: Option<(Instant, String)>,
 }
 
-/// Makes every node pull every image, until `stop` is ready.
+/// Makes every node pull every image, and reports the failures. Ends early if `stop` completes.
 ///
 /// # Errors
-/// If the pods cannot be created or read. Their namespace is removed then, too.
-pub async fn pull(
+/// If the pods cannot be created or read. The temporary namespace is deleted even in that case.
+pub async fn check_image_pulls(
     cluster: &Cluster,
     nodes: &[String],
     images: &[String],
@@ -118,6 +118,7 @@ pub async fn pull(
     Ok(report)
 }
 
+/// Starts a pod for each `(node, image)` pair, a limited number at a time, and records the results in `report`.
 async fn pull_all(
     cluster: &Cluster,
     scratch: &ScratchNamespace,
@@ -130,7 +131,7 @@ async fn pull_all(
     let pods: Api<Pod> =
         Api::namespaced(cluster.connection.client(RetryBudget::Full), &scratch.name);
     // A kubelet rejects pods beyond its capacity.
-    let capacity = PodAllowance::read(cluster, ClusterActivity::Idle).await.minimum().max(1);
+    let capacity = PodAllowance::read(cluster, ClusterActivity::Idle).await.min_per_node().max(1);
     let concurrency = settings.at_once.min(capacity as usize);
     let mut waiting = pairs.iter().enumerate();
     let mut in_progress: BTreeMap<String, PullAttempt<'_>> = BTreeMap::new();
@@ -184,19 +185,20 @@ async fn start_pull<'a>(
 }
 
 impl PullAttempt<'_> {
-    /// A pull that keeps failing, or takes too long, becomes a permanent failure.
+    /// Returns `Failed` if the pull has kept failing or has taken too long, and `Pulling` while it still has time. A
+    /// final state is returned unchanged.
     fn apply_timeouts(&mut self, state: PullState, settings: &PullSettings) -> PullState {
         match state {
             PullState::Present | PullState::Failed(_) => return state,
             PullState::Failing(message) => {
-                let (since, last) =
+                let (since, longest_message) =
                     self.failing.get_or_insert_with(|| (Instant::now(), message.clone()));
                 // Keep the longest message: during back-off, some kubelet releases omit the cause.
-                if message.len() > last.len() {
-                    *last = message;
+                if message.len() > longest_message.len() {
+                    *longest_message = message;
                 }
                 if since.elapsed() >= settings.failing {
-                    return PullState::Failed(last.clone());
+                    return PullState::Failed(longest_message.clone());
                 }
             }
             PullState::Pulling => {}
@@ -211,7 +213,7 @@ impl PullAttempt<'_> {
 }
 
 impl PullReport {
-    /// The findings for a diagnosis: one for each set of nodes that lack images.
+    /// Converts the report into findings. Images that failed on the same set of nodes share one finding.
     #[must_use]
     pub fn findings(&self) -> Vec<Finding> {
         let mut nodes_by_image: BTreeMap<&str, Vec<String>> = BTreeMap::new();

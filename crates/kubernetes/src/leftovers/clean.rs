@@ -17,10 +17,12 @@ use kube::Api;
 use kube::api::ListParams;
 
 use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped};
+pub use crate::compat::leftovers_clean_names::*;
 use crate::leftovers::cleanup::{
-    CleanupReport, ClusterScopedObjects, Entry, Kind, Step, execute_steps, others,
+    CleanupEntry, CleanupReport, CleanupStep, ClusterScopedObjects, LeftoverKind, execute_steps,
+    other_kinds,
 };
-use crate::lock::{self, LockError, LockSettings, Member, Policy, RunLock};
+use crate::lock::{self, LockError, LockMember, LockSettings, LockWaitPolicy, RunLock};
 use plan::Inventory;
 
 /// An object or node change left behind by an earlier run.
@@ -30,16 +32,16 @@ pub struct Leftover {
     pub made: Option<Timestamp>,
     /// Whether this is a namespace that recently started terminating, and probably needs no action.
     pub(crate) is_terminating: bool,
-    step: Step,
+    step: CleanupStep,
 }
 
 /// The result of scanning a cluster for leftovers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Survey {
+pub struct LeftoverScan {
     /// The leftovers that can be removed.
     pub leftovers: Vec<Leftover>,
     /// Objects that resemble leftovers, but may have another owner.
-    pub kept: Vec<Entry>,
+    pub kept: Vec<CleanupEntry>,
     /// Runs that seem to be in progress, and may still need the leftovers.
     pub busy: Vec<String>,
     /// The errors for resources that could not be listed.
@@ -51,7 +53,7 @@ pub struct Survey {
 impl Leftover {
     /// The kind of the leftover.
     #[must_use]
-    pub fn kind(&self) -> Kind {
+    pub fn kind(&self) -> LeftoverKind {
         self.step.action.kind()
     }
 
@@ -61,27 +63,34 @@ impl Leftover {
         self.step.action.name()
     }
 
-    /// The proof that a run has left this behind.
+    /// Explains why the object counts as a leftover of a run.
     #[must_use]
-    pub fn why(&self) -> String {
+    #[doc(hidden)]
+    pub fn reason(&self) -> String {
         self.step.why.to_string()
     }
 }
 
-/// Scans a cluster for leftovers, without changing it. With `by_name`, objects outside of test namespaces also count if
-/// a binary named `e2e.test` created them, although that may be another project's suite.
+/// Scans a cluster for leftovers, without changing it.
+///
+/// With `trust_binary_name`, an object outside of test namespaces also counts as a leftover if its field manager is
+/// `e2e.test`. That is weaker evidence, because other projects give their suites the same name.
 ///
 /// # Errors
 /// If the cluster cannot be read.
-pub async fn survey(cluster: &Cluster, by_name: bool) -> Result<Survey, ClusterError> {
-    let (lists, others, lock_holder) = tokio::join!(
+pub async fn scan_for_leftovers(
+    cluster: &Cluster,
+    trust_binary_name: bool,
+) -> Result<LeftoverScan, ClusterError> {
+    let (cluster_scoped_objects, other_objects, lock_holder) = tokio::join!(
         ClusterScopedObjects::read(cluster),
-        others::list_deletable_objects(cluster),
-        lock::holder(cluster)
+        other_kinds::list_deletable_objects(cluster),
+        lock::current_holder(cluster)
     );
-    let (lists, (others, list_errors)) = (lists?, others?);
-    let inventory = Inventory::new(lists, others, by_name);
-    let active_tools = inventory.tools().map(|(tool, namespace)| async move {
+    let (cluster_scoped_objects, (other_objects, list_errors)) =
+        (cluster_scoped_objects?, other_objects?);
+    let inventory = Inventory::new(cluster_scoped_objects, other_objects, trust_binary_name);
+    let active_tools = inventory.tool_namespaces().map(|(tool, namespace)| async move {
         let pods: Api<Pod> =
             Api::namespaced(cluster.connection.client(RetryBudget::Full), namespace);
         let params = ListParams::default();
@@ -91,10 +100,10 @@ pub async fn survey(cluster: &Cluster, by_name: bool) -> Result<Survey, ClusterE
         Ok::<_, ClusterError>(active.contains(&true).then_some(busy))
     });
     let active_tools = join_all(active_tools).await.into_iter().collect::<Result<Vec<_>, _>>()?;
-    let mut survey = inventory.plan();
-    survey.busy.splice(..0, lock_holder?.into_iter().chain(active_tools.into_iter().flatten()));
-    survey.unseen = list_errors.iter().map(ToString::to_string).collect();
-    Ok(survey)
+    let mut scan = inventory.classify();
+    scan.busy.splice(..0, lock_holder?.into_iter().chain(active_tools.into_iter().flatten()));
+    scan.unseen = list_errors.iter().map(ToString::to_string).collect();
+    Ok(scan)
 }
 
 /// Removes leftovers, and waits at most `timeout` for them to disappear. Holds the run lock meanwhile, so that no run
@@ -109,19 +118,21 @@ pub async fn remove(
     timeout: Duration,
     force: bool,
 ) -> Result<CleanupReport, LockError> {
-    let steps: Vec<Step> = leftovers.iter().map(|leftover| leftover.step.clone()).collect();
+    let steps: Vec<CleanupStep> = leftovers.iter().map(|leftover| leftover.step.clone()).collect();
     let mut report = CleanupReport::default();
     if force {
         execute_steps(cluster, steps, timeout, &mut report).await;
         return Ok(report);
     }
-    // All clean-ups share one run id, so that an interrupted one does not lock out the next.
-    let member = Member { run: "clean".to_owned(), host: host.to_owned(), worker: host.to_owned() };
+    // Every `multibeam clean` takes the lock under the same run id, so a lock left by an interrupted invocation does
+    // not block the next one.
+    let member =
+        LockMember { run: "clean".to_owned(), host: host.to_owned(), worker: host.to_owned() };
     let settings = LockSettings::default();
-    let lock = RunLock::acquire(cluster, settings, member, Policy::Fail, |_| {}).await?;
+    let lock = RunLock::acquire(cluster, settings, member, LockWaitPolicy::Fail, |_| {}).await?;
     tokio::select! {
         () = execute_steps(cluster, steps, timeout, &mut report) => {}
-        lost = lock.hold() => return Err(lost),
+        lost = lock.renew_until_lost() => return Err(lost),
     }
     // If this fails, the lock expires by itself.
     let _ = lock.release().await;

@@ -66,7 +66,8 @@ impl SuiteMark {
     }
 
     /// Finds the mark in a field manager's name; `None` if the manager is not a marked process.
-    pub fn of_manager(manager: &str) -> Option<Self> {
+    #[doc(hidden)]
+    pub fn from_field_manager(manager: &str) -> Option<Self> {
         let (_, mark) = manager.rsplit_once(SEPARATOR)?;
         Self::new(mark).ok()
     }
@@ -106,7 +107,7 @@ mod tests {
             let user_agent =
                 format!("{argv0}/v1.36.2 (linux/amd64) kubernetes/abc -- [sig-apps] x");
             let manager = user_agent.split('/').next().unwrap();
-            assert_eq!(SuiteMark::of_manager(manager), Some(mark.clone()), "{argv0}");
+            assert_eq!(SuiteMark::from_field_manager(manager), Some(mark.clone()), "{argv0}");
             assert!(manager.len() <= 128);
         }
     }
@@ -116,7 +117,7 @@ mod tests {
         for manager in
             ["e2e.test", "kubectl-create", "kube-controller-manager", "", "x.mb-", "x.mb-AB CD"]
         {
-            assert_eq!(SuiteMark::of_manager(manager), None, "{manager}");
+            assert_eq!(SuiteMark::from_field_manager(manager), None, "{manager}");
         }
     }
 

@@ -11,7 +11,7 @@ const CLOCK_MARGIN: SignedDuration = SignedDuration::from_secs(5);
 /// A worker that wants the cluster for its run. All workers of a run share the lock, even after the run was
 /// resumed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Member {
+pub struct LockMember {
     /// Id of the run.
     pub run: String,
     /// Name of the worker's host, shown to others that want the cluster.
@@ -20,7 +20,7 @@ pub struct Member {
     pub worker: String,
 }
 
-impl Member {
+impl LockMember {
     /// The value of `holderIdentity`.
     pub fn holder(&self) -> String {
         format!("multibeam run {} on {}", self.run, self.host)
@@ -61,19 +61,20 @@ pub enum Decision {
     },
 }
 
-/// Decides whether `me` may hold the Lease at `now` (server time). `lease` is `None` if it does not exist.
-/// `unchanged_for` is how long this worker has seen it unchanged, by the local clock. That lets a Lease with invalid
-/// timestamps expire.
+/// Decides whether `member` may hold the Lease at `now` (server time). `lease` is `None` if no Lease exists.
+///
+/// `unchanged_for` is how long this worker has seen the Lease unchanged, by the local clock. It lets an abandoned Lease
+/// expire even if its `renewTime` is in the future.
 pub fn decide(
     now: Timestamp,
     lease: Option<&LeaseView>,
     unchanged_for: Duration,
-    me: &Member,
+    member: &LockMember,
 ) -> Decision {
     let Some(lease) = lease.filter(|lease| !lease.holder.is_empty()) else {
         return Decision::Acquire { from: None };
     };
-    if lease.run.as_deref() == Some(me.run.as_str()) {
+    if lease.run.as_deref() == Some(member.run.as_str()) {
         return Decision::Renew;
     }
     let take_over = Decision::Acquire { from: Some(lease.holder.clone()) };
@@ -81,7 +82,7 @@ pub fn decide(
         return take_over;
     };
     let until = saturating_add(renewed, lease.duration);
-    // `lease.duration` is longer than a live holder's renewal interval.
+    // A live holder renews several times per `lease.duration`, so a Lease that stays unchanged for longer is abandoned.
     if until.checked_add(CLOCK_MARGIN).unwrap_or(Timestamp::MAX) < now
         || unchanged_for > lease.duration
     {
@@ -91,20 +92,20 @@ pub fn decide(
     }
 }
 
-/// The Lease as `me` writes it at `now`. Workers of the same run that have not renewed for a whole
-/// duration are dropped.
+/// Returns the content of the Lease after `member` takes or renews it at `now`. Drops workers that have not renewed
+/// within the Lease's duration.
 pub(crate) fn renewed_lease(
     now: Timestamp,
     lease: Option<&LeaseView>,
     duration: Duration,
-    me: &Member,
+    member: &LockMember,
 ) -> LeaseView {
-    let same_run = lease.filter(|lease| lease.run.as_deref() == Some(me.run.as_str()));
+    let same_run = lease.filter(|lease| lease.run.as_deref() == Some(member.run.as_str()));
     let mut members = same_run.map(|lease| live_members(now, lease)).unwrap_or_default();
-    members.insert(me.worker.clone(), now);
+    members.insert(member.worker.clone(), now);
     LeaseView {
-        holder: me.holder(),
-        run: Some(me.run.clone()),
+        holder: member.holder(),
+        run: Some(member.run.clone()),
         members,
         renewed: Some(now),
         duration,
@@ -113,27 +114,32 @@ pub(crate) fn renewed_lease(
 
 /// The change to the Lease when a worker releases it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Departure {
+pub enum ReleaseAction {
     /// The worker was the last of its run: delete the Lease.
     Delete,
     /// Other workers of the run still use the cluster: replace the Lease with this content.
     Keep(LeaseView),
-    /// The Lease does not belong to its run: leave it alone.
+    /// The Lease does not belong to the worker's run: leave it alone.
     NotOurs,
 }
 
-/// Decides what to do with the Lease when `me` leaves at `now`.
-pub fn depart(now: Timestamp, lease: Option<&LeaseView>, me: &Member) -> Departure {
-    let Some(lease) = lease.filter(|lease| lease.run.as_deref() == Some(me.run.as_str())) else {
-        return Departure::NotOurs;
+/// Decides what to do with the Lease when `member` leaves at `now`.
+pub fn decide_release(
+    now: Timestamp,
+    lease: Option<&LeaseView>,
+    member: &LockMember,
+) -> ReleaseAction {
+    let Some(lease) = lease.filter(|lease| lease.run.as_deref() == Some(member.run.as_str()))
+    else {
+        return ReleaseAction::NotOurs;
     };
     let mut members = live_members(now, lease);
-    members.remove(&me.worker);
+    members.remove(&member.worker);
     if members.is_empty() {
-        Departure::Delete
+        ReleaseAction::Delete
     } else {
         // Keep `renewed` unchanged: one worker's departure does not prove that the others are alive.
-        Departure::Keep(LeaseView { members, ..lease.clone() })
+        ReleaseAction::Keep(LeaseView { members, ..lease.clone() })
     }
 }
 
@@ -161,11 +167,11 @@ mod tests {
         Timestamp::from_second(1_000_000 + second).unwrap()
     }
 
-    fn worker(run: &str, worker: &str) -> Member {
-        Member { run: run.into(), host: "h1".into(), worker: worker.into() }
+    fn worker(run: &str, worker: &str) -> LockMember {
+        LockMember { run: run.into(), host: "h1".into(), worker: worker.into() }
     }
 
-    fn held(by: &Member, second: i64) -> LeaseView {
+    fn held(by: &LockMember, second: i64) -> LeaseView {
         renewed_lease(at(second), None, MINUTE, by)
     }
 
@@ -236,19 +242,19 @@ mod tests {
         let (a, b) = (worker("r1", "a"), worker("r1", "b"));
         let lease = renewed_lease(at(10), Some(&held(&a, 0)), MINUTE, &b);
         assert_eq!(lease.members.keys().collect::<Vec<_>>(), ["a", "b"]);
-        let Departure::Keep(rest) = depart(at(20), Some(&lease), &a) else {
+        let ReleaseAction::Keep(rest) = decide_release(at(20), Some(&lease), &a) else {
             panic!("b is still there")
         };
         assert_eq!(rest.members.keys().collect::<Vec<_>>(), ["b"]);
         assert_eq!(rest.renewed, Some(at(10)));
-        assert_eq!(depart(at(21), Some(&rest), &b), Departure::Delete);
+        assert_eq!(decide_release(at(21), Some(&rest), &b), ReleaseAction::Delete);
     }
 
     #[test]
     fn a_dead_worker_does_not_keep_the_lease() {
         let (a, b) = (worker("r1", "a"), worker("r1", "b"));
         let lease = renewed_lease(at(10), Some(&held(&a, 0)), MINUTE, &b);
-        assert_eq!(depart(at(66), Some(&lease), &b), Departure::Delete);
+        assert_eq!(decide_release(at(66), Some(&lease), &b), ReleaseAction::Delete);
         let later = renewed_lease(at(66), Some(&lease), MINUTE, &b);
         assert_eq!(later.members.keys().collect::<Vec<_>>(), ["b"]);
     }
@@ -256,8 +262,8 @@ mod tests {
     #[test]
     fn a_lease_of_another_run_is_left_alone() {
         let lease = held(&worker("r2", "x"), 0);
-        assert_eq!(depart(at(0), Some(&lease), &worker("r1", "x")), Departure::NotOurs);
-        assert_eq!(depart(at(0), None, &worker("r1", "x")), Departure::NotOurs);
+        assert_eq!(decide_release(at(0), Some(&lease), &worker("r1", "x")), ReleaseAction::NotOurs);
+        assert_eq!(decide_release(at(0), None, &worker("r1", "x")), ReleaseAction::NotOurs);
         let taken = renewed_lease(at(99), Some(&lease), MINUTE, &worker("r1", "a"));
         assert_eq!(taken.members.keys().collect::<Vec<_>>(), ["a"]);
     }

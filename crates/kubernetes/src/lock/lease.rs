@@ -33,8 +33,8 @@ pub(crate) fn to_view(lease: &Lease) -> LeaseView {
     }
 }
 
-/// The object to write for `view`: `previous` with the changes. Its resourceVersion makes the API server
-/// refuse the write if anybody else has written in between.
+/// Builds the Lease object to write, by applying `view` to the `previous` object. The previous `resourceVersion` is
+/// kept, so the write fails if another client has written in between.
 pub(crate) fn from_view(
     previous: Option<&Lease>,
     view: &LeaseView,
@@ -78,12 +78,12 @@ pub(crate) fn from_view(
 
 #[cfg(test)]
 mod tests {
-    use super::super::Member;
+    use super::super::LockMember;
     use super::super::decide::renewed_lease;
     use super::*;
 
-    fn member(run: &str) -> Member {
-        Member { run: run.into(), host: "h".into(), worker: "w".into() }
+    fn member(run: &str) -> LockMember {
+        LockMember { run: run.into(), host: "h".into(), worker: "w".into() }
     }
 
     #[test]

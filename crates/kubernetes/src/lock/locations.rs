@@ -1,4 +1,5 @@
-//! Reads the Lease of the run lock from both namespaces in which it can be: the preferred one, and a fallback.
+//! Reads the Lease that reserves a cluster for one run. The Lease may be in the preferred namespace or in a fallback,
+//! so both are read.
 
 use std::time::Duration;
 
@@ -6,7 +7,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::ResourceExt as _;
 
-use super::decide::{Decision, LeaseView, Member, decide};
+use super::decide::{Decision, LeaseView, LockMember, decide};
 use super::{LockSettings, lease};
 use crate::client::{Cluster, ClusterError, RetryBudget, server_now};
 
@@ -27,14 +28,14 @@ impl LeaseLocation {
         self.lease.as_ref().and_then(Lease::resource_version).unwrap_or_default()
     }
 
-    /// Whether this Lease belongs to the run of `me`, even if it has expired.
-    pub(super) fn belongs_to(&self, me: &Member) -> bool {
-        self.view.as_ref().is_some_and(|view| view.run.as_ref() == Some(&me.run))
+    /// Whether this Lease belongs to the run of `member`, even if the Lease has expired.
+    pub(super) fn belongs_to(&self, member: &LockMember) -> bool {
+        self.view.as_ref().is_some_and(|view| view.run.as_ref() == Some(&member.run))
     }
 
     /// Applies [`decide`] to this Lease.
-    pub(super) fn decide(&self, unchanged_for: Duration, me: &Member) -> Decision {
-        decide(self.now, self.view.as_ref(), unchanged_for, me)
+    pub(super) fn decide(&self, unchanged_for: Duration, member: &LockMember) -> Decision {
+        decide(self.now, self.view.as_ref(), unchanged_for, member)
     }
 }
 
@@ -53,7 +54,7 @@ pub(super) async fn read(
     for namespace in namespaces {
         match read_one(cluster, namespace, &settings.name, retry_budget).await {
             Ok(location) => locations.push(location),
-            Err(error) if error.is_refusal() => refusal = refusal.or(Some(error)),
+            Err(error) if error.is_denied_by_policy() => refusal = refusal.or(Some(error)),
             Err(error) => return Err(error),
         }
     }
@@ -71,7 +72,7 @@ async fn read_one(
     let response = connection.get(&path, retry_budget).await?;
     let existing: Option<Lease> = match response.status {
         404 => None,
-        _ => Some(connection.parse("read the run lock", &response)?),
+        _ => Some(connection.parse_response("read the run lock", &response)?),
     };
     let (now, view) = (server_now(&response.headers), existing.as_ref().map(lease::to_view));
     Ok(LeaseLocation { namespace: namespace.to_owned(), now, lease: existing, view })
@@ -81,9 +82,9 @@ async fn read_one(
 ///
 /// # Errors
 /// If the Lease cannot be read.
-pub(crate) async fn holder(cluster: &Cluster) -> Result<Option<String>, ClusterError> {
+pub(crate) async fn current_holder(cluster: &Cluster) -> Result<Option<String>, ClusterError> {
     let locations = read(cluster, &LockSettings::default(), RetryBudget::Short).await?;
-    let outsider = Member { run: String::new(), host: String::new(), worker: String::new() };
+    let outsider = LockMember { run: String::new(), host: String::new(), worker: String::new() };
     Ok(locations.iter().find_map(|location| match location.decide(Duration::ZERO, &outsider) {
         Decision::HeldBy { holder, .. } => Some(holder),
         Decision::Acquire { .. } | Decision::Renew => None,

@@ -12,15 +12,15 @@ use crate::client::{Cluster, RetryBudget, read};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How many nodes are read, and how many DaemonSets.
+/// The maximum number of objects to read per list.
 const MAX_OBJECTS: usize = 500;
 
-/// The maximum number of distinct values per [`Fact`].
+/// The maximum number of distinct values to keep for one property, such as the kernel version.
 const MAX_VALUES: usize = 100;
 
 const MAX_VALUE_CHARS: usize = 300;
 
-/// The facts of a node, with their keys in `status.nodeInfo`.
+/// The properties to read from each node: the name to report, and the key in `status.nodeInfo`.
 const NODE_FACTS: [(&str, &str); 4] = [
     ("kubelet", "kubeletVersion"),
     ("kernel", "kernelVersion"),
@@ -40,9 +40,10 @@ const STATIC_PROXY_PODS_PATH: &str =
 /// A property's name and value, such as `kernel` and its version.
 type Fact = (&'static str, String);
 
-/// Returns all values of each fact, such as `kernel`. Facts are omitted if their request fails or times out.
-pub async fn read(cluster: &Cluster) -> BTreeMap<String, BTreeSet<String>> {
-    let (version, nodes, daemons, config, pods) = tokio::join!(
+/// Maps each property, such as `kernel`, to all its values in the cluster. A property is omitted if its request fails
+/// or times out.
+pub async fn read_component_facts(cluster: &Cluster) -> BTreeMap<String, BTreeSet<String>> {
+    let (version, nodes, daemon_sets, configured_proxy_mode, static_proxy_pods) = tokio::join!(
         get(cluster, "/version"),
         list(cluster, "/api/v1/nodes"),
         list(cluster, "/apis/apps/v1/daemonsets"),
@@ -53,15 +54,16 @@ pub async fn read(cluster: &Cluster) -> BTreeMap<String, BTreeSet<String>> {
     pairs.extend(
         version["gitVersion"].as_str().map(|version| ("server version", version.to_owned())),
     );
-    pairs.extend(daemons.iter().flat_map(daemon_set_facts));
-    let containers = items(&pods["items"]).flat_map(|pod| items(&pod["spec"]["containers"]));
+    pairs.extend(daemon_sets.iter().flat_map(daemon_set_facts));
+    let containers =
+        items(&static_proxy_pods["items"]).flat_map(|pod| items(&pod["spec"]["containers"]));
     pairs.extend(containers.filter_map(container_proxy_mode));
     // k3s embeds kube-proxy.
     pairs.extend(nodes.iter().filter_map(|node| {
         parse_proxy_mode_flag(node["metadata"]["annotations"]["k3s.io/node-args"].as_str()?)
     }));
     if pairs.iter().all(|(name, _)| *name != PROXY_MODE) {
-        pairs.extend(config.map(|mode| (PROXY_MODE, mode)));
+        pairs.extend(configured_proxy_mode.map(|mode| (PROXY_MODE, mode)));
     }
     let mut facts: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for (name, value) in pairs.into_iter().filter(|(_, value)| !value.is_empty()) {
@@ -79,10 +81,13 @@ async fn get(cluster: &Cluster, path: &str) -> Value {
     let response =
         tokio::time::timeout(REQUEST_TIMEOUT, connection.get(path, RetryBudget::Short)).await;
     let response = response.ok().and_then(Result::ok);
-    response.and_then(|response| connection.parse(path, &response).ok()).unwrap_or_default()
+    response
+        .and_then(|response| connection.parse_response(path, &response).ok())
+        .unwrap_or_default()
 }
 
-/// Returns nothing if the listing fails, because a partial list would look like a change.
+/// Lists the objects at `path`. The result is empty if the listing fails midway, because the history would mistake a
+/// partial list for a change in the cluster.
 async fn list(cluster: &Cluster, path: &str) -> Vec<Value> {
     let mut objects = Vec::new();
     let listing = read::list_untyped(cluster, path, MAX_OBJECTS, |object| objects.push(object));
@@ -150,14 +155,14 @@ async fn proxy_mode(cluster: &Cluster) -> Option<String> {
     config_map_proxy_mode(&first).or_else(|| config_map_proxy_mode(&second))
 }
 
-/// The top-level `mode` of the configuration in a ConfigMap. Nothing else of it is kept.
+/// Extracts the top-level `mode` from the KubeProxyConfiguration in a ConfigMap.
 fn config_map_proxy_mode(map: &Value) -> Option<String> {
     let mut files = map["data"].as_object()?.values().filter_map(Value::as_str);
     let config = files.find(|text| text.contains("KubeProxyConfiguration"))?;
     let line = config.lines().find_map(|line| line.strip_prefix("mode:")).unwrap_or_default();
     let mut words = line.split('#').next()?.split(|c: char| !c.is_ascii_alphanumeric());
     let mode = words.find(|word| !word.is_empty());
-    // A configuration in JSON has no such line, whatever its mode is.
+    // A missing `mode:` line means the default mode only in YAML. For a JSON configuration, the mode is unknown.
     (!config.trim_start().starts_with('{')).then(|| mode.unwrap_or("default").to_owned())
 }
 

@@ -16,7 +16,7 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 /// Which part of a log to read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogOptions {
-    /// Whether to read the log from before the container's last restart. Nodes ignore this.
+    /// Whether to read the log from before the container's last restart. Ignored by [`node_log`].
     pub previous: bool,
     /// How far back to read.
     pub since: Option<Duration>,
@@ -88,7 +88,8 @@ pub async fn node_log(
     let [node, service] = [node, service].map(|name| utf8_percent_encode(name, ESCAPED));
     let since = options.since.and_then(|since| Timestamp::now().checked_sub(since).ok());
     let since = since.map(|time| format!("&sinceTime={time:.0}")).unwrap_or_default();
-    // A kubelet ignores a query that it does not offer, and lists its directory of logs instead.
+    // Check the kubelet's settings first. If log queries are disabled, the kubelet does not fail, but returns a listing
+    // of its log directory.
     let settings =
         read_response_tail(cluster, &format!("/api/v1/nodes/{node}/proxy/configz"), 1 << 20)
             .await?;
@@ -114,7 +115,8 @@ pub(crate) async fn read_response_tail(
         while let Some(frame) = body.frame().await {
             let frame = frame.map_err(|error| connection.stream_error(path, error.into()))?;
             text.extend_from_slice(&frame.into_data().unwrap_or_default());
-            // One more byte shows whether the first line is whole.
+            // Bound the buffer. Keep one byte more than the limit, so that the code below can tell whether the first
+            // kept line is complete.
             if text.len() / 2 > bytes {
                 text.drain(..text.len() - bytes - 1);
             }

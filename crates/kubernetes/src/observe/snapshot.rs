@@ -16,30 +16,32 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use journal_pod::JournalPods;
-pub use logs::JOURNAL;
+pub use logs::JOURNAL_FILE;
 use multibeam_model::secrets::Redactor;
 use serde_json::json;
 pub use writer::Gap;
 use writer::SnapshotWriter;
 
 use crate::client::Cluster;
+pub use crate::compat::observe_snapshot_names::*;
 use crate::diagnosis::doctor::abbreviated_list;
 
 /// The file that says when a snapshot was taken, and what it lacks. It is written last.
-pub const INDEX: &str = "meta/snapshot.json";
+pub const INDEX_FILE: &str = "meta/snapshot.json";
 
-/// The format version of [`INDEX`].
-const FORMAT: u32 = 1;
+/// The format version of [`INDEX_FILE`].
+const FORMAT_VERSION: u32 = 1;
 
 /// How long a snapshot may take.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// Options for a snapshot's node journals and redaction.
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub struct SnapshotSettings {
     /// The start time of the node journals.
     pub since: Timestamp,
-    /// The image of a privileged pod that reads the journal where the kubelet does not offer it. It needs `chroot`.
+    /// The image for privileged pods that read the journals of nodes whose kubelet does not serve logs. The image must
+    /// contain `chroot`. With `None`, no such pods are started.
     pub journal_image: Option<String>,
     /// Secrets to redact everywhere, in addition to the cluster's credentials.
     pub redactor: Redactor,
@@ -52,7 +54,7 @@ pub struct Settings {
 pub async fn take(
     cluster: &Cluster,
     directory: &Path,
-    settings: &Settings,
+    settings: &SnapshotSettings,
     stop: impl Future<Output = ()>,
 ) -> io::Result<Vec<Gap>> {
     let redactor = settings.redactor.with_secrets(&cluster.secrets());
@@ -66,7 +68,7 @@ pub async fn take(
             logs::save_nodes(cluster, &writer, nodes, since, pods.as_ref()).await?;
         if !without_journal.is_empty() {
             let reason = "the kubelet does not expose them (hint: --journal-pod reads them)";
-            writer.record_gap(
+            writer.record_missing(
                 format!("the journals of {}", abbreviated_list(&without_journal)),
                 reason,
             );
@@ -74,7 +76,7 @@ pub async fn take(
         Ok::<_, io::Error>(())
     };
     let cut_short = |reason: &str| {
-        writer.record_gap("the rest", reason);
+        writer.record_missing("the rest", reason);
         Ok(())
     };
     let result = tokio::select! {
@@ -87,8 +89,8 @@ pub async fn take(
     }
     result?;
     let gaps = writer.gaps();
-    let index = json!({"format": FORMAT, "cluster": cluster.name(), "taken": taken.to_string(),
+    let index = json!({"format": FORMAT_VERSION, "cluster": cluster.name(), "taken": taken.to_string(),
         "since": settings.since.to_string(), "missing": gaps});
-    writer.write_json(INDEX, &index)?;
+    writer.write_json(INDEX_FILE, &index)?;
     Ok(gaps)
 }

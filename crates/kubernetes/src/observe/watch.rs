@@ -1,5 +1,5 @@
-//! Watches one kind of object, across restarts of the API server. Design decision 25 explains why this does not use
-//! kube's watcher.
+//! Watches one kind of object, across restarts of the API server. Unlike kube's `watcher`, it does not have to list the
+//! objects of the whole cluster first.
 
 use std::time::Duration;
 
@@ -14,7 +14,8 @@ const WATCH_SECONDS: u64 = 60;
 
 const REWATCH_DELAY: Duration = Duration::from_secs(1);
 
-/// The pause before objects are listed again, which costs the server more.
+/// The pause before objects are listed again. It is longer than [`REWATCH_DELAY`], because a list costs the server more
+/// than a watch.
 const RELIST_DELAY: Duration = Duration::from_secs(3);
 
 /// The size limit for one watch event. etcd stores no object this large.
@@ -45,8 +46,10 @@ pub enum Change {
     Listed,
 }
 
-/// Calls `on_change` for each change of a kind, in all namespaces. Initially, and after missing changes, it lists only
-/// the objects in `namespaces` (all for `None`), to avoid reading a whole large cluster.
+/// Calls `on_change` for each change to an object of `kind`, in all namespaces.
+///
+/// Existing objects are listed at the start, and again whenever changes may have been missed. To avoid reading all of a
+/// large cluster, a listing covers only the namespaces that `namespaces` returns (all if it returns `None`).
 ///
 /// Returns only on a permanent error, such as a missing permission to watch.
 pub async fn watch(
@@ -65,7 +68,7 @@ pub async fn watch(
         };
         match result {
             Ok(()) if version.is_some() => {}
-            // The server no longer has the changes since that version.
+            // The watch cannot resume from the last `resourceVersion`, so list again.
             Ok(()) | Err(ClusterError::Api { status: 410, .. }) => {
                 version = None;
                 sleep(RELIST_DELAY).await;

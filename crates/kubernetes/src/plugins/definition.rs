@@ -9,12 +9,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use serde_saphyr::DuplicateKeyPolicy;
 
-/// The longest name of a plugin. It is the value of a label.
+/// The maximum length of a plugin's name. The name is used as a label value, which has this limit.
 const MAX_NAME_BYTES: usize = 63;
 
 /// A parsed plugin definition. Pod fragments stay raw JSON, to preserve the fields of any Kubernetes release.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Definition {
+#[serde(rename = "Definition")]
+pub struct PluginDefinition {
     /// The settings under `sonobuoy-config`.
     pub config: Config,
     pub(super) container: Value,
@@ -24,7 +25,7 @@ pub struct Definition {
     pub(super) config_map: BTreeMap<String, String>,
 }
 
-/// The settings of a plugin. Sonobuoy ignores other keys, too.
+/// The `sonobuoy-config` section of a plugin definition. Unknown keys are ignored, as in Sonobuoy.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct Config {
@@ -38,7 +39,7 @@ pub struct Config {
     pub result_files: Vec<String>,
     /// Plugins run in ascending order of this number. Those with the same number run concurrently.
     pub order: i64,
-    /// Whether it asks to leave its pods in the cluster.
+    /// Whether the plugin's pods should be left in the cluster after it finishes.
     pub skip_cleanup: bool,
 }
 
@@ -54,7 +55,7 @@ pub enum DefinitionError {
     /// A value has the wrong type.
     #[error("in {key}: {why}")]
     Type {
-        /// The key at the top of the file.
+        /// The top-level key whose section has the error.
         key: &'static str,
         /// The actual and the expected type.
         why: String,
@@ -69,7 +70,7 @@ pub enum DefinitionError {
     Name(String),
 }
 
-impl Definition {
+impl PluginDefinition {
     /// Reads the first document of a text, as Sonobuoy does.
     ///
     /// # Errors
@@ -107,7 +108,7 @@ impl Definition {
         })
     }
 
-    /// Whether the plugin runs on each node, and not once.
+    /// Whether the plugin runs one pod on each node, rather than a single pod.
     #[must_use]
     pub fn is_daemon_set(&self) -> bool {
         self.config.driver.eq_ignore_ascii_case("daemonset")
@@ -126,7 +127,8 @@ impl Definition {
     }
 
     /// Sets an environment variable in all of the plugin's containers. An empty value removes it.
-    pub fn set_variable(&mut self, name: &str, value: &str) {
+    #[doc(hidden)]
+    pub fn set_env_var(&mut self, name: &str, value: &str) {
         let others = self.pod.get_mut("containers").and_then(Value::as_array_mut);
         for container in others.into_iter().flatten().chain([&mut self.container]) {
             let variables = array_mut(container, "env");
@@ -140,15 +142,17 @@ impl Definition {
     }
 
     /// The names and values of the variables in all of its containers.
-    pub fn variables(&self) -> impl Iterator<Item = (&str, &str)> {
-        let others = items(&self.pod["containers"]).chain(items(&self.pod["initContainers"]));
+    #[doc(hidden)]
+    pub fn env_vars(&self) -> impl Iterator<Item = (&str, &str)> {
+        let others =
+            array_items(&self.pod["containers"]).chain(array_items(&self.pod["initContainers"]));
         let variables =
-            others.chain([&self.container]).flat_map(|container| items(&container["env"]));
+            others.chain([&self.container]).flat_map(|container| array_items(&container["env"]));
         variables.filter_map(|entry| Some((entry["name"].as_str()?, entry["value"].as_str()?)))
     }
 }
 
-impl fmt::Debug for Definition {
+impl fmt::Debug for PluginDefinition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The other fields may contain secrets.
         f.debug_struct("Definition").field("config", &self.config).finish_non_exhaustive()
@@ -186,7 +190,7 @@ fn is_valid_plugin_name(name: &str) -> bool {
 }
 
 /// The items of a list that may be missing.
-pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
+pub(super) fn array_items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
@@ -207,7 +211,7 @@ mod tests {
     #[test]
     fn a_definition_is_read_as_go_reads_it() {
         let rest = "spec: {image: i, env: , newField: yes}\nextra-volumes: [{name: v, secret: {defaultMode: 0755}}]\n---\n";
-        let definition = Definition::parse(&format!("---\n{HEAD}{rest}")).unwrap();
+        let definition = PluginDefinition::parse(&format!("---\n{HEAD}{rest}")).unwrap();
         assert_eq!(definition.container, json!({"image": "i", "newField": true}));
         assert_eq!(definition.volumes[0]["secret"]["defaultMode"], 0o755);
     }
@@ -226,7 +230,7 @@ mod tests {
             (with("image: i", "image: i, env: [a]"), "in spec: invalid type"),
             (with("spec:", "podSpec: {containers: [1]}\nspec:"), "in podSpec: invalid type"),
         ] {
-            let error = Definition::parse(&text).unwrap_err().to_string();
+            let error = PluginDefinition::parse(&text).unwrap_err().to_string();
             assert!(
                 error.contains(expected_message) && !error.contains("hunter2"),
                 "{text}: {error}"
@@ -237,10 +241,10 @@ mod tests {
     #[test]
     fn a_variable_is_replaced_added_or_removed() {
         let spec = "spec: {image: i, env: [{name: A, value: a}, {name: B, value: b}, {name: C, value: c}]}";
-        let mut definition = Definition::parse(&format!("{HEAD}{spec}")).unwrap();
+        let mut definition = PluginDefinition::parse(&format!("{HEAD}{spec}")).unwrap();
         for (name, value) in [("C", "new"), ("A", ""), ("D", "d")] {
-            definition.set_variable(name, value);
+            definition.set_env_var(name, value);
         }
-        assert_eq!(Vec::from_iter(definition.variables()), [("D", "d"), ("B", "b"), ("C", "new")]);
+        assert_eq!(Vec::from_iter(definition.env_vars()), [("D", "d"), ("B", "b"), ("C", "new")]);
     }
 }

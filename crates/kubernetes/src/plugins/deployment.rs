@@ -5,23 +5,24 @@ use kube::api::ListParams;
 use kube::{Api, ResourceExt as _};
 use serde_json::json;
 
-use super::definition::Definition;
+use super::definition::PluginDefinition;
 use super::nodes::can_run_on_node;
-use super::objects::{PluginManifests, SERVICE_ACCOUNT_NAME, Settings};
+use super::objects::{PluginManifests, PluginRunSettings, SERVICE_ACCOUNT_NAME};
 use crate::client::{Cluster, ClusterError, read};
 use crate::pods::namespace::allow_privileged_pods;
 use crate::pods::{RunNamespace, RunPods};
 
-/// Creates the namespace for plugins, unless it exists. As in Sonobuoy, their pods may be privileged, and their service
-/// account is cluster-admin. [`RunPods::remove`] deletes it.
+/// Creates the namespace for plugins, unless it exists. As in Sonobuoy, plugin pods may be privileged, and their
+/// service account is cluster-admin. [`RunPods::remove`] deletes the namespace.
 ///
 /// # Errors
 /// If the cluster refuses it.
 pub async fn create_namespace(pods: &RunPods) -> Result<(), ClusterError> {
-    let mut namespace = pods.run_namespace().namespace();
+    let mut namespace = pods.run_namespace().manifest();
     allow_privileged_pods(&mut namespace);
     pods.create_namespace(namespace, SERVICE_ACCOUNT_NAME).await?;
-    // A controller also creates the default service account, but possibly after the first pod.
+    // Create the default service account here, because Kubernetes' controller may not have created it yet when the
+    // first pod needs it.
     let accounts =
         Api::<ServiceAccount>::namespaced(pods.client(), &pods.run_namespace().namespace);
     pods.create_or_get(accounts, json!({"metadata": {"name": "default"}}), "service account")
@@ -43,8 +44,8 @@ impl PluginDeployment {
     pub fn new(
         cluster: Cluster,
         run_namespace: RunNamespace,
-        definition: Definition,
-        settings: Settings,
+        definition: PluginDefinition,
+        settings: PluginRunSettings,
     ) -> Self {
         let pods = RunPods::new(cluster.clone(), run_namespace.clone());
         Self { cluster, pods, manifests: PluginManifests { definition, settings, run_namespace } }
@@ -53,7 +54,7 @@ impl PluginDeployment {
     /// The names of the nodes that get a pod if the plugin is a DaemonSet.
     ///
     /// # Errors
-    /// If the cluster does not list them.
+    /// If the nodes cannot be listed.
     pub async fn nodes(&self) -> Result<Vec<String>, ClusterError> {
         let spec: PodSpec = serde_json::from_value(self.manifests.pod_spec()).unwrap_or_default();
         let (nodes, params) = (Api::<Node>::all(self.pods.client()), ListParams::default());
@@ -65,8 +66,9 @@ impl PluginDeployment {
     /// Creates the plugin's ConfigMap and image pull Secret, if it needs them.
     ///
     /// # Errors
-    /// If the cluster refuses it.
-    pub async fn prepare(&self) -> Result<(), ClusterError> {
+    /// If either object cannot be created.
+    #[doc(hidden)]
+    pub async fn create_config_and_secret(&self) -> Result<(), ClusterError> {
         let PluginManifests { definition, settings, .. } = &self.manifests;
         let (maps, secrets) = self.apis();
         if !definition.config_map.is_empty() {
@@ -82,17 +84,24 @@ impl PluginDeployment {
         Ok(())
     }
 
-    /// Removes what [`prepare`](Self::prepare) creates.
+    /// Deletes the plugin's ConfigMap and image pull Secret, if it has them.
     ///
     /// # Errors
-    /// If the cluster refuses it.
-    pub async fn remove(&self) -> Result<(), ClusterError> {
+    /// If either object cannot be deleted.
+    #[doc(hidden)]
+    pub async fn delete_config_and_secret(&self) -> Result<(), ClusterError> {
         let (maps, secrets) = self.apis();
         if !self.manifests.definition.config_map.is_empty() {
-            self.cluster.connection.delete(&maps, &self.manifests.config_map_name()).await?;
+            self.cluster
+                .connection
+                .delete_if_exists(&maps, &self.manifests.config_map_name())
+                .await?;
         }
         if self.manifests.settings.secret.is_some() {
-            self.cluster.connection.delete(&secrets, &self.manifests.object_name(None)).await?;
+            self.cluster
+                .connection
+                .delete_if_exists(&secrets, &self.manifests.object_name(None))
+                .await?;
         }
         Ok(())
     }

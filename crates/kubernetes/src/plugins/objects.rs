@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::definition::{Definition, array_mut};
+use super::definition::{PluginDefinition, array_mut};
 use super::sidecar::{self, RESULTS_DIR};
 use crate::pods::RunNamespace;
 use crate::pods::pull_secret::PullSecret;
@@ -13,7 +13,7 @@ use crate::pods::pull_secret::PullSecret;
 /// The service account name that Sonobuoy plugins expect.
 pub(super) const SERVICE_ACCOUNT_NAME: &str = "sonobuoy-serviceaccount";
 
-/// Where containers find the files of `config-map`.
+/// The mount path of the files from the plugin definition's `config-map` section.
 const CONFIG_DIR: &str = "/tmp/sonobuoy/config";
 
 /// The environment variable with the Kubernetes release. It is also expanded in image names.
@@ -38,7 +38,7 @@ const TOLERATED_TAINTS: [&str; 7] = [
 
 /// The run-specific settings of a plugin.
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub struct PluginRunSettings {
     /// The target that the plugin runs for.
     pub target: String,
     /// The cluster's release, such as `v1.36.2`.
@@ -47,7 +47,8 @@ pub struct Settings {
     pub sidecar_image: String,
     /// How long the plugin may take.
     pub timeout: Duration,
-    /// The plugin's index among concurrent plugins that use the host network. Each needs its own port.
+    /// The offset to add to the port for progress updates. Concurrent plugins on the host network need different ports,
+    /// so each gets its index among them.
     pub position: u16,
     /// Registry credentials for the plugin's images.
     pub secret: Option<PullSecret>,
@@ -56,8 +57,8 @@ pub struct Settings {
 /// Builds a plugin's manifests for one run on one cluster.
 #[derive(Clone, Debug)]
 pub(super) struct PluginManifests {
-    pub(super) definition: Definition,
-    pub(super) settings: Settings,
+    pub(super) definition: PluginDefinition,
+    pub(super) settings: PluginRunSettings,
     pub(super) run_namespace: RunNamespace,
 }
 
@@ -84,17 +85,18 @@ pub fn default_pod_spec(is_daemon_set: bool) -> Value {
 }
 
 impl PluginManifests {
-    /// The name of the plugin's pod on a node. Without a node, the name of a Job's pod and of the plugin's other objects.
+    /// With a `node`, the name of the plugin's pod on that node. With `None`, the name of a Job plugin's single pod,
+    /// which is also used for the plugin's other objects.
     pub(super) fn object_name(&self, node: Option<&str>) -> String {
         let plugin = &self.definition.config.plugin_name;
         let parts =
             [&self.run_namespace.run, &self.settings.target, plugin, node.unwrap_or_default()];
         let digest = hex::encode(&Sha256::digest(parts.join("\n"))[..6]);
-        format!("{}-{digest}", multibeam_text::cut(&plugin.replace('.', "-"), 50))
+        format!("{}-{digest}", multibeam_text::truncate_to_bytes(&plugin.replace('.', "-"), 50))
     }
 
-    /// The name of the plugin's ConfigMap. It is the same as in Sonobuoy if the run owns the namespace, and unique to
-    /// the run otherwise.
+    /// The name of the plugin's ConfigMap. If the run has a namespace of its own, this is the name that Sonobuoy uses.
+    /// In a shared namespace, the name is unique to the run.
     pub(super) fn config_map_name(&self) -> String {
         if self.run_namespace.own {
             format!("plugin-{}-cm", self.definition.config.plugin_name)
@@ -110,7 +112,7 @@ impl PluginManifests {
         json!({"name": name, "namespace": self.run_namespace.namespace, "labels": labels})
     }
 
-    /// The plugin's own `podSpec`, or else the default of its driver.
+    /// The plugin's own `podSpec`, or else the default for a Job or DaemonSet plugin.
     pub(super) fn pod_spec(&self) -> Value {
         let mut spec = match &self.definition.pod {
             Value::Null => default_pod_spec(self.definition.is_daemon_set()),
@@ -124,12 +126,20 @@ impl PluginManifests {
         spec
     }
 
-    /// The plugin's pod, on this node or on any.
+    /// Builds the manifest of the plugin's pod, including the sidecar that holds its results. The pod is bound to
+    /// `node`, if one is given.
     pub(super) fn pod(&self, node: Option<&str>) -> Value {
-        let Settings { release, sidecar_image, timeout, position, secret, .. } = &self.settings;
-        let mut definition = Definition { pod: self.pod_spec(), ..self.definition.clone() };
+        let PluginRunSettings {
+            release,
+            sidecar_image,
+            timeout,
+            position: port_offset,
+            secret,
+            ..
+        } = &self.settings;
+        let mut definition = PluginDefinition { pod: self.pod_spec(), ..self.definition.clone() };
         // Pods on the host network share the node's ports.
-        let port = PROGRESS_PORT + if definition.has_host_network() { *position } else { 0 };
+        let port = PROGRESS_PORT + if definition.has_host_network() { *port_offset } else { 0 };
         definition.container["image"] =
             json!(definition.image().replace(&format!("${RELEASE_VARIABLE}"), release));
         for (name, value) in [
@@ -140,11 +150,13 @@ impl PluginManifests {
             ("SONOBUOY_CONFIG_DIR", CONFIG_DIR),
             ("SONOBUOY_PROGRESS_PORT", &port.to_string()),
         ] {
-            definition.set_variable(name, "");
-            definition.set_variable(name, value);
+            definition.set_env_var(name, "");
+            definition.set_env_var(name, value);
         }
-        let Definition { config, container, pod: mut spec, mut volumes, config_map } = definition;
-        let (sidecar, work_volume) = sidecar::container(sidecar_image, port, &spec, &container);
+        let PluginDefinition { config, container, pod: mut spec, mut volumes, config_map } =
+            definition;
+        let (sidecar, work_volume) =
+            sidecar::container_and_volume(sidecar_image, port, &spec, &container);
         volumes.extend([json!({"name": "results", "emptyDir": {}}), work_volume]);
         let config_volume = format!("sonobuoy-{}-vol", config.plugin_name);
         if !config_map.is_empty() {
@@ -190,11 +202,11 @@ mod tests {
     use k8s_openapi::api::core::v1::Pod;
 
     use super::*;
-    use crate::plugins::definition::items;
+    use crate::plugins::definition::array_items;
 
     fn objects(driver: &str, rest: &str) -> PluginManifests {
         let text = format!("sonobuoy-config: {{driver: {driver}, plugin-name: p}}\n{rest}");
-        let settings = Settings {
+        let settings = PluginRunSettings {
             target: "t".to_owned(),
             release: "v1.36.2".to_owned(),
             sidecar_image: "busybox".to_owned(),
@@ -203,14 +215,14 @@ mod tests {
             secret: PullSecret::parse(r#"{"auths": {}}"#),
         };
         PluginManifests {
-            definition: Definition::parse(&text).unwrap(),
+            definition: PluginDefinition::parse(&text).unwrap(),
             settings,
             run_namespace: RunNamespace::new("r", None),
         }
     }
 
     fn field_values<'a>(list: &'a Value, key: &str) -> Vec<&'a str> {
-        items(list).map(|item| item[key].as_str().unwrap()).collect()
+        array_items(list).map(|item| item[key].as_str().unwrap()).collect()
     }
 
     #[test]
@@ -222,7 +234,10 @@ mod tests {
         assert_eq!(serde_json::to_value(read).unwrap(), pod, "Kubernetes knows every key");
         let spec = &pod["spec"];
         assert_eq!((&spec["nodeName"], &spec["hostPID"]), (&json!("n"), &json!(true)));
-        assert_eq!(field_values(&spec["volumes"], "name"), ["root", "results", sidecar::NAME]);
+        assert_eq!(
+            field_values(&spec["volumes"], "name"),
+            ["root", "results", sidecar::CONTAINER_NAME]
+        );
         assert_eq!(field_values(&spec["containers"], "image"), ["i:v1.36.2", "busybox"]);
         assert!(field_values(&spec["containers"][0]["env"], "value").contains(&"8101"));
         assert_ne!(objects.object_name(Some("n")), objects.object_name(Some("m")));
@@ -243,10 +258,13 @@ spec:
         assert_eq!(spec["restartPolicy"], "Never");
         assert_eq!(
             field_values(&spec["volumes"], "name"),
-            ["more", "results", sidecar::NAME, "sonobuoy-p-vol"]
+            ["more", "results", sidecar::CONTAINER_NAME, "sonobuoy-p-vol"]
         );
-        assert_eq!(field_values(&spec["containers"], "name"), ["after", "plugin", sidecar::NAME]);
-        for container in items(&spec["containers"]).take(2) {
+        assert_eq!(
+            field_values(&spec["containers"], "name"),
+            ["after", "plugin", sidecar::CONTAINER_NAME]
+        );
+        for container in array_items(&spec["containers"]).take(2) {
             assert_eq!(
                 field_values(&container["volumeMounts"], "mountPath"),
                 [RESULTS_DIR, CONFIG_DIR]

@@ -9,7 +9,7 @@ use kube::Api;
 use kube::api::{ApiResource, DeleteParams, DynamicObject};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::definition::items;
+use super::definition::array_items;
 use super::deployment::PluginDeployment;
 use super::sidecar::{self, PACK_SCRIPT, READ_SCRIPT, STATUS_SCRIPT};
 use super::state::{PluginPodStage, plugin_pod_stage};
@@ -21,15 +21,15 @@ use crate::pods::exec::{self, ExecOutcome};
 /// The size limit for a pod's compressed results.
 const MAX_PACKED_BYTES: u64 = 4 << 30;
 
-/// How many MiB of the results one command sends. If a connection breaks, only this part is sent again.
+/// The results are downloaded in parts of this many MiB, so that a broken connection repeats only one part.
 const PART_MIB: u64 = 4;
 
-/// The end of a container's log that is kept.
+/// Limits on how much of the end of a container's log is kept.
 const LOG_LIMITS: LogOptions =
     LogOptions { previous: false, since: None, lines: 100_000, bytes: 8 << 20 };
 
-/// How long the `done` file must exist before the plugin counts as finished. As in Sonobuoy, other containers may
-/// remove the file meanwhile.
+/// A plugin signals completion by creating a file called `done`. The file must exist for this long, because Sonobuoy
+/// allows the plugin's other containers to remove it again.
 const DONE_DELAY: Duration = Duration::from_secs(5);
 
 /// How long the API server or the pod may be out of reach.
@@ -79,7 +79,7 @@ pub enum PluginPodEvent {
 /// Which files to get from a pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PluginResultFiles {
-    /// The files that the plugin names in its `done` file, or all files if there is none.
+    /// The files at the path that the plugin wrote to its `done` file, or all files if there is no `done` file.
     Named,
     /// All files in the results directory.
     All,
@@ -168,8 +168,9 @@ impl<'a> PluginPod<'a> {
     /// Downloads the pod's result files into `out`, as a gzipped tar archive.
     ///
     /// # Errors
-    /// When they are too large, or do not arrive whole.
-    pub async fn fetch(
+    /// If the results are too large, or arrive incomplete.
+    #[doc(hidden)]
+    pub async fn download_results(
         &self,
         files: PluginResultFiles,
         out: &mut (impl Write + Send),
@@ -182,19 +183,22 @@ impl<'a> PluginPod<'a> {
         let (size, path): (u64, _) = parsed
             .ok_or_else(|| PluginPodError::Failed("its results cannot be packed".to_owned()))?;
         if size > MAX_PACKED_BYTES {
-            let [limit, size] = [MAX_PACKED_BYTES, size].map(multibeam_text::size);
+            let [limit, size] = [MAX_PACKED_BYTES, size].map(multibeam_text::format_byte_size);
             return Err(PluginPodError::Failed(format!(
                 "expected at most {limit} of compressed results, got {size}"
             )));
         }
         for start in (0..size).step_by((PART_MIB << 20) as usize) {
-            let numbers = [start >> 20, PART_MIB].map(|number| number.to_string());
+            let offset_and_length_mib = [start >> 20, PART_MIB].map(|number| number.to_string());
             let (length, deadline) =
                 ((size - start).min(PART_MIB << 20), Instant::now() + UNREACHABLE_TIMEOUT);
             // Some container runtimes drop the end of an output, and still report a success.
             loop {
                 let part = self
-                    .exec_in_sidecar(&[READ_SCRIPT, path, &numbers[0], &numbers[1]], READ_TIMEOUT)
+                    .exec_in_sidecar(
+                        &[READ_SCRIPT, path, &offset_and_length_mib[0], &offset_and_length_mib[1]],
+                        READ_TIMEOUT,
+                    )
                     .await?;
                 if part.len() as u64 == length {
                     out.write_all(&part)?;
@@ -213,8 +217,11 @@ impl<'a> PluginPod<'a> {
         let PluginDeployment { cluster, manifests, .. } = self.deployment;
         let spec = &manifests.pod(self.node)["spec"];
         let mut logs = Vec::new();
-        for container in items(&spec["initContainers"]).chain(items(&spec["containers"])) {
-            let Some(name) = container["name"].as_str().filter(|name| *name != sidecar::NAME)
+        for container in
+            array_items(&spec["initContainers"]).chain(array_items(&spec["containers"]))
+        {
+            let Some(name) =
+                container["name"].as_str().filter(|name| *name != sidecar::CONTAINER_NAME)
             else {
                 continue;
             };
@@ -229,7 +236,7 @@ impl<'a> PluginPod<'a> {
     /// Deletes the pod, and waits until it no longer exists. Its containers get `grace` to exit.
     ///
     /// # Errors
-    /// If the cluster refuses it.
+    /// If the pod cannot be deleted or read.
     pub async fn remove(&self, grace: Duration) -> Result<(), ClusterError> {
         let (pods, deadline) = (&self.deployment.pods, Instant::now() + grace + DELETION_TIMEOUT);
         let api = pods.api();
@@ -237,7 +244,7 @@ impl<'a> PluginPod<'a> {
             let params =
                 DeleteParams::default().grace_period(u32::try_from(seconds).unwrap_or(u32::MAX));
             match pods
-                .with_context("delete the pod of a plugin", api.delete(&self.name, &params))
+                .with_error_context("delete the pod of a plugin", api.delete(&self.name, &params))
                 .await
             {
                 Err(error) if error.is_not_found() => break,
@@ -257,7 +264,7 @@ impl<'a> PluginPod<'a> {
 
     async fn get(&self) -> Result<Option<Pod>, ClusterError> {
         let pods = &self.deployment.pods;
-        pods.with_context("read the pod of a plugin", pods.api().get_opt(&self.name)).await
+        pods.with_error_context("read the pod of a plugin", pods.api().get_opt(&self.name)).await
     }
 
     /// Reads the pod's stage and node. Retries while the API server is temporarily unavailable.
@@ -279,11 +286,13 @@ impl<'a> PluginPod<'a> {
         }
     }
 
-    /// Fails if the node is deleted or not ready. Its pods still appear as running for minutes after that.
+    /// Fails if the node is deleted or not ready. The pod's status cannot show this, because pods on a lost node still
+    /// appear as running for minutes.
     async fn check_node(&self, node: Option<&str>) -> Result<(), PluginPodError> {
         let (Some(node), pods) = (node, &self.deployment.pods) else { return Ok(()) };
-        let current =
-            pods.with_context("read a node", Api::<Node>::all(pods.client()).get_opt(node)).await;
+        let current = pods
+            .with_error_context("read a node", Api::<Node>::all(pods.client()).get_opt(node))
+            .await;
         match current.map(|current| current.map(NodeView::from_node)) {
             Ok(None) => Err(PluginPodError::Lost(format!("the node {node} was deleted"))),
             Ok(Some(current)) if !current.ready => {
@@ -302,14 +311,20 @@ impl<'a> PluginPod<'a> {
     ) -> Result<Vec<u8>, PluginPodError> {
         let (pods, mut failing_since) = (&self.deployment.pods, None);
         let (api, argv) =
-            (pods.api(), [&["sh", "-c", args[0], sidecar::NAME], &args[1..]].concat());
+            (pods.api(), [&["sh", "-c", args[0], sidecar::CONTAINER_NAME], &args[1..]].concat());
         loop {
-            let output =
-                exec::capture_output(&api, &self.name, sidecar::NAME, &argv, PART_MIB << 20);
-            let output = pods.with_context("run a command in the pod of a plugin", output);
+            let output = exec::capture_output(
+                &api,
+                &self.name,
+                sidecar::CONTAINER_NAME,
+                &argv,
+                PART_MIB << 20,
+            );
+            let output = pods.with_error_context("run a command in the pod of a plugin", output);
             let (reason, has_responded) = match timeout(limit, output).await {
                 Ok(Ok((ExecOutcome::Succeeded, stdout))) => return Ok(stdout),
-                // Kubelets also answer like this for a container that has just ended.
+                // The script may not be at fault: an exec also fails this way if the container has just exited. So
+                // check the pod below before giving up.
                 Ok(Ok((ExecOutcome::Failed(stderr), _))) => {
                     (stderr.lines().next().unwrap_or_default().to_owned(), true)
                 }

@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// The name of the sidecar's container.
-pub(super) const NAME: &str = "multibeam-sidecar";
+pub(super) const CONTAINER_NAME: &str = "multibeam-sidecar";
 
 /// The directory of the results in all containers.
 pub(super) const RESULTS_DIR: &str = "/tmp/sonobuoy/results";
@@ -16,7 +16,7 @@ const WORK_DIR: &str = "/run/multibeam";
 /// An unprivileged user, for pods that must not run as root.
 const NONROOT_UID: u32 = 65532;
 
-/// Listens for progress updates until it is terminated. Not every busybox can bind to loopback only.
+/// Listens for progress updates until it is terminated. Binds only to loopback if this build of busybox supports that.
 const START_SCRIPT: &str = r#"trap 'kill $server; exit 0' TERM
 cd "$WORK"
 printf '%s\n' "$1" > answer
@@ -26,7 +26,7 @@ $serve -e sh answer < /dev/null > /dev/null &
 server=$!
 while :; do sleep 1 & wait $!; done"#;
 
-/// Answers one HTTP request, and keeps its body.
+/// Answers one HTTP request, and saves the request's body as the latest progress update.
 const HTTP_HANDLER_SCRIPT: &str = r#"length=0
 while read -r name value && [ ${#name} -gt 1 ]; do
   case $name in [Cc]ontent-[Ll]ength:) length=${value%%[!0-9]*} ;; esac
@@ -35,7 +35,7 @@ head -c "$length" | head -c 65536 > progress.$$
 mv progress.$$ progress
 printf 'HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n'"#;
 
-/// Prints `done` if that file exists, and in a second line the last progress update.
+/// Prints two lines: the word `done` if the `done` file exists (or else an empty line), and the latest progress update.
 pub(super) const STATUS_SCRIPT: &str = r#"if [ -e "$RESULTS_DIR/done" ]; then echo done; else echo; fi
 cat "$WORK/progress" 2> /dev/null || true"#;
 
@@ -66,35 +66,43 @@ echo $(wc -c < "$out/packed") "${out##*/}/packed""#;
 /// Prints a part of a file. The arguments are its path below the sidecar's directory, and the start and the length in MiB.
 pub(super) const READ_SCRIPT: &str = r#"dd if="$WORK/$1" bs=1M skip=$2 count=$3"#;
 
-/// The sidecar's container and its own volume, for a pod with this `spec` and this main container.
-pub(super) fn container(image: &str, port: u16, pod: &Value, main: &Value) -> (Value, Value) {
+/// Builds the sidecar's container and its working volume. The sidecar's user depends on the security contexts of
+/// `pod_spec` and `main_container`.
+pub(super) fn container_and_volume(
+    image: &str,
+    port: u16,
+    pod_spec: &Value,
+    main_container: &Value,
+) -> (Value, Value) {
     let mut security = json!({"allowPrivilegeEscalation": false});
-    let pod_security = &pod["securityContext"];
+    let pod_security = &pod_spec["securityContext"];
     // Prefer root, which can read the result files of any user.
-    if pod_security["runAsNonRoot"] == true || main["securityContext"]["runAsNonRoot"] == true {
-        let users = [&main["securityContext"]["runAsUser"], &pod_security["runAsUser"]];
+    if pod_security["runAsNonRoot"] == true
+        || main_container["securityContext"]["runAsNonRoot"] == true
+    {
+        let users = [&main_container["securityContext"]["runAsUser"], &pod_security["runAsUser"]];
         security["runAsUser"] =
             users.into_iter().find(|user| user.is_u64()).cloned().unwrap_or(json!(NONROOT_UID));
         security["runAsNonRoot"] = json!(true);
         security["capabilities"] = json!({"drop": ["ALL"]});
         security["seccompProfile"] = json!({"type": "RuntimeDefault"});
     }
-    // Kubernetes replaces `$$` by `$`.
+    // Escape `$$`, which Kubernetes would reduce to `$` in a container's command.
     let [start, handler] =
         [START_SCRIPT, HTTP_HANDLER_SCRIPT].map(|script| script.replace("$$", "$$$$"));
     let container = json!({
-        "name": NAME,
+        "name": CONTAINER_NAME,
         "image": image,
-        "command": ["sh", "-c", start, NAME, handler],
+        "command": ["sh", "-c", start, CONTAINER_NAME, handler],
         "env": [
             {"name": "WORK", "value": WORK_DIR},
             {"name": "RESULTS_DIR", "value": RESULTS_DIR},
             {"name": "SONOBUOY_PROGRESS_PORT", "value": port.to_string()},
         ],
         "securityContext": security,
-        "volumeMounts": [{"name": "results", "mountPath": RESULTS_DIR}, {"name": NAME, "mountPath": WORK_DIR}],
+        "volumeMounts": [{"name": "results", "mountPath": RESULTS_DIR}, {"name": CONTAINER_NAME, "mountPath": WORK_DIR}],
     });
-    (container, json!({"name": NAME, "emptyDir": {}}))
+    (container, json!({"name": CONTAINER_NAME, "emptyDir": {}}))
 }
 
 /// A progress update.

@@ -48,7 +48,7 @@ pub(super) fn plugin_pod_stage(pod: &Pod) -> PluginPodStage {
         return PluginPodStage::Lost("its pod was deleted".to_owned());
     }
     let has_ended = status.phase.as_deref().is_some_and(is_terminal_pod_phase);
-    // The pod itself has a reason after an eviction or a deadline.
+    // `status.reason` is set if the pod was evicted or exceeded its deadline.
     if has_ended && status.reason.is_some() {
         let details = [status.reason.as_deref(), status.message.as_deref()];
         return PluginPodStage::Lost(with_details("its pod has ended", details));
@@ -60,25 +60,26 @@ pub(super) fn plugin_pod_stage(pod: &Pod) -> PluginPodStage {
     if let Some(cause) = init.iter().find_map(failure) {
         return PluginPodStage::Failed(cause);
     }
-    if let Some(stage) = init.iter().chain(main).find_map(cannot_start) {
+    if let Some(stage) = init.iter().chain(main).find_map(stage_if_start_blocked) {
         return stage;
     }
-    let sidecar = main.iter().find(|container| container.name == sidecar::NAME);
+    let sidecar = main.iter().find(|container| container.name == sidecar::CONTAINER_NAME);
     if has_ended || sidecar.and_then(terminated_state).is_some() {
         let cause = sidecar.and_then(failure);
         return PluginPodStage::Lost(cause.unwrap_or_else(|| "its pod has ended".to_owned()));
     }
     if main.is_empty() || main.iter().any(has_never_run) {
-        return not_started(status, init, main);
+        return stage_before_start(status, init, main);
     }
-    let plugin = || main.iter().filter(|container| container.name != sidecar::NAME);
-    let is_running =
-        plugin().any(|container| !has_succeeded(container) && failure(container).is_none());
-    PluginPodStage::Started { is_running, failure: plugin().find_map(failure) }
+    let plugin_containers =
+        || main.iter().filter(|container| container.name != sidecar::CONTAINER_NAME);
+    let is_running = plugin_containers()
+        .any(|container| !has_succeeded(container) && failure(container).is_none());
+    PluginPodStage::Started { is_running, failure: plugin_containers().find_map(failure) }
 }
 
 /// The stage of a pod that is unscheduled, or whose containers are starting normally.
-fn not_started(
+fn stage_before_start(
     status: &PodStatus,
     init: &[ContainerStatus],
     main: &[ContainerStatus],
@@ -89,7 +90,7 @@ fn not_started(
     }
     let reason =
         init.iter().chain(main).find_map(waiting_reason_and_message).map(|(reason, _)| reason);
-    // An init container may do the plugin's work.
+    // A running init container may be doing the plugin's actual work, so the start timeout does not apply then.
     let is_working = |container| {
         waiting_reason_and_message(container).is_none() && terminated_state(container).is_none()
     };
@@ -110,7 +111,7 @@ fn has_succeeded(container: &ContainerStatus) -> bool {
 }
 
 /// The stage of the pod, if the kubelet cannot pull the image of this container or cannot create it.
-fn cannot_start(container: &ContainerStatus) -> Option<PluginPodStage> {
+fn stage_if_start_blocked(container: &ContainerStatus) -> Option<PluginPodStage> {
     let ContainerStatus { name, image, .. } = container;
     let (reason, message) = waiting_reason_and_message(container)?;
     let wait = ContainerWaitReason::from_reason(reason);
@@ -133,8 +134,8 @@ fn cannot_start(container: &ContainerStatus) -> Option<PluginPodStage> {
 }
 
 /// Describes a container's failure, unless it will be restarted.
-fn final_failure(container: &ContainerStatus, pod_restarts_it: bool) -> Option<String> {
-    if pod_restarts_it && container.restart_count <= MAX_RESTARTS {
+fn final_failure(container: &ContainerStatus, restarts_on_failure: bool) -> Option<String> {
+    if restarts_on_failure && container.restart_count <= MAX_RESTARTS {
         return None;
     }
     let state = if waiting_reason_and_message(container).is_some() {
@@ -162,7 +163,7 @@ mod tests {
     fn beside_sidecar(state: &Value, restarts: i32) -> Value {
         let plugin = json!({"name": "p", "image": "i", "state": state, "restartCount": restarts,
             "lastState": if restarts > 0 { json!({"terminated": {"exitCode": 3}}) } else { json!({}) }});
-        json!({"containerStatuses": [plugin, {"name": sidecar::NAME, "state": {"running": {}}}]})
+        json!({"containerStatuses": [plugin, {"name": sidecar::CONTAINER_NAME, "state": {"running": {}}}]})
     }
 
     #[test]

@@ -7,7 +7,7 @@ use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 
 use super::objects::MANAGED_BY;
-use super::state::{Progress, progress};
+use super::state::{WorkerPodState, worker_pod_state};
 use crate::client::{Cluster, ClusterError, RetryBudget};
 
 /// The annotation on pods whose workers are no longer needed.
@@ -15,13 +15,13 @@ const ABANDONED_ANNOTATION: &str = "multibeam.dev/abandoned";
 
 /// The pod that this worker runs in, in a namespace created for its run.
 #[derive(Clone, Debug)]
-pub struct OwnPod {
+pub struct CurrentPod {
     cluster: Cluster,
     namespace: String,
     name: String,
 }
 
-impl OwnPod {
+impl CurrentPod {
     /// The pod with this name.
     #[must_use]
     pub fn new(cluster: Cluster, namespace: &str, name: &str) -> Self {
@@ -40,21 +40,25 @@ impl OwnPod {
         let workers = ListParams::default().labels(&format!("{key}={value}"));
         let connection = &self.cluster.connection;
         let workers =
-            connection.with_context("list the workers", self.pods().list(&workers)).await?;
+            connection.with_error_context("list the workers", self.pods().list(&workers)).await?;
         if workers.iter().any(is_needed) {
             return Ok(false);
         }
         let namespaces: Api<Namespace> = Api::all(connection.client(RetryBudget::Full));
         let params = DeleteParams::default();
         let deleted = namespaces.delete(&self.namespace, &params);
-        connection.with_context("delete the namespace of this run", deleted).await.map(|_| true)
+        connection
+            .with_error_context("delete the namespace of this run", deleted)
+            .await
+            .map(|_| true)
     }
 
-    /// Removes the annotation that [`OwnPod::mark_abandoned`] has set.
+    /// Removes the annotation that [`CurrentPod::mark_abandoned`] has set.
     ///
     /// # Errors
     /// If the cluster does not answer, or refuses it.
-    pub async fn stay(&self) -> Result<(), ClusterError> {
+    #[doc(hidden)]
+    pub async fn unmark_abandoned(&self) -> Result<(), ClusterError> {
         self.annotate(Value::Null).await
     }
 
@@ -63,7 +67,7 @@ impl OwnPod {
             Patch::Merge(json!({"metadata": {"annotations": {ABANDONED_ANNOTATION: value}}}));
         let (pods, params) = (self.pods(), PatchParams::default());
         let patched = pods.patch(&self.name, &params, &patch);
-        self.cluster.connection.with_context("annotate this pod", patched).await.map(drop)
+        self.cluster.connection.with_error_context("annotate this pod", patched).await.map(drop)
     }
 
     fn pods(&self) -> Api<Pod> {
@@ -71,7 +75,8 @@ impl OwnPod {
     }
 }
 
+/// Whether a worker pod has neither ended nor been marked as abandoned.
 fn is_needed(pod: &Pod) -> bool {
-    !matches!(progress(pod), Progress::Over(_))
+    !matches!(worker_pod_state(pod), WorkerPodState::Over(_))
         && !pod.annotations().contains_key(ABANDONED_ANNOTATION)
 }

@@ -38,32 +38,34 @@ pub enum AccountError {
     },
 }
 
-/// Writes a kubeconfig for this pod's service account into `directory`, for `multibeam` and for the suite, whose specs
-/// call kubectl. `credentials` is the directory with the token, and `variable` reads the environment.
+/// Writes a kubeconfig for this pod's service account into `directory`. Both `multibeam` and the suite use it, since
+/// some specs run kubectl. `credentials_dir` holds the service account's token, and `get_env_var` looks up an
+/// environment variable.
 ///
 /// # Errors
 /// If this is not a pod, or the file cannot be written.
 pub fn write_kubeconfig(
-    credentials: &Path,
+    credentials_dir: &Path,
     directory: &Path,
-    variable: impl Fn(&str) -> Option<String>,
+    get_env_var: impl Fn(&str) -> Option<String>,
 ) -> Result<PathBuf, AccountError> {
     let required = |name| {
-        variable(name).filter(|value| !value.is_empty()).ok_or(AccountError::NotInPod { name })
+        get_env_var(name).filter(|value| !value.is_empty()).ok_or(AccountError::NotInPod { name })
     };
     let (host, port) = (required("KUBERNETES_SERVICE_HOST")?, required("KUBERNETES_SERVICE_PORT")?);
-    let token = credentials.join("token");
+    let token = credentials_dir.join("token");
     std::fs::File::open(&token)
         .map_err(|source| AccountError::NoToken { path: token.clone(), source })?;
     let path = directory.join("service-account.kubeconfig");
-    let text = kubeconfig(&host, &port, credentials).to_string();
+    let text = kubeconfig(&host, &port, credentials_dir).to_string();
     replace_file(&path, text.as_bytes(), 0o600)
         .map_err(|source| AccountError::Write { path: path.clone(), source })?;
     Ok(path)
 }
 
-/// The kubeconfig of a pod. It names the token's file, because the kubelet replaces the token before it expires.
-fn kubeconfig(host: &str, port: &str, credentials: &Path) -> Value {
+/// Builds the kubeconfig. It references the token file instead of embedding the token, because the kubelet rotates the
+/// token.
+fn kubeconfig(host: &str, port: &str, credentials_dir: &Path) -> Value {
     let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
     let name = "pod";
     json!({
@@ -73,9 +75,9 @@ fn kubeconfig(host: &str, port: &str, credentials: &Path) -> Value {
         "contexts": [{"name": name, "context": {"cluster": name, "user": name}}],
         "clusters": [{"name": name, "cluster": {
             "server": format!("https://{host}:{port}"),
-            "certificate-authority": credentials.join("ca.crt"),
+            "certificate-authority": credentials_dir.join("ca.crt"),
         }}],
-        "users": [{"name": name, "user": {"tokenFile": credentials.join("token")}}],
+        "users": [{"name": name, "user": {"tokenFile": credentials_dir.join("token")}}],
     })
 }
 

@@ -18,7 +18,7 @@ const STAGING_NAME: &str = "new";
 
 /// A Linux binary that can be copied into pods.
 #[derive(Debug)]
-pub struct Program {
+pub struct WorkerBinary {
     executable: Executable,
     /// The architecture that it is for, as Kubernetes calls it.
     pub architecture: &'static str,
@@ -42,7 +42,7 @@ pub(super) struct CompressedFile {
 
 /// A file cannot be copied into pods.
 #[derive(Debug, thiserror::Error)]
-pub enum ProgramError {
+pub enum WorkerBinaryError {
     /// The file cannot be read.
     #[error("cannot read the binary {path}")]
     Unreadable {
@@ -63,30 +63,31 @@ pub enum ProgramError {
     },
 }
 
-impl Program {
+impl WorkerBinary {
     /// The binary at `path`.
     ///
     /// # Errors
     /// If it cannot be read, or cannot run in a pod.
-    pub fn at(path: &Path) -> Result<Self, ProgramError> {
+    pub fn at(path: &Path) -> Result<Self, WorkerBinaryError> {
         Self::new(Executable::at(path))
     }
 
     /// The current process's binary.
     ///
     /// # Errors
-    /// As [`Program::at`].
-    pub fn running() -> Result<Self, ProgramError> {
-        Self::new(Executable::running())
+    /// As [`WorkerBinary::at`].
+    #[doc(hidden)]
+    pub fn current() -> Result<Self, WorkerBinaryError> {
+        Self::new(Executable::current())
     }
 
-    fn new(executable: Executable) -> Result<Self, ProgramError> {
+    fn new(executable: Executable) -> Result<Self, WorkerBinaryError> {
         let path = executable.file();
         let head = File::open(path).and_then(|file| multibeam_files::read_head(file, 64));
         let head =
-            head.map_err(|source| ProgramError::Unreadable { path: path.to_owned(), source })?;
-        let architecture =
-            architecture(&head).ok_or_else(|| ProgramError::Foreign { path: path.to_owned() })?;
+            head.map_err(|source| WorkerBinaryError::Unreadable { path: path.to_owned(), source })?;
+        let architecture = architecture(&head)
+            .ok_or_else(|| WorkerBinaryError::Foreign { path: path.to_owned() })?;
         Ok(Self {
             executable,
             architecture,
@@ -96,7 +97,7 @@ impl Program {
     }
 
     /// The compressed binary.
-    pub(super) async fn compressed(&self) -> Result<&CompressedFile, ProgramError> {
+    pub(super) async fn compressed(&self) -> Result<&CompressedFile, WorkerBinaryError> {
         let work = |binary: &Executable| {
             compress_file(STAGING_NAME.to_owned(), &std::fs::read(binary.file())?)
         };
@@ -105,7 +106,7 @@ impl Program {
 
     /// The binary's loader and libraries from this host, and its launcher script. Empty if the binary is static, or
     /// does not run on this host either.
-    pub(super) async fn libraries(&self) -> Result<&[CompressedFile], ProgramError> {
+    pub(super) async fn libraries(&self) -> Result<&[CompressedFile], WorkerBinaryError> {
         let work = |binary: &Executable| {
             let mut packed = Vec::new();
             for (name, file) in binary.libraries(&BTreeMap::new()).unwrap_or_default() {
@@ -122,14 +123,14 @@ impl Program {
     async fn run_blocking<T: Send + 'static>(
         &self,
         work: fn(&Executable) -> io::Result<T>,
-    ) -> Result<T, ProgramError> {
+    ) -> Result<T, WorkerBinaryError> {
         let binary = self.executable.clone();
         let result = tokio::task::spawn_blocking(move || work(&binary)).await;
         let path = self.executable.file().to_owned();
         result
             .map_err(io::Error::other)
             .flatten()
-            .map_err(|source| ProgramError::Unreadable { path, source })
+            .map_err(|source| WorkerBinaryError::Unreadable { path, source })
     }
 }
 
@@ -158,13 +159,13 @@ mod tests {
     fn the_architecture_is_read_from_the_elf_header() {
         let this = std::env::current_exe().unwrap();
         let expected = if cfg!(target_arch = "x86_64") { "amd64" } else { "arm64" };
-        assert_eq!(Program::at(&this).unwrap().architecture, expected);
+        assert_eq!(WorkerBinary::at(&this).unwrap().architecture, expected);
         let mut head = b"\x7fELF".to_vec();
         head.resize(64, 0);
         head[18] = 8;
         assert_eq!(architecture(&head), None, "a processor that has no image");
         let script = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(script.path(), "#!/bin/sh\n").unwrap();
-        assert!(matches!(Program::at(script.path()), Err(ProgramError::Foreign { .. })));
+        assert!(matches!(WorkerBinary::at(script.path()), Err(WorkerBinaryError::Foreign { .. })));
     }
 }

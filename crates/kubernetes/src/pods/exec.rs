@@ -26,8 +26,8 @@ pub(crate) enum ExecOutcome {
     Unknown,
 }
 
-/// Runs a command in a worker's pod. The command must know the length of `input`, because older API servers cannot
-/// signal EOF.
+/// Runs a command in a worker's pod, with `input` as its standard input. The command must stop reading after
+/// `input.len()` bytes by itself, because older API servers cannot signal EOF.
 pub(super) async fn run_with_input(
     pods: &Api<Pod>,
     pod: &str,
@@ -85,8 +85,8 @@ pub(crate) async fn capture_output(
     })
 }
 
-/// Returns `None` as soon as the connection breaks. In that case, `kube` drops the status but never closes the output
-/// streams.
+/// Waits for both the exit status and the output. Returns `None` as soon as the connection breaks, without waiting for
+/// the output, because `kube` then never closes the output streams.
 async fn join_status_and_output<T>(
     status: impl Future<Output = Option<Status>>,
     output: impl Future<Output = T>,

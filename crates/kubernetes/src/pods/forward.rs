@@ -10,7 +10,8 @@ use tokio::io::DuplexStream;
 
 use crate::client::{Cluster, ClusterError, RetryBudget};
 
-/// The pods that match a label selector. Unlike with `kubectl port-forward`, each connection chooses a pod again.
+/// Forwards connections to the pods that match a label selector. Unlike `kubectl port-forward`, it chooses a pod anew
+/// for each connection.
 #[derive(Clone, Debug)]
 pub struct ReplicaForwarder {
     cluster: Cluster,
@@ -31,7 +32,7 @@ impl ReplicaForwarder {
     /// Whether any pod matches, running or not.
     ///
     /// # Errors
-    /// If the cluster does not list them.
+    /// If the pods cannot be listed.
     pub async fn has_pods(&self) -> Result<bool, ClusterError> {
         Ok(!self.list().await?.is_empty())
     }
@@ -49,14 +50,19 @@ impl ReplicaForwarder {
         let operation = format!("connect to the pod {name}");
         let ports = [port];
         let forward =
-            self.cluster.connection.with_context(&operation, api.portforward(&name, &ports));
+            self.cluster.connection.with_error_context(&operation, api.portforward(&name, &ports));
         Ok(forward.await?.take_stream(port))
     }
 
     async fn list(&self) -> Result<Vec<Pod>, ClusterError> {
         let operation = format!("list the pods in {}", self.namespace);
         let api = self.api();
-        Ok(self.cluster.connection.with_context(&operation, api.list(&self.labels)).await?.items)
+        Ok(self
+            .cluster
+            .connection
+            .with_error_context(&operation, api.list(&self.labels))
+            .await?
+            .items)
     }
 
     /// A client without retries, because the next connection may choose a healthier pod.
@@ -65,8 +71,8 @@ impl ReplicaForwarder {
     }
 }
 
-/// Picks a ready pod round-robin, because one on a lost node still looks ready for a while. Falls back to running pods,
-/// which can report why they are not ready.
+/// Picks a ready pod. The choice is round-robin, so that a retry avoids a pod that only looks ready because its node
+/// has just failed. If no pod is ready, picks a running one, which can at least tell the client why it is not ready.
 fn choose(pods: &[Pod], turn: usize) -> Option<&Pod> {
     let running = pods.iter().filter(|pod| {
         let phase = pod.status.as_ref().and_then(|status| status.phase.as_deref());

@@ -6,13 +6,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::timeout;
 
-use super::binary::{CompressedFile, Program, ProgramError, compress_file};
+use super::binary::{CompressedFile, WorkerBinary, WorkerBinaryError, compress_file};
 use super::exec::{self, ExecOutcome};
 use super::lifecycle::{PodError, RunPods};
 use crate::client::ClusterError;
 
 /// The pod directory for the suite's input files. Each file's absolute path on the user's host is appended to it.
-pub const INPUTS: &str = "/run/multibeam/inputs";
+pub const POD_INPUTS_DIR: &str = "/run/multibeam/inputs";
 
 /// How long it may take to copy a file into a pod.
 const COPY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
@@ -33,7 +33,8 @@ head -c "$1" | gzip -dc > "$3"
 echo "$2  $3" | sha256sum -c - > /dev/null
 chmod 755 "$3""#;
 
-/// Checks that the binary runs, and renames it to the name that the pod's entrypoint waits for.
+/// Checks that the binary, which was uploaded as `new`, runs. Then renames it to `multibeam`, the file that the pod's
+/// entrypoint waits for.
 const ACTIVATE_SCRIPT: &str = "./new --version > /dev/null\nmv new multibeam";
 
 /// Moves the binary into the library directory.
@@ -47,19 +48,26 @@ impl RunPods {
     ///
     /// # Errors
     /// If the binary does not run in the pod, or the connection breaks repeatedly.
-    pub async fn install(&self, pod: &str, image: &str, binary: &Program) -> Result<(), PodError> {
-        self.install_with(pod, image, binary, &BTreeMap::new()).await
-    }
-
-    /// Like [`Self::install`], and also copies files into [`INPUTS`], by their absolute paths.
-    ///
-    /// # Errors
-    /// As [`Self::install`].
-    pub async fn install_with(
+    pub async fn install(
         &self,
         pod: &str,
         image: &str,
-        binary: &Program,
+        binary: &WorkerBinary,
+    ) -> Result<(), PodError> {
+        self.install_with_inputs(pod, image, binary, &BTreeMap::new()).await
+    }
+
+    /// Like [`Self::install`], but also copies `inputs` into [`POD_INPUTS_DIR`]. `inputs` maps each file's absolute
+    /// path on this host to its content.
+    ///
+    /// # Errors
+    /// As [`Self::install`].
+    #[doc(hidden)]
+    pub async fn install_with_inputs(
+        &self,
+        pod: &str,
+        image: &str,
+        binary: &WorkerBinary,
         inputs: &BTreeMap<String, Vec<u8>>,
     ) -> Result<(), PodError> {
         let mut outcome = ExecOutcome::Unknown;
@@ -75,7 +83,7 @@ impl RunPods {
             ExecOutcome::Unknown => "the connection to the pod broke".to_owned(),
         };
         Err(PodError::NotInstalled {
-            cluster: self.name().to_owned(),
+            cluster: self.cluster_name().to_owned(),
             image: image.to_owned(),
             why,
         })
@@ -84,7 +92,7 @@ impl RunPods {
     async fn try_to_install(
         &self,
         pod: &str,
-        binary: &Program,
+        binary: &WorkerBinary,
         inputs: &BTreeMap<String, Vec<u8>>,
     ) -> Result<ExecOutcome, PodError> {
         match self.run_scripts(pod, &[(IS_INSTALLED_SCRIPT, None)]).await? {
@@ -93,7 +101,7 @@ impl RunPods {
         }
         let inputs = inputs.iter().map(|(path, content)| {
             compress_file(format!("inputs{path}"), content)
-                .map_err(|source| ProgramError::Unreadable { path: path.into(), source })
+                .map_err(|source| WorkerBinaryError::Unreadable { path: path.into(), source })
         });
         let inputs = inputs.collect::<Result<Vec<_>, _>>()?;
         let files = inputs.iter().chain([binary.compressed().await?]);
@@ -104,7 +112,9 @@ impl RunPods {
         }
     }
 
-    async fn activate(&self, pod: &str, binary: &Program) -> Result<ExecOutcome, PodError> {
+    /// Tests and activates the uploaded binary. If it does not run with the image's libraries, uploads this host's
+    /// libraries and tries again.
+    async fn activate(&self, pod: &str, binary: &WorkerBinary) -> Result<ExecOutcome, PodError> {
         let without_libraries = self.run_scripts(pod, &[(ACTIVATE_SCRIPT, None)]).await?;
         if !matches!(without_libraries, ExecOutcome::Failed(_))
             || binary.libraries().await?.is_empty()
@@ -125,7 +135,7 @@ impl RunPods {
     ) -> Result<ExecOutcome, ClusterError> {
         let pods = self.api();
         for (script, file) in steps {
-            let script = format!("set -e\ncd {}\n{script}", super::objects::DIRECTORY);
+            let script = format!("set -e\ncd {}\n{script}", super::objects::WORKER_DIR);
             let input = file.map_or_else(Bytes::new, |file| file.bytes.clone());
             let size = input.len().to_string();
             let mut command = vec!["/bin/sh", "-c", &script, "install"];
@@ -133,7 +143,7 @@ impl RunPods {
             let limit = if file.is_some() { COPY_TIMEOUT } else { COMMAND_TIMEOUT };
             let outcome = timeout(limit, exec::run_with_input(&pods, pod, &command, input)).await;
             let outcome = async { outcome.unwrap_or(Ok(ExecOutcome::Unknown)) };
-            match self.with_context("run a command in a worker pod", outcome).await? {
+            match self.with_error_context("run a command in a worker pod", outcome).await? {
                 ExecOutcome::Succeeded => {}
                 other => return Ok(other),
             }

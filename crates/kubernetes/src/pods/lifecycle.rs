@@ -14,16 +14,16 @@ use serde_json::Value;
 use tokio::io::DuplexStream;
 use tokio::time::{Instant, sleep};
 
-use super::binary::ProgramError;
+use super::binary::WorkerBinaryError;
 use super::namespace;
 use super::nodes::nodes_to_avoid;
-use super::objects::{ACCOUNT, PORT, RUN_LABEL, RunNamespace, WorkerPod};
-use super::state::{Progress, WorkerPodSummary, progress};
-use crate::client::{Cluster, ClusterError, Obstacle, RetryBudget};
+use super::objects::{RUN_LABEL, RunNamespace, WORKER_PORT, WORKER_SERVICE_ACCOUNT, WorkerPod};
+use super::state::{WorkerPodState, WorkerPodSummary, worker_pod_state};
+use crate::client::{Cluster, ClusterError, RetryBudget, UnreachableReason};
 use crate::diagnosis::doctor::load::NodeRequests;
 use crate::diagnosis::doctor::node::NodeView;
 
-/// How long a pod may take to start, its image included.
+/// How long a pod may take to start, including the image pull.
 const START_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// How long a node may retry the image pull. A busy registry may need several attempts.
@@ -45,7 +45,7 @@ pub enum PodError {
     Cluster(#[from] ClusterError),
     /// The namespace that the user named is not ready for workers.
     #[error(
-        "cluster `{cluster}`: the namespace {namespace} has no service account {ACCOUNT} (hint: `multibeam init --example pods` prints what an administrator has to apply first)"
+        "cluster `{cluster}`: the namespace {namespace} has no service account {WORKER_SERVICE_ACCOUNT} (hint: `multibeam init --example pods` prints what an administrator has to apply first)"
     )]
     NotPrepared {
         /// Name of the cluster.
@@ -65,7 +65,7 @@ pub enum PodError {
     },
     /// The worker binary cannot be read.
     #[error(transparent)]
-    Program(#[from] ProgramError),
+    Program(#[from] WorkerBinaryError),
     /// The worker binary does not run in the pod.
     #[error(
         "cluster `{cluster}`: cannot start multibeam in the image {image}: {why} (hint: the image needs sh, \
@@ -97,7 +97,8 @@ impl RunPods {
 
     /// The cluster's name in the run file.
     #[must_use]
-    pub fn name(&self) -> &str {
+    #[doc(hidden)]
+    pub fn cluster_name(&self) -> &str {
         self.cluster.name()
     }
 
@@ -108,27 +109,32 @@ impl RunPods {
         &self.run_namespace
     }
 
-    /// Creates the namespace, service account, and binding for the pods, unless they exist.
+    /// Creates the namespace, service account, and binding for the pods, unless they exist. If the user supplied the
+    /// namespace, so that the run does not own it, only checks that the service account exists.
     ///
     /// # Errors
     /// If the cluster rejects a request, or a user-supplied namespace lacks the service account.
-    pub async fn prepare(&self) -> Result<(), PodError> {
+    #[doc(hidden)]
+    pub async fn prepare_namespace(&self) -> Result<(), PodError> {
         let run_namespace = &self.run_namespace;
         if !run_namespace.own {
             let accounts: Api<ServiceAccount> =
                 Api::namespaced(self.client(), &run_namespace.namespace);
-            let account = accounts.get_opt(ACCOUNT);
+            let account = accounts.get_opt(WORKER_SERVICE_ACCOUNT);
             let (cluster, namespace) =
                 (self.cluster.name().to_owned(), run_namespace.namespace.clone());
-            return match self.with_context("read the service account of the workers", account).await
+            return match self
+                .with_error_context("read the service account of the workers", account)
+                .await
             {
-                // If the account is unreadable and missing, creating the first pod fails instead.
+                // Without permission to read the account, assume that it exists. If it does not, creating the first pod
+                // will fail.
                 Ok(Some(_)) | Err(ClusterError::Forbidden { .. }) => Ok(()),
                 Ok(None) => Err(PodError::NotPrepared { cluster, namespace }),
                 Err(error) => Err(error.into()),
             };
         }
-        Ok(self.create_namespace(run_namespace.namespace(), ACCOUNT).await?)
+        Ok(self.create_namespace(run_namespace.manifest(), WORKER_SERVICE_ACCOUNT).await?)
     }
 
     /// Creates the namespace, with a service account called `name` that is bound to cluster-admin.
@@ -161,23 +167,31 @@ impl RunPods {
     /// Lists this run's pods, including terminated ones.
     ///
     /// # Errors
-    /// If the cluster does not list them.
-    pub async fn pods(&self) -> Result<Vec<WorkerPodSummary>, ClusterError> {
+    /// If the pods cannot be listed.
+    #[doc(hidden)]
+    pub async fn list_pods(&self) -> Result<Vec<WorkerPodSummary>, ClusterError> {
         let selector =
             ListParams::default().labels(&format!("{RUN_LABEL}={}", self.run_namespace.run));
-        let listed = self.with_context("list the worker pods", self.api().list(&selector)).await?;
+        let listed =
+            self.with_error_context("list the worker pods", self.api().list(&selector)).await?;
         Ok(listed.iter().map(WorkerPodSummary::from_pod).collect())
     }
 
-    /// Creates the pod of a worker, unless it exists, and returns its name. `start` is 1 for the worker's first pod, 2
-    /// for its replacement, and so on.
+    /// Creates the pod of a worker, unless it exists, and returns its name. `generation` is 1 for the worker's first
+    /// pod, 2 for its replacement, and so on.
     ///
     /// # Errors
-    /// If the cluster refuses it.
-    pub async fn create(&self, worker: &WorkerPod, start: u32) -> Result<String, ClusterError> {
-        // Without permission to list nodes, no node is avoided.
+    /// If the pod or its Secret cannot be created.
+    pub async fn create(
+        &self,
+        worker: &WorkerPod,
+        generation: u32,
+    ) -> Result<String, ClusterError> {
+        // The nodes are listed only to decide which ones the pod should avoid. If the listing fails, the pod may run on
+        // any node.
         let nodes = Api::<Node>::all(self.client());
-        let nodes = self.with_context("list the nodes", nodes.list(&ListParams::default())).await;
+        let nodes =
+            self.with_error_context("list the nodes", nodes.list(&ListParams::default())).await;
         let nodes = nodes.map(|list| list.items).unwrap_or_default();
         // Listing all pods is expensive, and free capacity matters only if some nodes are tainted.
         let has_taints =
@@ -190,19 +204,20 @@ impl RunPods {
         };
         let pod = self.run_namespace.pod(
             worker,
-            start,
+            generation,
             &nodes_to_avoid(nodes, &worker.node_labels(), has_capacity),
         );
         let uid =
             self.create_or_get(self.api(), pod, "worker pod").await?.uid().unwrap_or_default();
-        let name = self.run_namespace.pod_name(worker.number, start);
+        let name = self.run_namespace.pod_name(worker.number, generation);
         if let Some(secret) = &worker.secret {
-            // The pod does not start until its Secret exists.
+            // The Secret can be created after the pod, because the pod waits for it.
             let secrets = Api::<Secret>::namespaced(self.client(), &self.run_namespace.namespace);
-            let secret = serde_json::from_value(self.run_namespace.secret(secret, &name, &uid));
+            let secret =
+                serde_json::from_value(self.run_namespace.secret_manifest(secret, &name, &uid));
             let (params, secret) = (PostParams::default(), secret.expect("a test reads it"));
             let created =
-                self.with_context("create a secret", secrets.create(&params, &secret)).await;
+                self.with_error_context("create a secret", secrets.create(&params, &secret)).await;
             if let Some(error) = created.err().filter(|error| !error.is_conflict()) {
                 self.delete_pod(&name).await?;
                 return Err(error);
@@ -214,17 +229,17 @@ impl RunPods {
     /// Deletes one pod, without waiting for it to terminate.
     ///
     /// # Errors
-    /// If the cluster refuses it.
+    /// If the request fails.
     #[doc(hidden)]
     pub async fn delete_pod(&self, pod: &str) -> Result<(), ClusterError> {
-        self.cluster.connection.delete(&self.api(), pod).await
+        self.cluster.connection.delete_if_exists(&self.api(), pod).await
     }
 
     /// Waits until a pod is running, and returns its node's name. `on_wait` receives the reason for the wait whenever
     /// it changes.
     ///
     /// # Errors
-    /// If it has ended, or does not start in time.
+    /// If the pod terminates, its image cannot be pulled, or it does not start in time.
     #[doc(hidden)]
     pub async fn wait_until_running(
         &self,
@@ -240,15 +255,15 @@ impl RunPods {
         };
         loop {
             let reason = match self.pod_state(pod).await? {
-                Progress::Running(node) => return Ok(node),
-                Progress::Over(reason) => return Err(failed(reason)),
-                Progress::Unpulled(reason)
+                WorkerPodState::Running(node) => return Ok(node),
+                WorkerPodState::Over(reason) => return Err(failed(reason)),
+                WorkerPodState::Unpulled(reason)
                     if pull_failing_since.get_or_insert_with(Instant::now).elapsed()
                         >= PULL_TIMEOUT =>
                 {
                     return Err(failed(reason));
                 }
-                Progress::Waiting(reason) | Progress::Unpulled(reason) => reason,
+                WorkerPodState::Waiting(reason) | WorkerPodState::Unpulled(reason) => reason,
             };
             if Instant::now() >= deadline {
                 return Err(failed(format!(
@@ -269,10 +284,12 @@ impl RunPods {
     /// # Errors
     /// If the pod cannot be read.
     #[doc(hidden)]
-    pub async fn pod_state(&self, pod: &str) -> Result<Progress, ClusterError> {
-        let current = self.with_context("read a worker pod", self.api().get_opt(pod)).await?;
-        Ok(current
-            .map_or_else(|| Progress::Over("it was deleted".to_owned()), |pod| progress(&pod)))
+    pub async fn pod_state(&self, pod: &str) -> Result<WorkerPodState, ClusterError> {
+        let current = self.with_error_context("read a worker pod", self.api().get_opt(pod)).await?;
+        Ok(current.map_or_else(
+            || WorkerPodState::Over("it was deleted".to_owned()),
+            |pod| worker_pod_state(&pod),
+        ))
     }
 
     /// Opens a connection to the worker in a pod.
@@ -280,39 +297,44 @@ impl RunPods {
     /// # Errors
     /// If the pod cannot be reached.
     pub async fn connect(&self, pod: &str) -> Result<DuplexStream, ClusterError> {
-        // The caller tries again.
+        // No retries here, because the caller has its own retry loop.
         let client = self.cluster.connection.client(RetryBudget::None);
         let pods: Api<Pod> = Api::namespaced(client, &self.run_namespace.namespace);
         let info = &self.cluster.connection.info;
-        let forward = self.with_context("connect to a worker pod", pods.portforward(pod, &[PORT]));
-        let stream = info.with_timeout(CONNECT_TIMEOUT, forward).await?.take_stream(PORT);
-        stream.ok_or_else(|| info.unreachable_error(Obstacle::Timeout(CONNECT_TIMEOUT)))
+        let forward = self
+            .with_error_context("connect to a worker pod", pods.portforward(pod, &[WORKER_PORT]));
+        let stream = info.with_timeout(CONNECT_TIMEOUT, forward).await?.take_stream(WORKER_PORT);
+        stream.ok_or_else(|| info.unreachable_error(UnreachableReason::Timeout(CONNECT_TIMEOUT)))
     }
 
-    /// Removes the pods, waits until they have ended, and then removes everything else. Specs that still run
-    /// get `grace` to clean up.
+    /// Deletes the pods and waits for them to terminate. Running specs get `grace` to clean up. Then deletes the
+    /// namespace and its ClusterRoleBinding, if the run created them.
     ///
     /// # Errors
     /// If a request fails.
     pub async fn remove(&self, grace: Duration) -> Result<(), ClusterError> {
         let deadline = Instant::now() + grace + DELETION_TIMEOUT;
-        // The service account must outlive the pods, which use it to release the run lock.
-        for pod in self.pods().await? {
+        // Delete the pods before the namespace, because workers need their service account to release the cluster's
+        // lock as they exit.
+        for pod in self.list_pods().await? {
             self.delete_pod(&pod.name).await?;
         }
-        while !self.pods().await?.is_empty() && Instant::now() < deadline {
+        while !self.list_pods().await?.is_empty() && Instant::now() < deadline {
             sleep(POLL_INTERVAL).await;
         }
         if self.run_namespace.own {
             let bindings = Api::<ClusterRoleBinding>::all(self.client());
-            self.cluster.connection.delete(&bindings, &self.run_namespace.namespace).await?;
+            self.cluster
+                .connection
+                .delete_if_exists(&bindings, &self.run_namespace.namespace)
+                .await?;
             namespace::delete(&self.cluster, &self.run_namespace.namespace, RetryBudget::Full)
                 .await?;
         }
         Ok(())
     }
 
-    /// Creates an object, or reads the one that has its name.
+    /// Creates an object. If one with the same name already exists, returns the existing object.
     pub(crate) async fn create_or_get<K>(
         &self,
         api: Api<K>,
@@ -326,20 +348,20 @@ impl RunPods {
         let object: K = serde_json::from_value(object).expect("a test reads these objects");
         let params = PostParams::default();
         let created = api.create(&params, &object);
-        match self.with_context(&format!("create the {kind} {name}"), created).await {
+        match self.with_error_context(&format!("create the {kind} {name}"), created).await {
             Err(error) if error.is_conflict() => {
-                self.with_context(&format!("read the {kind} {name}"), api.get(&name)).await
+                self.with_error_context(&format!("read the {kind} {name}"), api.get(&name)).await
             }
             created => created,
         }
     }
 
-    pub(crate) async fn with_context<T>(
+    pub(crate) async fn with_error_context<T>(
         &self,
         operation: &str,
         request: impl Future<Output = kube::Result<T>>,
     ) -> Result<T, ClusterError> {
-        self.cluster.connection.with_context(operation, request).await
+        self.cluster.connection.with_error_context(operation, request).await
     }
 
     pub(crate) fn api(&self) -> Api<Pod> {

@@ -46,7 +46,7 @@ pub(super) async fn delete(
     retry_budget: RetryBudget,
 ) -> Result<(), ClusterError> {
     let namespaces = Api::<Namespace>::all(cluster.connection.client(retry_budget));
-    cluster.connection.delete(&namespaces, name).await
+    cluster.connection.delete_if_exists(&namespaces, name).await
 }
 
 /// A namespace that Multibeam created: for workers, plugins, reading node journals, or probing the cluster's health.
@@ -81,10 +81,11 @@ impl ManagedNamespace {
         listing.await
     }
 
-    /// Deletes the namespace without waiting. It owns its ClusterRoleBinding, which is garbage-collected with it.
+    /// Deletes the namespace without waiting. Its ClusterRoleBinding is garbage-collected, because the binding has an
+    /// owner reference to the namespace.
     ///
     /// # Errors
-    /// If the cluster refuses it.
+    /// If the request fails.
     pub async fn delete(&self, cluster: &Cluster) -> Result<(), ClusterError> {
         delete(cluster, &self.name, RetryBudget::Full).await
     }

@@ -12,25 +12,26 @@ pub use crate::compat::pods_objects_names::*;
 use crate::pods::pull_secret::{DOCKER_CONFIG_KEY, PullSecret};
 
 /// The service account of the workers.
-pub const ACCOUNT: &str = "multibeam-worker";
+pub const WORKER_SERVICE_ACCOUNT: &str = "multibeam-worker";
 
 /// The directory of a worker in its pod.
-pub const DIRECTORY: &str = "/run/multibeam";
+pub const WORKER_DIR: &str = "/run/multibeam";
 
 /// Where Kubernetes puts the credentials of a service account.
-pub const CREDENTIALS: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+pub const SERVICE_ACCOUNT_DIR: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// The mount path of a worker's registry credentials.
 const PULL_SECRET_DIR: &str = "/run/multibeam-logins";
 
-/// The port on which a worker accepts connections. Each pod has a loopback interface of its own.
-pub const PORT: u16 = 7420;
+/// The port on which a worker listens, on its pod's loopback interface. All workers can use the same port, because pods
+/// do not share that interface.
+pub const WORKER_PORT: u16 = 7420;
 
 /// The label with the number of a worker, from 1.
 pub const WORKER_LABEL: &str = "multibeam.dev/worker";
 
 /// The label that numbers a worker's successive pods: 1 for the first, 2 for its replacement, and so on.
-pub const START_NUMBER: &str = "multibeam.dev/start";
+pub const GENERATION_LABEL: &str = "multibeam.dev/start";
 
 /// The name of the worker's container. The pod may also have injected sidecars.
 pub(super) const WORKER_CONTAINER_NAME: &str = "worker";
@@ -41,14 +42,14 @@ const NONROOT_ID: u32 = 65532;
 /// How long a pod may exist at most, whatever happens to its run.
 const MAX_POD_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-/// How long a node may be unreachable before its worker gets another pod.
+/// How long a worker's node may be unreachable before the pod is evicted, so that it can be replaced.
 const LOST_NODE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The time for a worker to exit, in addition to its specs' grace period.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Waits up to an hour for the binary to be copied into the pod, and execs it. Without the trap, a pod that is deleted
-/// earlier would take its whole grace period to terminate.
+/// Waits up to an hour for the binary to be copied into the pod, and execs it. The `trap` lets a pod that is deleted
+/// during the wait exit at once, instead of using up its grace period.
 const ENTRYPOINT_SCRIPT: &str = r#"trap 'exit 143' TERM
 waited=0
 until [ -x /run/multibeam/multibeam ]; do
@@ -84,7 +85,7 @@ pub struct WorkerPod {
     pub architecture: &'static str,
     /// The arguments of the worker binary.
     pub arguments: Vec<String>,
-    /// How long the specs of a pod that is deleted may take to clean up.
+    /// How long running specs may take to clean up when the pod is deleted.
     pub grace: Duration,
     /// The user's pod settings.
     pub settings: PodSpec,
@@ -94,7 +95,7 @@ pub struct WorkerPod {
 
 /// The path of [`WorkerPod::secret`] in the pod.
 #[must_use]
-pub fn docker_config() -> String {
+pub fn docker_config_path() -> String {
     format!("{PULL_SECRET_DIR}/{DOCKER_CONFIG_KEY}")
 }
 
@@ -116,12 +117,12 @@ impl RunNamespace {
         Self { run: run.to_owned(), namespace, own: existing.is_none() }
     }
 
-    /// The name of the `start`-th pod of worker `number`. A replacement gets a different name, because the old pod may
-    /// still be terminating.
+    /// The name of a pod of worker `number`. `generation` is 1 for its first pod. A replacement gets a different name,
+    /// because the old pod may still be terminating.
     #[must_use]
-    pub fn pod_name(&self, number: u32, start: u32) -> String {
+    pub fn pod_name(&self, number: u32, generation: u32) -> String {
         let run = if self.own { String::new() } else { format!("-{}", self.run) };
-        let restart_suffix = if start > 1 { format!("-{start}") } else { String::new() };
+        let restart_suffix = if generation > 1 { format!("-{generation}") } else { String::new() };
         format!("worker{run}-{number}{restart_suffix}").to_lowercase()
     }
 
@@ -131,7 +132,8 @@ impl RunNamespace {
 
     /// The manifest of the namespace.
     #[must_use]
-    pub fn namespace(&self) -> Value {
+    #[doc(hidden)]
+    pub fn manifest(&self) -> Value {
         namespace_manifest(&self.namespace, &self.labels())
     }
 
@@ -142,7 +144,7 @@ impl RunNamespace {
             "apiVersion": "v1",
             "kind": "ServiceAccount",
             "metadata": {
-                "name": ACCOUNT,
+                "name": WORKER_SERVICE_ACCOUNT,
                 "namespace": self.namespace,
                 "labels": self.labels(),
             },
@@ -172,41 +174,42 @@ impl RunNamespace {
                 "name": "cluster-admin",
             },
             "subjects": [
-                {"kind": "ServiceAccount", "name": ACCOUNT, "namespace": self.namespace},
+                {"kind": "ServiceAccount", "name": WORKER_SERVICE_ACCOUNT, "namespace": self.namespace},
             ],
         })
     }
 
     /// A pod's image pull Secret. It has the pod's name and is owned by it, so Kubernetes deletes them together.
-    pub(super) fn secret(&self, secret: &PullSecret, pod: &str, uid: &str) -> Value {
+    pub(super) fn secret_manifest(&self, secret: &PullSecret, pod: &str, uid: &str) -> Value {
         let owner = json!({"apiVersion": "v1", "kind": "Pod", "name": pod, "uid": uid});
         secret.manifest(&json!({"name": pod, "labels": self.labels(), "ownerReferences": [owner]}))
     }
 
     /// Builds a worker's pod, for any node except `avoided`. It meets the `restricted` Pod Security level.
     #[must_use]
-    pub fn pod(&self, worker: &WorkerPod, start: u32, avoided: &[String]) -> Value {
+    pub fn pod(&self, worker: &WorkerPod, generation: u32, avoided: &[String]) -> Value {
         let WorkerPod { number, image, arguments, grace, settings, .. } = worker;
-        let (number, start_number) = (number.to_string(), start.to_string());
+        let (number, generation_text) = (number.to_string(), generation.to_string());
         let mut labels = self.labels();
-        labels.extend([(WORKER_LABEL, &*number), (START_NUMBER, &*start_number)]);
+        labels.extend([(WORKER_LABEL, &*number), (GENERATION_LABEL, &*generation_text)]);
         let mut secrets: Vec<Value> =
             settings.pull_secrets.iter().map(|name| json!({"name": name})).collect();
         let mut mounts = vec![
-            json!({"name": "work", "mountPath": DIRECTORY}),
+            json!({"name": "work", "mountPath": WORKER_DIR}),
             json!({"name": "tmp", "mountPath": "/tmp"}),
         ];
         let mut volumes =
             ["work", "tmp"].map(|name| json!({"name": name, "emptyDir": {}})).to_vec();
-        let name = self.pod_name(worker.number, start);
+        let name = self.pod_name(worker.number, generation);
         if worker.secret.is_some() {
             secrets.push(json!({"name": name}));
             mounts.push(json!({"name": "logins", "mountPath": PULL_SECRET_DIR}));
             volumes.push(json!({"name": "logins", "secret": {"secretName": name}}));
         }
-        let mut environment = vec![json!({"name": "HOME", "value": DIRECTORY})];
+        let mut environment = vec![json!({"name": "HOME", "value": WORKER_DIR})];
         if self.own {
-            // The last worker deletes the namespace if the run never reconnects.
+            // The worker needs its pod's name and namespace in order to delete the namespace if `multibeam run`
+            // disconnects for good.
             let full_name = format!("{}/{name}", self.namespace);
             environment.push(json!({"name": "MULTIBEAM_POD", "value": full_name}));
         }
@@ -227,7 +230,7 @@ impl RunNamespace {
                 "restartPolicy": "Never",
                 "activeDeadlineSeconds": MAX_POD_LIFETIME.as_secs(),
                 "terminationGracePeriodSeconds": (*grace + SHUTDOWN_TIMEOUT).as_secs(),
-                "serviceAccountName": ACCOUNT,
+                "serviceAccountName": WORKER_SERVICE_ACCOUNT,
                 "enableServiceLinks": false,
                 // The cluster's own DNS may be down while the suite tests it.
                 "dnsPolicy": "Default",
@@ -259,7 +262,7 @@ impl RunNamespace {
                     "image": image,
                     "command": ["/bin/sh", "-c", ENTRYPOINT_SCRIPT, "multibeam"],
                     "args": arguments,
-                    "workingDir": DIRECTORY,
+                    "workingDir": WORKER_DIR,
                     "env": environment,
                     "resources": {
                         "requests": {"cpu": settings.cpu, "memory": settings.memory},
@@ -277,7 +280,8 @@ impl RunNamespace {
     }
 }
 
-/// Keeps a pod away from nodes. Kubernetes accepts only one name in each requirement.
+/// Builds a node affinity that excludes the `avoided` nodes. Each node needs its own `matchFields` entry, because an
+/// entry accepts only one value.
 fn affinity(avoided: &[String]) -> Value {
     if avoided.is_empty() {
         return json!({});
@@ -344,9 +348,9 @@ mod tests {
             object
         };
         let generated =
-            [run_namespace.namespace(), run_namespace.account(), run_namespace.binding("")]
+            [run_namespace.manifest(), run_namespace.account(), run_namespace.binding("")]
                 .map(|object| parts(&object));
-        let texts = super::super::PREPARED.split("\n---\n");
+        let texts = super::super::ADMIN_SETUP_MANIFESTS.split("\n---\n");
         let prepared = texts.map(|text| parts(&serde_saphyr::from_str::<Value>(text).unwrap()));
         assert_eq!(prepared.collect::<Vec<_>>(), generated);
     }

@@ -23,7 +23,8 @@ use crate::diagnosis::doctor::node::NodeView;
 /// The only namespace in which the suite looks for add-ons.
 const NAMESPACE: &str = "kube-system";
 
-/// The add-on names that the suite searches for in pod names, joined.
+/// The names of all add-ons that the suite looks for, joined. The suite searches pod names for each add-on's name, so
+/// one pod with this in its name stands in for all of them.
 const ADD_ONS: &str = "kube-proxy-fluentd-elasticsearch-node-problem-detector";
 
 /// The label whose value is the name of one set of placeholders.
@@ -52,10 +53,11 @@ impl PlaceholderPods {
 
     /// Whether every node has spare pod capacity that specs do not need.
     pub async fn has_capacity(&self) -> bool {
-        PodAllowance::read(&self.cluster, ClusterActivity::SpecsRunning).await.minimum() > 0
+        PodAllowance::read(&self.cluster, ClusterActivity::SpecsRunning).await.min_per_node() > 0
     }
 
-    /// Creates the pods from a `pause` image, and waits until all of them run. The caller limits the time.
+    /// Creates the pods from a `pause` image, and waits until all of them run. Has no timeout, so the caller must apply
+    /// one.
     ///
     /// # Errors
     /// If the cluster refuses a request.
@@ -88,24 +90,30 @@ impl PlaceholderPods {
         Ok(())
     }
 
-    /// Waits until the deleted namespaces of earlier specs have no more pods. The caller limits the time.
+    /// Waits until the terminating namespaces of earlier specs have no more pods. Has no timeout, so the caller must
+    /// apply one.
     ///
     /// # Errors
     /// If the cluster refuses a request.
     pub async fn wait_for_earlier_pods_to_terminate(&self) -> Result<(), ClusterError> {
         let (cluster, test_namespaces) =
             (&self.cluster, ListParams::default().labels("e2e-framework"));
-        let deleted = |namespace: Namespace| {
+        let name_if_terminating = |namespace: Namespace| {
             namespace.metadata.deletion_timestamp.and(namespace.metadata.name)
         };
-        let namespaces =
-            list_mapped(cluster, "namespaces", &Api::all(self.client()), test_namespaces, deleted)
-                .await?;
+        let namespaces = list_mapped(
+            cluster,
+            "namespaces",
+            &Api::all(self.client()),
+            test_namespaces,
+            name_if_terminating,
+        )
+        .await?;
         for namespace in namespaces.into_iter().flatten() {
             let (pods, limit_one) = (self.api::<Pod>(&namespace), ListParams::default().limit(1));
             while !cluster
                 .connection
-                .with_context("list pods", pods.list(&limit_one))
+                .with_error_context("list pods", pods.list(&limit_one))
                 .await?
                 .items
                 .is_empty()
@@ -132,7 +140,7 @@ impl PlaceholderPods {
             let object = serde_json::from_value(object).map_err(kube::Error::SerdeError)?;
             self.api::<K>(NAMESPACE).create(&PostParams::default(), &object).await
         };
-        self.cluster.connection.with_context(operation, created).await
+        self.cluster.connection.with_error_context(operation, created).await
     }
 
     fn api<K: Resource<DynamicType = ()>>(&self, namespace: &str) -> Api<DynamicObject> {

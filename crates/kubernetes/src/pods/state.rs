@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::{
 use kube::ResourceExt as _;
 use multibeam_probe::state::{ContainerWaitReason, is_terminal_pod_phase};
 
-use super::objects::{START_NUMBER, WORKER_CONTAINER_NAME, WORKER_LABEL};
+use super::objects::{GENERATION_LABEL, WORKER_CONTAINER_NAME, WORKER_LABEL};
 pub use crate::compat::pods_state_names::*;
 
 /// A worker's pod.
@@ -16,9 +16,9 @@ pub struct WorkerPodSummary {
     pub name: String,
     /// The worker's number.
     pub worker: u32,
-    /// How many pods the worker has had, including this one.
+    /// The pod's generation: 1 for the worker's first pod, 2 for its replacement, and so on.
     pub start: u32,
-    /// Whether it runs, or will.
+    /// Whether the pod is running, or may still start.
     pub is_alive: bool,
 }
 
@@ -29,22 +29,22 @@ impl WorkerPodSummary {
         Self {
             name: pod.name_any(),
             worker: number(WORKER_LABEL),
-            start: number(START_NUMBER),
-            is_alive: !matches!(progress(pod), Progress::Over(_)),
+            start: number(GENERATION_LABEL),
+            is_alive: !matches!(worker_pod_state(pod), WorkerPodState::Over(_)),
         }
     }
 }
 
 /// The newest pod of a worker.
 #[must_use]
-pub fn newest(pods: &[WorkerPodSummary], worker: u32) -> Option<WorkerPodSummary> {
+pub fn newest_pod(pods: &[WorkerPodSummary], worker: u32) -> Option<WorkerPodSummary> {
     pods.iter().filter(|pod| pod.worker == worker).max_by_key(|pod| pod.start).cloned()
 }
 
 /// The lifecycle state of a worker's pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Progress {
-    /// The pod runs on this node.
+pub enum WorkerPodState {
+    /// The pod is running. Holds the name of its node.
     Running(String),
     /// The pod may run soon. The text says what it waits for.
     Waiting(String),
@@ -56,21 +56,21 @@ pub enum Progress {
 
 /// Determines a worker pod's state from its status.
 #[must_use]
-pub fn progress(pod: &Pod) -> Progress {
+pub fn worker_pod_state(pod: &Pod) -> WorkerPodState {
     let empty = PodStatus::default();
     let status = pod.status.as_ref().unwrap_or(&empty);
     if pod.metadata.deletion_timestamp.is_some() {
-        return Progress::Over("it was deleted".to_owned());
+        return WorkerPodState::Over("it was deleted".to_owned());
     }
     let containers = status.container_statuses.as_deref().unwrap_or_default();
     let container = containers.iter().find(|container| container.name == WORKER_CONTAINER_NAME);
     match status.phase.as_deref() {
         Some(phase) if is_terminal_pod_phase(phase) => {
-            return Progress::Over(termination_reason(status, container));
+            return WorkerPodState::Over(termination_reason(status, container));
         }
         Some("Running") => {
             let node = pod.spec.as_ref().and_then(|spec| spec.node_name.clone());
-            return Progress::Running(node.unwrap_or_default());
+            return WorkerPodState::Running(node.unwrap_or_default());
         }
         _ => {}
     }
@@ -78,14 +78,14 @@ pub fn progress(pod: &Pod) -> Progress {
         let state = match ContainerWaitReason::from_reason(reason) {
             ContainerWaitReason::ImageUnusable
             | ContainerWaitReason::BadConfig
-            | ContainerWaitReason::RuntimeFailed => Progress::Over,
-            ContainerWaitReason::PullFailed => Progress::Unpulled,
-            _ => Progress::Waiting,
+            | ContainerWaitReason::RuntimeFailed => WorkerPodState::Over,
+            ContainerWaitReason::PullFailed => WorkerPodState::Unpulled,
+            _ => WorkerPodState::Waiting,
         };
         return state(with_details(reason, [message]));
     }
     let why = unscheduled_condition(status).and_then(|condition| condition.message.clone());
-    Progress::Waiting(why.unwrap_or_else(|| "it was just created".to_owned()))
+    WorkerPodState::Waiting(why.unwrap_or_else(|| "it was just created".to_owned()))
 }
 
 /// Why a pod has ended. Evictions and deadlines appear in the pod's status, and all other reasons in the container's.
@@ -130,10 +130,10 @@ mod tests {
 
     use super::*;
 
-    fn progress_of(status: Value) -> Progress {
+    fn state_of(status: Value) -> WorkerPodState {
         let pod =
             json!({"metadata": {}, "spec": {"nodeName": "n", "containers": []}, "status": status});
-        progress(&serde_json::from_value(pod).unwrap())
+        worker_pod_state(&serde_json::from_value(pod).unwrap())
     }
 
     fn waiting(reason: &str) -> Value {
@@ -143,37 +143,36 @@ mod tests {
     }
 
     #[test]
-    fn progress_follows_from_the_pod_status() {
+    fn the_state_follows_from_the_pod_status() {
         let text = str::to_owned;
-        assert_eq!(progress_of(json!({"phase": "Running"})), Progress::Running(text("n")));
-        assert_eq!(progress_of(json!({})), Progress::Waiting(text("it was just created")));
+        assert_eq!(state_of(json!({"phase": "Running"})), WorkerPodState::Running(text("n")));
+        assert_eq!(state_of(json!({})), WorkerPodState::Waiting(text("it was just created")));
         assert_eq!(
-            progress_of(waiting("ContainerCreating")),
-            Progress::Waiting(text("ContainerCreating: m"))
+            state_of(waiting("ContainerCreating")),
+            WorkerPodState::Waiting(text("ContainerCreating: m"))
         );
-        let unpulled = Progress::Unpulled(text("ImagePullBackOff: m"));
-        assert_eq!(progress_of(waiting("ImagePullBackOff")), unpulled);
+        let unpulled = WorkerPodState::Unpulled(text("ImagePullBackOff: m"));
+        assert_eq!(state_of(waiting("ImagePullBackOff")), unpulled);
         assert_eq!(
-            progress_of(waiting("InvalidImageName")),
-            Progress::Over(text("InvalidImageName: m"))
+            state_of(waiting("InvalidImageName")),
+            WorkerPodState::Over(text("InvalidImageName: m"))
         );
         let no_node = json!([{"type": "PodScheduled", "status": "False", "message": "0/2 nodes"}]);
-        let unscheduled = progress_of(json!({"phase": "Pending", "conditions": no_node}));
-        assert_eq!(unscheduled, Progress::Waiting(text("0/2 nodes")));
-        let evicted = progress_of(
-            json!({"phase": "Failed", "reason": "Evicted", "message": "low on memory"}),
-        );
-        assert_eq!(evicted, Progress::Over(text("Evicted: low on memory")));
+        let unscheduled = state_of(json!({"phase": "Pending", "conditions": no_node}));
+        assert_eq!(unscheduled, WorkerPodState::Waiting(text("0/2 nodes")));
+        let evicted =
+            state_of(json!({"phase": "Failed", "reason": "Evicted", "message": "low on memory"}));
+        assert_eq!(evicted, WorkerPodState::Over(text("Evicted: low on memory")));
     }
 
     #[test]
     fn an_exited_process_is_reported_with_its_exit_status() {
         let state = json!({"terminated": {"exitCode": 137, "reason": "OOMKilled"}});
-        let ended = progress_of(
+        let ended = state_of(
             json!({"phase": "Failed", "containerStatuses": [{"name": "worker", "image": "",
             "imageID": "", "ready": false, "restartCount": 0, "state": state}]}),
         );
         let text = "its process exited with status 137: OOMKilled".to_owned();
-        assert_eq!(ended, Progress::Over(text));
+        assert_eq!(ended, WorkerPodState::Over(text));
     }
 }

@@ -9,19 +9,19 @@ use multibeam_kubernetes::probe::ProbeSettings;
 use multibeam_probe::needs::Checkup;
 use serde_json::json;
 
-use crate::stand_in::{FakeApiServer, FakeServerAccess, Reply};
+use crate::fake_server::{FakeApiServer, FakeServerAccess, Reply};
 
-const LONG: Duration = Duration::from_secs(600);
+const LONG_TIMEOUT: Duration = Duration::from_secs(600);
 
-async fn tried(server: &FakeApiServer) -> Checkup {
+async fn run_checks(server: &FakeApiServer) -> Checkup {
     let (patience, poll) = (Duration::from_millis(20), Duration::from_millis(5));
     let settings = ProbeSettings {
         patience,
         poll,
-        deadline: LONG,
+        deadline: LONG_TIMEOUT,
         ..ProbeSettings::new("agnhost:1".into(), None, None)
     };
-    let tried = run_active_checks(
+    let outcome = run_active_checks(
         &server.connect().await,
         &settings,
         &PodAllowance::default(),
@@ -29,19 +29,19 @@ async fn tried(server: &FakeApiServer) -> Checkup {
         std::future::pending(),
     )
     .await;
-    assert_eq!(tried.namespace_remaining_after(LONG).await, None);
-    tried.checkup
+    assert_eq!(outcome.namespace_remaining_after(LONG_TIMEOUT).await, None);
+    outcome.checkup
 }
 
 fn proof<'a>(checkup: &'a Checkup, id: &str) -> Option<&'a str> {
-    checkup.unmet.iter().find(|unmet| unmet.kind == id).map(|unmet| unmet.proof.as_str())
+    checkup.unmet.iter().find(|unmet| unmet.need_id == id).map(|unmet| unmet.proof.as_str())
 }
 
 #[tokio::test]
 async fn nothing_is_claimed_if_the_namespace_never_gets_ready() {
-    let checkup = tried(&FakeApiServer::start().await).await;
+    let checkup = run_checks(&FakeApiServer::start().await).await;
     assert_eq!((checkup.met.len(), checkup.unmet), (0, Vec::new()));
-    assert_eq!(checkup.untried["controller-cronjob"], "a new namespace gets no root certificate");
+    assert_eq!(checkup.unchecked["controller-cronjob"], "a new namespace gets no root certificate");
 }
 
 #[tokio::test]
@@ -54,23 +54,23 @@ async fn one_checkup_reports_met_unmet_and_unchecked_requirements() {
             json!({"webhooks": [hook]}),
         );
     });
-    server.on(|asked, _| match asked.path.rsplit('/').next()? {
+    server.on(|request, _| match request.path.rsplit('/').next()? {
         "kube-root-ca.crt" => Some(Reply::json(200, &json!({}))),
         "metrics" => Some(Reply::failure(403, "Forbidden", r#"User "u" cannot get path"#)),
-        "pods" if asked.method == Method::POST => {
-            let mut pod = asked.body.clone();
+        "pods" if request.method == Method::POST => {
+            let mut pod = request.body.clone();
             pod["spec"]["containers"][0]["imagePullPolicy"] = json!("Always");
             Some(Reply::json(201, &pod))
         }
         _ => None,
     });
-    let checkup = tried(&server).await;
+    let checkup = run_checks(&server).await;
     assert!(checkup.met.contains("api-batch/v1/cronjobs"), "{checkup:?}");
     assert_eq!(proof(&checkup, "controller-cronjob"), Some("a CronJob that is due gets no Job"));
     let change = "a pod in a dry run got spec.containers[main].imagePullPolicy=Always; pods pass through the webhook mirror.example";
     assert_eq!(proof(&checkup, "changed-images"), Some(change));
-    assert!(checkup.untried["plugin-Priority"].contains("cannot get path"));
-    assert_eq!(server.log().iter().filter(|asked| asked.path == "/metrics").count(), 1);
+    assert!(checkup.unchecked["plugin-Priority"].contains("cannot get path"));
+    assert_eq!(server.log().iter().filter(|request| request.path == "/metrics").count(), 1);
 }
 
 #[tokio::test]

@@ -3,33 +3,34 @@
 use std::fs;
 use std::time::Duration;
 
-use crate::stand_in::{
-    FakeApiServer, FakeServerAccess, Options, Proxy, ProxyProtocol, Reply, patient, refused,
+use crate::fake_server::{
+    FakeApiServer, FakeServerAccess, Options, Proxy, ProxyProtocol, Reply, connect_error,
+    long_timeouts,
 };
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use jiff::{SignedDuration, Timestamp};
-use multibeam_kubernetes::{Access, Cluster, ClusterError, Obstacle, Readiness};
+use multibeam_kubernetes::{Cluster, ClusterAccess, ClusterError, Readiness, UnreachableReason};
 use rcgen::SignatureAlgorithm;
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::pki_types::pem::PemObject;
 use serde_json::{Value, json};
 
 /// Accepts only requests with this token.
-fn wants(server: &FakeApiServer, token: &str) {
-    let wanted = format!("Bearer {token}");
-    server.on(move |asked, _| {
-        (asked.authorization.as_deref() != Some(&wanted))
+fn require_token(server: &FakeApiServer, token: &str) {
+    let expected = format!("Bearer {token}");
+    server.on(move |request, _| {
+        (request.authorization.as_deref() != Some(&expected))
             .then(|| Reply::failure(401, "Unauthorized", "Unauthorized"))
     });
 }
 
-async fn connect(access: &Access) -> Cluster {
-    Cluster::connect(access, patient()).await.unwrap()
+async fn connect(access: &ClusterAccess) -> Cluster {
+    Cluster::connect(access, long_timeouts()).await.unwrap()
 }
 
 /// Changes the one cluster of a kubeconfig.
-fn with_cluster(access: &Access, change: impl FnOnce(&str) -> String) {
+fn with_cluster(access: &ClusterAccess, change: impl FnOnce(&str) -> String) {
     let path = access.kubeconfig.as_ref().unwrap();
     let text = fs::read_to_string(path).unwrap();
     let (head, rest) = text.split_once("cluster: {server").unwrap();
@@ -54,16 +55,16 @@ async fn a_refused_token_of_a_plugin_is_replaced() {
     fs::write(&token, "first").unwrap();
     // No `expirationTimestamp`: only the server can tell that it has expired.
     let script = format!("echo \"{{'status': {{'token': '$(cat {})'}}}}\"", token.display());
-    wants(&server, "first");
+    require_token(&server, "first");
     let cluster = connect(&server.access(&plugin(&server, &script))).await;
 
-    wants(&server, "second");
+    require_token(&server, "second");
     fs::write(&token, "second").unwrap();
     cluster.identify().await.unwrap();
-    assert_eq!(cluster.ready(Duration::from_secs(30)).await, Readiness::Ready);
+    assert_eq!(cluster.check_readiness(Duration::from_secs(30)).await, Readiness::Ready);
 
     // A plugin that has no new token is not run for every request.
-    wants(&server, "third");
+    require_token(&server, "third");
     let counted = format!("echo x >>{}.calls; {script}", token.display());
     plugin(&server, &counted);
     for _ in 0..3 {
@@ -79,11 +80,11 @@ async fn a_token_file_may_end_in_a_newline_and_change() {
     let server = FakeApiServer::start().await;
     let file = server.dir.path().join("token");
     fs::write(&file, "first\n").unwrap();
-    wants(&server, "first");
-    // The older one in the kubeconfig itself does not count.
+    require_token(&server, "first");
+    // The token file takes precedence over the inline token.
     let cluster = connect(&server.access("{tokenFile: token, token: older}")).await;
     fs::write(&file, "second\n").unwrap();
-    wants(&server, "second");
+    require_token(&server, "second");
     cluster.identify().await.unwrap();
     assert_eq!(cluster.secrets(), ["first", "second", "older"]);
 }
@@ -91,14 +92,14 @@ async fn a_token_file_may_end_in_a_newline_and_change() {
 #[tokio::test]
 async fn a_new_login_is_used() {
     let server = FakeApiServer::start().await;
-    wants(&server, "first");
+    require_token(&server, "first");
     let cluster = connect(&server.access("{token: first}")).await;
-    wants(&server, "second");
+    require_token(&server, "second");
     let _ = server.access("{token: second}");
     cluster.identify().await.unwrap();
 
     // A kubeconfig that leads to another server in the meantime is ignored.
-    wants(&server, "third");
+    require_token(&server, "third");
     let _ = server.access_to("https://127.0.0.1:1", "{token: third}");
     let error = cluster.identify().await.unwrap_err();
     assert!(matches!(error, ClusterError::Unauthorized { .. }), "{error}");
@@ -114,30 +115,30 @@ async fn a_token_of_an_identity_provider_is_renewed_and_kept() {
     let (server, provider) = (FakeApiServer::start().await, FakeApiServer::start().await);
     let hour = SignedDuration::from_hours(1);
     let (old, new) = (id_token("old", -hour), id_token("new", hour));
-    let (url, given) = (provider.url(), new.clone());
-    provider.on(move |asked, _| {
-        Some(match asked.path.as_str() {
+    let (url, issued) = (provider.url(), new.clone());
+    provider.on(move |request, _| {
+        Some(match request.path.as_str() {
             "/realm/.well-known/openid-configuration" => {
                 Reply::json(200, &json!({"token_endpoint": format!("{url}/token")}))
             }
-            // This one wants the secret in the form, and accepts each refresh token only once.
-            "/token" if asked.authorization.is_some() => {
+            // This provider requires the secret in the form, and accepts each refresh token only once.
+            "/token" if request.authorization.is_some() => {
                 Reply::json(401, &json!({"error": "invalid_client"}))
             }
             "/token"
-                if asked.text.contains("refresh_token=once%2F1")
-                    && asked.text.contains("client_secret=s+s") =>
+                if request.text.contains("refresh_token=once%2F1")
+                    && request.text.contains("client_secret=s+s") =>
             {
-                Reply::json(200, &json!({"id_token": given, "refresh_token": "once/2"}))
+                Reply::json(200, &json!({"id_token": issued, "refresh_token": "once/2"}))
             }
             _ => Reply::json(400, &json!({"error": "invalid_grant"})),
         })
     });
-    wants(&server, &new);
-    let authority = STANDARD.encode(provider.ca_pem());
+    require_token(&server, &new);
+    let ca_data = STANDARD.encode(provider.ca_pem());
     let user = |id: &str, refresh: &str| {
         json!({"auth-provider": {"name": "oidc", "config": {
-            "idp-issuer-url": format!("{}/realm", provider.url()), "idp-certificate-authority-data": authority,
+            "idp-issuer-url": format!("{}/realm", provider.url()), "idp-certificate-authority-data": ca_data,
             "client-id": "kubectl", "client-secret": "s s", "id-token": id, "refresh-token": refresh}}})
         .to_string()
     };
@@ -155,12 +156,13 @@ async fn a_token_of_an_identity_provider_is_renewed_and_kept() {
     assert_eq!(user_copy["auth-provider"], Value::Null);
     assert_eq!(fs::read_to_string(user_copy["tokenFile"].as_str().unwrap()).unwrap(), new);
 
-    let error = refused(&server.access(&user(&old, "sesame-lost")), patient()).await;
+    let error = connect_error(&server.access(&user(&old, "sesame-lost")), long_timeouts()).await;
     assert!(
         error.to_string().contains("invalid_grant") && error.to_string().contains("log in again"),
         "{error}"
     );
-    let error = refused(&server.access("{auth-provider: {name: gcp}}"), patient()).await;
+    let error =
+        connect_error(&server.access("{auth-provider: {name: gcp}}"), long_timeouts()).await;
     assert!(error.to_string().contains("gke-gcloud-auth-plugin"), "{error}");
 }
 
@@ -168,8 +170,8 @@ async fn a_token_of_an_identity_provider_is_renewed_and_kept() {
 async fn a_proxy_of_the_kubeconfig_is_used_with_its_login() {
     let server = FakeApiServer::start().await;
     let port = server.address.port();
-    for (speaks, scheme) in [(ProxyProtocol::Http, "http"), (ProxyProtocol::Socks5, "socks5")] {
-        let proxy = Proxy::start(speaks, server.address).await;
+    for (protocol, scheme) in [(ProxyProtocol::Http, "http"), (ProxyProtocol::Socks5, "socks5")] {
+        let proxy = Proxy::start(protocol, server.address).await;
         // The proxy resolves the name: here it has no address.
         let access = server.access_to(&format!("https://cluster.invalid:{port}"), "{token: t}");
         let url = format!("{scheme}://me:p%40ss@{}", proxy.address);
@@ -177,15 +179,15 @@ async fn a_proxy_of_the_kubeconfig_is_used_with_its_login() {
             format!("{cluster}, proxy-url: '{url}', tls-server-name: localhost")
         });
         connect(&access).await;
-        let login = match speaks {
+        let login = match protocol {
             ProxyProtocol::Http => format!("Basic {}", STANDARD.encode("me:p@ss")),
             ProxyProtocol::Socks5 => "me:p@ss".to_owned(),
         };
-        assert_eq!(proxy.asked()[0], format!("{login} cluster.invalid:{port}"));
+        assert_eq!(proxy.requests()[0], format!("{login} cluster.invalid:{port}"));
     }
     let access = server.access("{token: t}");
     with_cluster(&access, |cluster| format!("{cluster}, proxy-url: 'ftp://me:sesame@proxy'"));
-    let error = refused(&access, patient()).await;
+    let error = connect_error(&access, long_timeouts()).await;
     assert!(
         error.to_string().contains("it speaks ftp, expected http, https, or socks5"),
         "{error}"
@@ -193,7 +195,7 @@ async fn a_proxy_of_the_kubeconfig_is_used_with_its_login() {
 }
 
 #[tokio::test]
-async fn keys_and_authorities_of_every_kind_are_trusted() {
+async fn keys_and_cas_of_every_kind_are_trusted() {
     let kinds: [&'static SignatureAlgorithm; 4] = [
         &rcgen::PKCS_ECDSA_P384_SHA384,
         &rcgen::PKCS_ECDSA_P521_SHA512,
@@ -202,26 +204,33 @@ async fn keys_and_authorities_of_every_kind_are_trusted() {
     ];
     for keys in kinds {
         for own_authority in [false, true] {
-            let options =
-                Options { keys, own_authority, verify_clients: true, ..Options::default() };
+            let options = Options {
+                keys,
+                serves_ca_certificate: own_authority,
+                verify_clients: true,
+                ..Options::default()
+            };
             let server = FakeApiServer::start_with(options).await;
             connect(&server.access_with_certificate(2090)).await;
         }
     }
     // The name and the validity of a self-signed certificate are checked as well.
     let names = vec!["elsewhere.example".to_owned()];
-    let server =
-        FakeApiServer::start_with(Options { names, own_authority: true, ..Options::default() })
-            .await;
-    let error = refused(&server.access("{token: t}"), patient()).await;
+    let server = FakeApiServer::start_with(Options {
+        names,
+        serves_ca_certificate: true,
+        ..Options::default()
+    })
+    .await;
+    let error = connect_error(&server.access("{token: t}"), long_timeouts()).await;
     assert!(
-        matches!(error, ClusterError::Unreachable { obstacle: Obstacle::WrongName, .. }),
+        matches!(error, ClusterError::Unreachable { obstacle: UnreachableReason::WrongName, .. }),
         "{error}"
     );
     with_cluster(&server.access("{token: t}"), |cluster| {
         format!("{cluster}, tls-server-name: elsewhere.example")
     });
-    let access = Access {
+    let access = ClusterAccess {
         cluster: "lab-a".into(),
         kubeconfig: Some(server.dir.path().join("kubeconfig")),
         context: None,
@@ -230,11 +239,11 @@ async fn keys_and_authorities_of_every_kind_are_trusted() {
 }
 
 #[tokio::test]
-async fn no_authority_is_needed_without_verification() {
+async fn no_ca_is_needed_without_verification() {
     let server = FakeApiServer::start().await;
     let access = server.access("{token: t}");
     with_cluster(&access, |cluster| format!("{cluster}, insecure-skip-tls-verify: true"));
-    let error = refused(&access, patient()).await;
+    let error = connect_error(&access, long_timeouts()).await;
     assert!(error.to_string().contains("cannot be combined"), "{error}");
     with_cluster(&access, |cluster| cluster.replace("certificate-authority: ca.crt, ", ""));
     connect(&access).await;
@@ -246,9 +255,9 @@ async fn impersonation_is_sent_in_headers() {
     let user =
         "{token: t, as: ann, as-uid: u-1, as-groups: [ops, dev], as-user-extra: {scopes: [a]}}";
     connect(&server.access(user)).await;
-    let asked = server.log().remove(0);
+    let request = server.log().remove(0);
     let header = |name: &str| {
-        let all = asked.headers.get_all(name).iter();
+        let all = request.headers.get_all(name).iter();
         all.map(|value| value.to_str().unwrap().to_owned()).collect::<Vec<_>>()
     };
     assert_eq!(header("impersonate-user"), ["ann"]);
@@ -258,7 +267,7 @@ async fn impersonation_is_sent_in_headers() {
 }
 
 /// The older form of the same key, which a PKCS#8 key wraps (RFC 5208: version, algorithm, key).
-fn unwrapped(pem: &str) -> Vec<u8> {
+fn unwrap_pkcs8(pem: &str) -> Vec<u8> {
     fn content(der: &[u8]) -> (&[u8], &[u8]) {
         let long = usize::from(der[1]).checked_sub(0x80);
         let (length, head) = match long {
@@ -294,7 +303,7 @@ async fn client_certificates_come_in_all_forms() {
         let options = Options { keys, verify_clients: true, ..Options::default() };
         let server = FakeApiServer::start_with(options).await;
         let (certificate, key) = server.client_certificate(2090);
-        let older = pem(label, &unwrapped(&key));
+        let older = pem(label, &unwrap_pkcs8(&key));
         // As `openssl ecparam -genkey` and `openssl x509 -text` write them.
         let key = format!("{}{older}", pem("EC PARAMETERS", &[6, 0]));
         let certificate = format!("Certificate:\n    Data: ...\n{certificate}");
@@ -324,7 +333,7 @@ async fn client_certificates_come_in_all_forms() {
     {
         fs::write(server.dir.path().join("me.key"), key).unwrap();
         let access = server.access("{client-certificate: me.crt, client-key: me.key}");
-        let error = refused(&access, patient()).await;
+        let error = connect_error(&access, long_timeouts()).await;
         assert!(error.to_string().contains(expected), "{error}");
     }
 }

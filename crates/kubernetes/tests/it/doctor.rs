@@ -5,7 +5,7 @@ use jiff::{SignedDuration, Timestamp};
 use multibeam_kubernetes::{Cluster, ClusterError, Diagnosis, RunRequirements, Severity, diagnose};
 use serde_json::{Value, json};
 
-use crate::stand_in::{FakeApiServer, FakeServerAccess, Objects, Reply, patient};
+use crate::fake_server::{FakeApiServer, FakeServerAccess, Objects, Reply, long_timeouts};
 
 const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations";
 const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces";
@@ -47,8 +47,8 @@ async fn healthy() -> FakeApiServer {
 
 async fn examine(server: &FakeApiServer) -> Diagnosis {
     let cluster = server.connect().await;
-    let wanted = RunRequirements { release: Some("v1.36.0".to_owned()), certified: true };
-    let diagnosis = diagnose(&cluster, &wanted).await.unwrap();
+    let requirements = RunRequirements { release: Some("v1.36.0".to_owned()), certified: true };
+    let diagnosis = diagnose(&cluster, &requirements).await.unwrap();
     println!("{diagnosis:#?}");
     diagnosis
 }
@@ -65,8 +65,8 @@ async fn a_healthy_cluster_is_only_read() {
     assert_eq!(diagnosis.facts.git_version, "v1.36.2");
     assert_eq!(diagnosis.facts.usable_nodes, ["a", "b"]);
     assert_eq!(diagnosis.facts.ip_families, ["IPv4"]);
-    let changes = server.log().into_iter().filter(|asked| {
-        asked.method != Method::GET && !asked.path.ends_with("/selfsubjectaccessreviews")
+    let changes = server.log().into_iter().filter(|request| {
+        request.method != Method::GET && !request.path.ends_with("/selfsubjectaccessreviews")
     });
     assert_eq!(changes.count(), 0);
 }
@@ -114,11 +114,12 @@ async fn problems_visible_in_the_api_are_reported() {
     ];
     assert_eq!(reported, expected);
     assert!(diagnosis.has_errors());
-    let of = |check| diagnosis.findings.iter().find(|finding| finding.check == check).unwrap();
-    assert!(of("pending-pods").what.contains("shop/web"));
-    assert!(of("pending-pods").todo.contains("0/3 nodes are available"));
-    assert!(of("in-use").what.contains("multibeam run r1 on h"));
-    assert_eq!(of("webhooks").severity, Severity::Error, "its Service has no endpoints");
+    let finding_of =
+        |check| diagnosis.findings.iter().find(|finding| finding.check == check).unwrap();
+    assert!(finding_of("pending-pods").what.contains("shop/web"));
+    assert!(finding_of("pending-pods").todo.contains("0/3 nodes are available"));
+    assert!(finding_of("in-use").what.contains("multibeam run r1 on h"));
+    assert_eq!(finding_of("webhooks").severity, Severity::Error, "its Service has no endpoints");
     let taints = "--non-blocking-taints=node-role.kubernetes.io/control-plane,dedicated";
     assert_eq!(diagnosis.suite_flags, [taints, "--allowed-not-ready-nodes=1"]);
 }
@@ -129,7 +130,7 @@ async fn clock_skew_is_detected() {
     let past = Timestamp::now() - SignedDuration::from_secs(100);
     let date =
         jiff::fmt::rfc2822::DateTimePrinter::new().timestamp_to_rfc9110_string(&past).unwrap();
-    server.on(move |asked, objects| Some(objects.answer(asked).at(&date)));
+    server.on(move |request, objects| Some(objects.answer(request).with_date(&date)));
     let diagnosis = examine(&server).await;
     assert_eq!(checks(&diagnosis), ["clock"]);
     assert!(diagnosis.facts.clock_ahead.as_secs() >= 98, "{:?}", diagnosis.facts);
@@ -152,8 +153,9 @@ async fn large_collections_are_read_in_pages() {
 #[tokio::test]
 async fn forbidden_resources_do_not_hide_other_findings() {
     let server = healthy().await;
-    server.on(|asked, _| {
-        let hidden = asked.path.ends_with("/nodes") || asked.path.contains("webhookconfigurations");
+    server.on(|request, _| {
+        let hidden =
+            request.path.ends_with("/nodes") || request.path.contains("webhookconfigurations");
         hidden.then(|| Reply::failure(403, "Forbidden", "nodes is forbidden"))
     });
     server.objects(|objects| endpoint(objects, "kube-system", "kube-dns", false));
@@ -168,7 +170,8 @@ async fn forbidden_resources_do_not_hide_other_findings() {
 #[tokio::test]
 async fn a_server_that_cannot_be_used_is_an_error() {
     let mut server = healthy().await;
-    let cluster = Cluster::open(&server.access("{token: sesame-open}"), patient()).await.unwrap();
+    let cluster =
+        Cluster::open(&server.access("{token: sesame-open}"), long_timeouts()).await.unwrap();
     server.on(|_, _| Some(Reply::failure(401, "Unauthorized", "Unauthorized")));
     let error = diagnose(&cluster, &RunRequirements::default()).await.unwrap_err();
     assert!(matches!(error, ClusterError::Unauthorized { .. }), "{error}");

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use http::Method;
 use jiff::Timestamp;
-use multibeam_kubernetes::clean::{Survey, remove, survey};
-use multibeam_kubernetes::cleanup::Entry;
+use multibeam_kubernetes::clean::{LeftoverScan, remove, scan_for_leftovers};
+use multibeam_kubernetes::cleanup::CleanupEntry;
 use multibeam_kubernetes::{Cluster, ClusterError, LockError};
 use serde_json::{Value, json};
 
-use crate::stand_in::{FakeApiServer, FakeServerAccess, Objects, Reply};
+use crate::fake_server::{FakeApiServer, FakeServerAccess, Objects, Reply};
 
-const LONG: Duration = Duration::from_secs(60);
-const ID: &str = "0b9c6a3e-5f1d-4c7a-9e2b-7d8f1a2b3c4d";
+const LONG_TIMEOUT: Duration = Duration::from_secs(60);
+const E2E_RUN_ID: &str = "0b9c6a3e-5f1d-4c7a-9e2b-7d8f1a2b3c4d";
 const OLD: &str = "2026-01-01T00:00:00Z";
 const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
 const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
@@ -35,14 +35,14 @@ fn runner(objects: &mut Objects, namespace: &str, pod: &str, status: &str) {
     objects.put(&pod_path, json!({"metadata": {"annotations": annotations}, "status": status}));
 }
 
-/// Leftovers, and what only looks like them.
-fn litter(objects: &mut Objects) {
+/// Adds leftovers, and similar objects that must be kept.
+fn add_leftovers(objects: &mut Objects) {
     let none = || json!({});
     for (path, manager, labels) in [
         (
             format!("{NAMESPACES}/pods-1"),
             "e2e.test",
-            json!({"e2e-run": ID, "e2e-framework": "pods"}),
+            json!({"e2e-run": E2E_RUN_ID, "e2e-framework": "pods"}),
         ),
         (format!("{NAMESPACES}/conformance"), "hydrophone", none()),
         (format!("{NAMESPACES}/sonobuoy"), "kubectl-client-side-apply", none()),
@@ -96,38 +96,38 @@ fn litter(objects: &mut Objects) {
     objects.put(NODE, node);
 }
 
-async fn littered() -> (FakeApiServer, Cluster) {
+async fn cluster_with_leftovers() -> (FakeApiServer, Cluster) {
     let server = FakeApiServer::start().await;
-    server.objects(litter);
+    server.objects(add_leftovers);
     let cluster = server.connect().await;
     (server, cluster)
 }
 
-async fn look(cluster: &Cluster) -> Survey {
-    let survey = survey(cluster, true).await.unwrap();
-    println!("{survey:#?}");
-    survey
+async fn scan_cluster(cluster: &Cluster) -> LeftoverScan {
+    let scan = scan_for_leftovers(cluster, true).await.unwrap();
+    println!("{scan:#?}");
+    scan
 }
 
-fn names(entries: &[Entry]) -> Vec<&str> {
+fn names(entries: &[CleanupEntry]) -> Vec<&str> {
     entries.iter().map(|entry| entry.name.as_str()).collect()
 }
 
 #[tokio::test]
 async fn only_leftovers_of_runs_are_removed() {
-    let (server, cluster) = littered().await;
+    let (server, cluster) = cluster_with_leftovers().await;
     let before = server.log().len();
-    let scan = look(&cluster).await;
-    assert!(server.log()[before..].iter().all(|asked| asked.method == Method::GET));
+    let scan = scan_cluster(&cluster).await;
+    assert!(server.log()[before..].iter().all(|request| request.method == Method::GET));
     assert_eq!(scan.busy, [""; 0]);
     assert_eq!(names(&scan.kept), ["operator", "widgets.vendor.io", "prepared", "tools"]);
     let pods = scan.leftovers.iter().find(|leftover| leftover.name() == "pods-1").unwrap();
     assert_eq!(pods.made, Some(OLD.parse().unwrap()));
 
-    let report = remove(&cluster, &scan.leftovers, "here", LONG, false).await.unwrap();
+    let report = remove(&cluster, &scan.leftovers, "here", LONG_TIMEOUT, false).await.unwrap();
     assert!(report.is_clean(), "{report:?}");
-    let mut gone = names(&report.removed);
-    gone.sort_unstable();
+    let mut removed = names(&report.removed);
+    removed.sort_unstable();
     let expected = [
         "ClusterRole sonobuoy-serviceaccount-sonobuoy",
         "ClusterRole sonobuoy-serviceaccount-tools",
@@ -143,7 +143,7 @@ async fn only_leftovers_of_runs_are_removed() {
         "pods-1",
         "sonobuoy",
     ];
-    assert_eq!(gone, expected);
+    assert_eq!(removed, expected);
     server.objects(|objects| {
         for path in [
             format!("{NAMESPACES}/shop"),
@@ -162,12 +162,12 @@ async fn only_leftovers_of_runs_are_removed() {
         let leases = objects.all.keys().filter(|path| path.contains("/leases/"));
         assert_eq!(leases.count(), 0, "the cluster is free again");
     });
-    assert_eq!(look(&cluster).await.leftovers, []);
+    assert_eq!(scan_cluster(&cluster).await.leftovers, []);
 }
 
 #[tokio::test]
 async fn a_name_alone_is_no_proof() {
-    let (server, cluster) = littered().await;
+    let (server, cluster) = cluster_with_leftovers().await;
     server.objects(|objects| {
         let path = "/apis/storage.k8s.io/v1/storageclasses/standard";
         put(objects, path, "e2e.test", json!({}));
@@ -177,16 +177,16 @@ async fn a_name_alone_is_no_proof() {
         (later["manager"], later["time"]) = (json!("helm"), json!("2026-01-03T00:00:00Z"));
         managed.as_array_mut().unwrap().push(later);
     });
-    let scan = survey(&cluster, false).await.unwrap();
-    let gone: Vec<String> = scan.leftovers.iter().map(|leftover| leftover.name()).collect();
+    let scan = scan_for_leftovers(&cluster, false).await.unwrap();
+    let removable: Vec<String> = scan.leftovers.iter().map(|leftover| leftover.name()).collect();
     for name in ["deny", "noxus.mygroup.example.com", "n1 color", "n1"] {
-        assert!(!gone.iter().any(|gone| gone == name), "{name} in {gone:?}");
+        assert!(!removable.iter().any(|removable| removable == name), "{name} in {removable:?}");
     }
     for name in ["PriorityClass p1", "pods-1", "sonobuoy"] {
-        assert!(gone.iter().any(|gone| gone == name), "{name} not in {gone:?}");
+        assert!(removable.iter().any(|removable| removable == name), "{name} not in {removable:?}");
     }
     assert!(names(&scan.kept).contains(&"deny"), "{scan:?}");
-    let scan = look(&cluster).await;
+    let scan = scan_cluster(&cluster).await;
     assert!(
         !scan.leftovers.iter().any(|leftover| leftover.name().contains("standard")),
         "only changed"
@@ -195,76 +195,77 @@ async fn a_name_alone_is_no_proof() {
 
 #[tokio::test]
 async fn objects_that_an_active_run_may_need_are_kept() {
-    let (server, cluster) = littered().await;
+    let (server, cluster) = cluster_with_leftovers().await;
     let lease = json!({"metadata": {"annotations": {"multibeam.io/run": "r1"}},
         "spec": {"holderIdentity": "multibeam run r1 on far-away", "leaseDurationSeconds": 60,
                  "renewTime": Timestamp::now().to_string()}});
     server.objects(|objects| {
         runner(objects, "sonobuoy", "sonobuoy", "running");
-        let recent = json!({"metadata": {"creationTimestamp": Timestamp::now().to_string(), "labels": {"e2e-run": ID, "e2e-framework": "jobs"}}});
+        let recent = json!({"metadata": {"creationTimestamp": Timestamp::now().to_string(), "labels": {"e2e-run": E2E_RUN_ID, "e2e-framework": "jobs"}}});
         objects.put(&format!("{NAMESPACES}/jobs-1"), recent);
         objects.put("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/multibeam-run", lease);
     });
-    let scan = look(&cluster).await;
+    let scan = scan_cluster(&cluster).await;
     let expected = [
         "multibeam run r1 on far-away",
         "Sonobuoy in the namespace sonobuoy",
         "a suite that created",
     ];
     assert_eq!(scan.busy.len(), 3);
-    for (busy, begin) in scan.busy.iter().zip(expected) {
-        assert!(busy.starts_with(begin), "{busy}");
+    for (busy, prefix) in scan.busy.iter().zip(expected) {
+        assert!(busy.starts_with(prefix), "{busy}");
     }
-    let refused = remove(&cluster, &scan.leftovers, "here", LONG, false).await.unwrap_err();
+    let refused = remove(&cluster, &scan.leftovers, "here", LONG_TIMEOUT, false).await.unwrap_err();
     assert!(
         matches!(&refused, LockError::Held { holder, .. } if holder.contains("r1")),
         "{refused}"
     );
     assert!(server.objects(|objects| objects.has(&format!("{NAMESPACES}/pods-1"))));
-    let report = remove(&cluster, &scan.leftovers, "here", LONG, true).await.unwrap();
+    let report = remove(&cluster, &scan.leftovers, "here", LONG_TIMEOUT, true).await.unwrap();
     assert!(names(&report.removed).contains(&"jobs-1"), "{report:?}");
 }
 
 #[tokio::test]
 async fn failed_removals_are_reported() {
-    let (server, cluster) = littered().await;
+    let (server, cluster) = cluster_with_leftovers().await;
     server.objects(|objects| {
         let mut held = objects.all[&format!("{NAMESPACES}/pods-1")].clone();
         held["metadata"]["finalizers"] = json!(["vendor.io/hold"]);
         objects.put(&format!("{NAMESPACES}/pods-1"), held);
     });
-    server.on(|asked, _| {
-        let locked = asked.method == Method::DELETE && asked.path.ends_with("/deny");
+    server.on(|request, _| {
+        let locked = request.method == Method::DELETE && request.path.ends_with("/deny");
         locked.then(|| Reply::failure(403, "Forbidden", "not you"))
     });
-    let scan = look(&cluster).await;
-    let patience = Duration::from_millis(50);
-    let report = remove(&cluster, &scan.leftovers, "here", patience, false).await.unwrap();
+    let scan = scan_cluster(&cluster).await;
+    let timeout = Duration::from_millis(50);
+    let report = remove(&cluster, &scan.leftovers, "here", timeout, false).await.unwrap();
     assert_eq!(names(&report.failed), ["deny", "pods-1"]);
     assert!(report.failed[0].why.contains("not you"), "{report:?}");
     assert!(report.failed[1].why.contains("vendor.io/hold"), "{report:?}");
 
     server.on(|_, _| Some(Reply::failure(403, "Forbidden", "namespaces is forbidden")));
-    let error = survey(&cluster, true).await.unwrap_err();
+    let error = scan_for_leftovers(&cluster, true).await.unwrap_err();
     assert!(matches!(error, ClusterError::Forbidden { .. }), "{error}");
 }
 
 #[tokio::test]
 async fn objects_that_may_belong_to_users_are_listed_and_kept() {
     let server = FakeApiServer::start().await;
-    let ours = json!({"app.kubernetes.io/managed-by": "multibeam"});
-    let of_run = json!({"app.kubernetes.io/managed-by": "multibeam", "multibeam.dev/run": "R1"});
-    let of_spec = |base: &str| json!({"e2e-run": ID, "e2e-framework": base});
+    let multibeam_labels = json!({"app.kubernetes.io/managed-by": "multibeam"});
+    let run_labels =
+        json!({"app.kubernetes.io/managed-by": "multibeam", "multibeam.dev/run": "R1"});
+    let spec_labels = |base: &str| json!({"e2e-run": E2E_RUN_ID, "e2e-framework": base});
     let sonobuoy = json!({"component": "sonobuoy", "namespace": "sonobuoy"});
     let namespaces = [
         ("conformance", "kubectl-create", json!({})),
-        ("copy-1", "kubectl-create", of_spec("pods")),
-        ("default", "kube-apiserver", of_spec("pods")),
-        ("multibeam-r1", "helm", of_run.clone()),
+        ("copy-1", "kubectl-create", spec_labels("pods")),
+        ("default", "kube-apiserver", spec_labels("pods")),
+        ("multibeam-r1", "helm", run_labels.clone()),
         ("nightly-1", "e2e.test", json!({"e2e-run": "nightly", "e2e-framework": "nightly"})),
-        ("pipeline-17", "terraform", json!({"e2e-run": ID})),
+        ("pipeline-17", "terraform", json!({"e2e-run": E2E_RUN_ID})),
         ("sonobuoy", "kubectl-create", json!({})),
-        ("workers", "", ours.clone()),
+        ("workers", "", multibeam_labels.clone()),
     ];
     let now = json!(Timestamp::now().to_string());
     server.objects(|objects| {
@@ -286,9 +287,9 @@ async fn objects_that_may_belong_to_users_are_listed_and_kept() {
             "helm",
             sonobuoy.clone(),
         );
-        put(objects, &format!("{ROLES}/workers"), "argocd-controller", ours);
+        put(objects, &format!("{ROLES}/workers"), "argocd-controller", multibeam_labels);
         put(objects, &format!("{PRIORITIES}/sonobuoy-high"), "helm", sonobuoy);
-        // A suite has made these, and somebody has adopted them.
+        // A suite created these objects, and Helm has adopted them.
         for path in [format!("{DEFINITIONS}/widgets.vendor.io"), format!("{PRIORITIES}/high")] {
             put(objects, &path, "e2e.test.mb-aaaa", json!({}));
             let managed = &mut objects.all.get_mut(&path).unwrap()["metadata"]["managedFields"];
@@ -302,7 +303,7 @@ async fn objects_that_may_belong_to_users_are_listed_and_kept() {
         node["spec"] = json!({"taints": [{"key": "example.com/e2e-only", "effect": "NoSchedule"}]});
     });
     let cluster = server.connect().await;
-    let scan = look(&cluster).await;
+    let scan = scan_cluster(&cluster).await;
     assert_eq!((&scan.leftovers[..], &scan.busy[..]), (&[][..], &[][..]));
     let mut kept = names(&scan.kept);
     kept.sort_unstable();
@@ -321,16 +322,16 @@ async fn objects_that_may_belong_to_users_are_listed_and_kept() {
     assert_eq!(kept, expected);
 
     server.objects(|objects| {
-        put(objects, &format!("{NAMESPACES}/multibeam-r1"), "unknown", of_run);
-        put(objects, &format!("{NAMESPACES}/pods-42"), "renamed", of_spec("pods"));
+        put(objects, &format!("{NAMESPACES}/multibeam-r1"), "unknown", run_labels);
+        put(objects, &format!("{NAMESPACES}/pods-42"), "renamed", spec_labels("pods"));
         put(
             objects,
             &format!("{NAMESPACES}/secret-namespace-7"),
             "e2e.test",
-            json!({"e2e-run": ID}),
+            json!({"e2e-run": E2E_RUN_ID}),
         );
     });
-    let gone: Vec<String> =
-        look(&cluster).await.leftovers.iter().map(|leftover| leftover.name()).collect();
-    assert_eq!(gone, ["pods-42", "secret-namespace-7", "multibeam-r1"]);
+    let removable: Vec<String> =
+        scan_cluster(&cluster).await.leftovers.iter().map(|leftover| leftover.name()).collect();
+    assert_eq!(removable, ["pods-42", "secret-namespace-7", "multibeam-r1"]);
 }

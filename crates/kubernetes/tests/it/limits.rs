@@ -3,16 +3,16 @@
 use std::fs::{self, File};
 use std::process::Command;
 
-use multibeam_kubernetes::kubeconfig::look_up;
-use multibeam_kubernetes::{Access, ClusterError};
+use multibeam_kubernetes::kubeconfig::resolve_context;
+use multibeam_kubernetes::{ClusterAccess, ClusterError};
 
-use crate::stand_in::{FakeApiServer, FakeServerAccess, patient, refused};
+use crate::fake_server::{FakeApiServer, FakeServerAccess, connect_error, long_timeouts};
 
-fn at(path: impl Into<std::path::PathBuf>) -> Access {
-    Access { cluster: "lab-a".into(), kubeconfig: Some(path.into()), context: None }
+fn access_for(path: impl Into<std::path::PathBuf>) -> ClusterAccess {
+    ClusterAccess { cluster: "lab-a".into(), kubeconfig: Some(path.into()), context: None }
 }
 
-/// A kubeconfig with so many contexts, each with certificates of the usual size.
+/// A kubeconfig with `count` contexts, each with certificates of the usual size.
 fn contexts(count: usize) -> String {
     let data = "QUJD".repeat(500);
     let list = |entry: &dyn Fn(usize) -> String| (0..count).map(entry).collect::<String>();
@@ -35,19 +35,24 @@ fn large_kubeconfigs_and_those_of_powershell_are_read() {
         format!("\u{feff}{}", contexts(1)).encode_utf16().flat_map(u16::to_le_bytes).collect();
     for content in [contexts(1000).into_bytes(), utf16] {
         fs::write(file.path(), content).unwrap();
-        assert_eq!(look_up(&at(file.path())).unwrap().server.to_string(), "https://c0");
+        assert_eq!(
+            resolve_context(&access_for(file.path())).unwrap().server.to_string(),
+            "https://c0"
+        );
     }
 }
 
 #[test]
-fn a_kubeconfig_without_an_end_is_refused() {
+fn a_huge_or_endless_kubeconfig_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let (huge, pipe) = (dir.path().join("huge"), dir.path().join("pipe"));
     File::create(&huge).unwrap().set_len(8 << 30).unwrap();
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    for (path, said) in [(huge, "16 MiB"), ("/dev/zero".into(), "16 MiB"), (pipe, "did not end")] {
-        let error = look_up(&at(path)).unwrap_err().to_string();
-        assert!(error.contains(said), "{error}");
+    for (path, expected) in
+        [(huge, "16 MiB"), ("/dev/zero".into(), "16 MiB"), (pipe, "did not end")]
+    {
+        let error = resolve_context(&access_for(path)).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
     }
 }
 
@@ -69,7 +74,7 @@ fn aliases_and_nesting_are_limited() {
         let inner: String = bomb.lines().map(|line| format!("    {line}\n")).collect();
         let text = format!("{}extensions:\n- name: e\n  extension:\n{inner}", contexts(1));
         fs::write(file.path(), text).unwrap();
-        let error = look_up(&at(file.path())).unwrap_err();
+        let error = resolve_context(&access_for(file.path())).unwrap_err();
         assert!(matches!(error, ClusterError::InvalidKubeconfig { .. }), "{error}");
     }
 }
@@ -90,14 +95,14 @@ async fn files_and_plugins_of_a_kubeconfig_are_limited() {
         plugin("exec yes"),
         plugin("exec yes >&2"),
     ] {
-        let error = refused(&server.access(&user), patient()).await.to_string();
+        let error = connect_error(&server.access(&user), long_timeouts()).await.to_string();
         assert!(error.contains("the limit of"), "{user}: {error}");
     }
     for user in ["{token: sesame}".to_owned(), plugin("true")] {
         let access = server.access(&user);
         let path = access.kubeconfig.as_ref().unwrap();
         fs::write(path, fs::read_to_string(path).unwrap().replace("ca.crt", "/dev/zero")).unwrap();
-        let error = refused(&access, patient()).await.to_string();
+        let error = connect_error(&access, long_timeouts()).await.to_string();
         assert!(error.contains("the limit of"), "{user}: {error}");
     }
 }

@@ -4,21 +4,21 @@ use std::time::Duration;
 
 use http::Method;
 use multibeam_kubernetes::Severity;
-use multibeam_kubernetes::pull::{PullFailure, PullSettings, pull};
+use multibeam_kubernetes::pull::{PullFailure, PullSettings, check_image_pulls};
 use serde_json::{Value, json};
 
-use crate::stand_in::{FakeApiServer, FakeServerAccess, Reply};
+use crate::fake_server::{FakeApiServer, FakeServerAccess, Reply};
 
-const LONG: Duration = Duration::from_secs(60);
+const LONG_TIMEOUT: Duration = Duration::from_secs(60);
 
 fn settings() -> PullSettings {
     let poll = Duration::from_millis(5);
     PullSettings {
         at_once: 3,
-        patience: LONG,
+        patience: LONG_TIMEOUT,
         failing: Duration::ZERO,
         poll,
-        removal: LONG,
+        removal: LONG_TIMEOUT,
         secret: None,
     }
 }
@@ -27,7 +27,7 @@ fn texts(all: &[&str]) -> Vec<String> {
     all.iter().map(|text| (*text).to_owned()).collect()
 }
 
-/// What a kubelet says about a container that has no command to run, or no image.
+/// The pod status that a kubelet reports for a container with no command to run, or no image.
 fn status(image: &str) -> Value {
     let (phase, id, state) = match image {
         "missing" => (
@@ -46,12 +46,13 @@ fn status(image: &str) -> Value {
 
 async fn with_kubelets() -> FakeApiServer {
     let server = FakeApiServer::start().await;
-    server.on(|asked, objects| {
-        if asked.method != Method::POST || !asked.path.ends_with("/pods") {
+    server.on(|request, objects| {
+        if request.method != Method::POST || !request.path.ends_with("/pods") {
             return None;
         }
-        let reply = objects.answer(asked);
-        let path = format!("{}/{}", asked.path, asked.body["metadata"]["name"].as_str().unwrap());
+        let reply = objects.answer(request);
+        let path =
+            format!("{}/{}", request.path, request.body["metadata"]["name"].as_str().unwrap());
         let mut pod = objects.all[&path].clone();
         pod["status"] = status(pod["spec"]["containers"][0]["image"].as_str().unwrap());
         objects.put(&path, pod);
@@ -73,7 +74,7 @@ async fn each_node_tries_each_image_and_nothing_is_left() {
     let cluster = server.connect().await;
     let (nodes, images) = (texts(&["a", "b"]), texts(&["good", "fine", "missing"]));
     let never = std::future::pending();
-    let pulled = pull(&cluster, &nodes, &images, &settings(), never).await.unwrap();
+    let pulled = check_image_pulls(&cluster, &nodes, &images, &settings(), never).await.unwrap();
     let failed = |node: &str| PullFailure {
         image: "missing".to_owned(),
         node: node.to_owned(),
@@ -87,14 +88,14 @@ async fn each_node_tries_each_image_and_nothing_is_left() {
     assert_eq!(findings[0].what, "a, b cannot pull missing");
     assert!(findings[0].todo.ends_with("no such image"), "{findings:?}");
 
-    let pods = server.log().into_iter().filter(|asked| asked.path.ends_with("/pods"));
+    let pods = server.log().into_iter().filter(|request| request.path.ends_with("/pods"));
     let pods: Vec<Value> = pods
-        .filter(|asked| asked.method == Method::POST)
-        .map(|asked| asked.body["spec"].clone())
+        .filter(|request| request.method == Method::POST)
+        .map(|request| request.body["spec"].clone())
         .collect();
     assert_eq!(pods.len(), 6);
     for pod in &pods {
-        // What the level "restricted" of Pod Security asks for.
+        // The `restricted` Pod Security level requires these settings.
         let container = &pod["containers"][0]["securityContext"];
         assert_eq!(pod["securityContext"]["runAsNonRoot"], true);
         assert_eq!(pod["securityContext"]["seccompProfile"]["type"], "RuntimeDefault");
@@ -110,24 +111,25 @@ async fn a_stop_or_an_error_leaves_nothing() {
     let server = with_kubelets().await;
     let cluster = server.connect().await;
     let (nodes, images) = (texts(&["a"]), texts(&["slow", "slow", "slow", "slow"]));
-    let begun = async {
+    let polling_started = async {
         while !server
             .log()
             .iter()
-            .any(|asked| asked.method == Method::GET && asked.path.ends_with("/pods"))
+            .any(|request| request.method == Method::GET && request.path.ends_with("/pods"))
         {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    let pulled = pull(&cluster, &nodes, &images, &settings(), begun).await.unwrap();
+    let pulled =
+        check_image_pulls(&cluster, &nodes, &images, &settings(), polling_started).await.unwrap();
     assert_eq!((pulled.untried, pulled.failed.len(), namespaces(&server)), (4, 0, 0));
 
-    server.on(|asked, _| {
-        let refused = asked.method == Method::POST && asked.path.ends_with("/pods");
+    server.on(|request, _| {
+        let refused = request.method == Method::POST && request.path.ends_with("/pods");
         refused.then(|| Reply::failure(403, "Forbidden", "violates a policy"))
     });
     let never = std::future::pending();
-    let error = pull(&cluster, &nodes, &images, &settings(), never).await.unwrap_err();
+    let error = check_image_pulls(&cluster, &nodes, &images, &settings(), never).await.unwrap_err();
     assert!(error.to_string().contains("violates a policy"), "{error}");
     assert_eq!(namespaces(&server), 0);
 }

@@ -1,8 +1,8 @@
 //! Tests against a real API server. `tests/real-cluster/run` fetches the control plane binaries and runs them.
 
-mod closed;
 mod control_plane;
 mod doctor;
+mod restricted;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -19,22 +19,23 @@ use kube::api::{
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::core::params::VersionMatch;
 use kube::{Api, Client, Config};
-use multibeam_kubernetes::cleanup::{Entry, Kind, clean_up};
+use multibeam_kubernetes::cleanup::{CleanupEntry, LeftoverKind, clean_up};
 use multibeam_kubernetes::{
-    Baseline, Cluster, LockSettings, Member, Policy, Readiness, RunLock, Scope, SuiteMark,
+    Baseline, CleanupScope, Cluster, LockMember, LockSettings, LockWaitPolicy, Readiness, RunLock,
+    SuiteMark,
 };
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
 use control_plane::{ControlPlane, TOKEN, USER_TOKEN};
 
-const LIMIT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The `e2e-run` id of a suite process.
-const ID: &str = "0b9c6a3e-5f1d-4c7a-9e2b-7d8f1a2b3c4d";
+const E2E_RUN_ID: &str = "0b9c6a3e-5f1d-4c7a-9e2b-7d8f1a2b3c4d";
 
 impl ControlPlane {
-    /// With an administrator's token.
+    /// Connects with an administrator's token.
     async fn cluster(&self) -> Cluster {
         self.connect(&self.dir.path().join("kubeconfig")).await
     }
@@ -50,7 +51,7 @@ impl ControlPlane {
             Kubeconfig::from_yaml(&self.kubeconfig(&format!("{{token: {token}}}"))).unwrap();
         let options = KubeConfigOptions::default();
         let mut config = Config::from_custom_kubeconfig(kubeconfig, &options).await.unwrap();
-        // The library does not accept a server certificate as an authority.
+        // The kube client does not accept a server certificate as a CA.
         config.accept_invalid_certs = true;
         let agent = format!("{argv0}/v1.36.2 (linux/amd64) kubernetes/abc -- [sig-x] something");
         config.headers.push((USER_AGENT, HeaderValue::from_str(&agent).unwrap()));
@@ -68,7 +69,7 @@ async fn namespace(client: &Client, name: &str, e2e_run: &str) {
     api.create(&PostParams::default(), &namespace).await.unwrap();
 }
 
-fn sorted(entries: &[Entry]) -> BTreeSet<(Kind, &str)> {
+fn sorted(entries: &[CleanupEntry]) -> BTreeSet<(LeftoverKind, &str)> {
     entries.iter().map(|entry| (entry.kind, entry.name.as_str())).collect()
 }
 
@@ -79,8 +80,8 @@ async fn identity_and_readiness_are_read() {
     let cluster = server.cluster().await;
     let identity = cluster.identify().await.unwrap();
     assert_eq!(identity.uid.len(), 36);
-    assert!(identity.minor().is_some(), "{identity:?}");
-    assert_eq!(cluster.ready(LIMIT).await, Readiness::Ready);
+    assert!(identity.major_minor().is_some(), "{identity:?}");
+    assert_eq!(cluster.check_readiness(TIMEOUT).await, Readiness::Ready);
 }
 
 #[tokio::test]
@@ -90,8 +91,8 @@ async fn the_lock_is_held_shared_and_freed() {
     let cluster = server.cluster().await;
     let settings = LockSettings { name: "multibeam-lock-test".into(), ..LockSettings::default() };
     let acquire = |run: &str, worker: &str| {
-        let me = Member { run: run.into(), host: "here".into(), worker: worker.into() };
-        RunLock::acquire(&cluster, settings.clone(), me, Policy::Fail, |_| {})
+        let me = LockMember { run: run.into(), host: "here".into(), worker: worker.into() };
+        RunLock::acquire(&cluster, settings.clone(), me, LockWaitPolicy::Fail, |_| {})
     };
     let first = acquire("r1", "a").await.unwrap();
     let second = acquire("r1", "b").await.unwrap();
@@ -150,23 +151,29 @@ async fn leftovers_of_a_killed_process_are_found_by_its_argv0() {
         "spec": {"unschedulable": true, "taints": [{"key": "kubernetes.io/e2e-t", "effect": "NoSchedule"}]}});
     by_killed.patch(&node, &PatchParams::default(), &Patch::Merge(change)).await.unwrap();
 
-    let scope = Scope { dead: BTreeSet::from([dead]), ..Scope::default() };
+    let scope = CleanupScope { dead: BTreeSet::from([dead]), ..CleanupScope::default() };
     let report = clean_up(&cluster, &baseline, &scope, Duration::from_secs(10)).await.unwrap();
     println!("{report:#?}");
     let labels = [format!("{node} kubernetes.io/e2e-1"), format!("{node} zone")];
     let taint = format!("{node} kubernetes.io/e2e-t=:NoSchedule");
     let expected = BTreeSet::from([
-        (Kind::Namespace, names[0].as_str()),
-        (Kind::ValidatingWebhook, webhook.as_str()),
-        (Kind::NodeLabel, labels[0].as_str()),
-        (Kind::NodeLabel, labels[1].as_str()),
-        (Kind::NodeTaint, taint.as_str()),
-        (Kind::NodeCordon, node.as_str()),
+        (LeftoverKind::Namespace, names[0].as_str()),
+        (LeftoverKind::ValidatingWebhook, webhook.as_str()),
+        (LeftoverKind::NodeLabel, labels[0].as_str()),
+        (LeftoverKind::NodeLabel, labels[1].as_str()),
+        (LeftoverKind::NodeTaint, taint.as_str()),
+        (LeftoverKind::NodeCordon, node.as_str()),
     ]);
     assert_eq!(sorted(&report.removed), expected);
-    assert_eq!(sorted(&report.failed), BTreeSet::from([(Kind::Namespace, names[1].as_str())]));
+    assert_eq!(
+        sorted(&report.failed),
+        BTreeSet::from([(LeftoverKind::Namespace, names[1].as_str())])
+    );
     assert!(report.failed[0].why.contains("example.com/hold"), "{report:?}");
-    assert_eq!(sorted(&report.kept), BTreeSet::from([(Kind::Namespace, names[3].as_str())]));
+    assert_eq!(
+        sorted(&report.kept),
+        BTreeSet::from([(LeftoverKind::Namespace, names[3].as_str())])
+    );
 
     held.patch(
         "hold",
@@ -175,23 +182,26 @@ async fn leftovers_of_a_killed_process_are_found_by_its_argv0() {
     )
     .await
     .unwrap();
-    let scope = Scope { alone: true, ..scope };
+    let scope = CleanupScope { alone: true, ..scope };
     let report = clean_up(&cluster, &baseline, &scope, Duration::from_secs(60)).await.unwrap();
     println!("{report:#?}");
-    let expected: BTreeSet<(Kind, &str)> =
-        names[2..3].iter().map(|name| (Kind::Namespace, name.as_str())).collect();
+    let expected: BTreeSet<(LeftoverKind, &str)> =
+        names[2..3].iter().map(|name| (LeftoverKind::Namespace, name.as_str())).collect();
     let removed: BTreeSet<_> =
         sorted(&report.removed).into_iter().filter(|(_, name)| *name != names[1]).collect();
     assert_eq!(removed, expected);
-    assert_eq!(sorted(&report.kept), BTreeSet::from([(Kind::Namespace, names[3].as_str())]));
+    assert_eq!(
+        sorted(&report.kept),
+        BTreeSet::from([(LeftoverKind::Namespace, names[3].as_str())])
+    );
     assert!(report.is_clean());
-    let back = nodes.get(&node).await.unwrap();
-    assert_eq!(back.metadata.labels.unwrap().get("zone").map(String::as_str), Some("a"));
-    assert_eq!(back.spec.unwrap().unschedulable, None);
+    let restored = nodes.get(&node).await.unwrap();
+    assert_eq!(restored.metadata.labels.unwrap().get("zone").map(String::as_str), Some("a"));
+    assert_eq!(restored.spec.unwrap().unschedulable, None);
     nodes.delete(&node, &DeleteParams::default()).await.unwrap();
 }
 
-/// What conformance specs leave under fixed names, by group, plural, kind, namespace, and object.
+/// Objects that conformance specs leave under fixed names, as (group, plural, kind, namespace, object).
 fn leftovers() -> Vec<(&'static str, &'static str, &'static str, Option<&'static str>, Value)> {
     let named = |name: &str, rest: Value| {
         let mut object = rest;
@@ -199,7 +209,7 @@ fn leftovers() -> Vec<(&'static str, &'static str, &'static str, Option<&'static
         object
     };
     let pod = json!({"spec": {"containers": [{"name": "c", "image": "pause"}]}});
-    let nobody =
+    let empty_binding =
         json!({"roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "x"}});
     vec![
         (
@@ -259,7 +269,7 @@ fn leftovers() -> Vec<(&'static str, &'static str, &'static str, Option<&'static
             "rolebindings",
             "RoleBinding",
             Some("kube-system"),
-            named("webhook-auth-reader", nobody),
+            named("webhook-auth-reader", empty_binding),
         ),
         ("", "pods", "Pod", Some("kube-system"), named("critical-pod", pod)),
         (
@@ -307,9 +317,9 @@ async fn leftovers_of_every_kind_are_removed_and_their_names_are_reusable() {
     // More than once, like the attempts of a spec.
     for attempt in 1..=2 {
         for leftover in leftovers() {
-            let (kind, made) = (leftover.2, object(leftover.4.clone()));
-            let made = api(&suite, &leftover).create(&PostParams::default(), &made).await;
-            made.unwrap_or_else(|error| panic!("attempt {attempt}, {kind}: {error}"));
+            let (kind, created) = (leftover.2, object(leftover.4.clone()));
+            let created = api(&suite, &leftover).create(&PostParams::default(), &created).await;
+            created.unwrap_or_else(|error| panic!("attempt {attempt}, {kind}: {error}"));
         }
         let foo = json!({"scheduling.k8s.io/foo": "5"});
         let status = json!({"status": {"capacity": foo, "allocatable": foo}});
@@ -319,8 +329,9 @@ async fn leftovers_of_every_kind_are_removed_and_their_names_are_reusable() {
             {"key": "kubernetes.io/e2e-evict-taint-key", "value": "evictTaintVal", "effect": "NoExecute"}]}});
         by_suite.patch("n1", &PatchParams::default(), &Patch::Strategic(taint)).await.unwrap();
 
-        let scope = Scope { dead: BTreeSet::from([mark.clone()]), ..Scope::default() };
-        let report = clean_up(&cluster, &baseline, &scope, LIMIT).await.unwrap();
+        let scope =
+            CleanupScope { dead: BTreeSet::from([mark.clone()]), ..CleanupScope::default() };
+        let report = clean_up(&cluster, &baseline, &scope, TIMEOUT).await.unwrap();
         println!("attempt {attempt}: {report:#?}");
         assert!(report.is_clean());
         assert_eq!(report.removed.len(), leftovers().len() + 2);
@@ -330,8 +341,8 @@ async fn leftovers_of_every_kind_are_removed_and_their_names_are_reusable() {
         assert_eq!(node.spec.and_then(|spec| spec.taints), None);
     }
     // Kubernetes' own classes stay.
-    let known = api(&by_vendor, &leftovers()[0]);
-    assert!(known.get_opt("system-node-critical").await.unwrap().is_some());
+    let priority_classes = api(&by_vendor, &leftovers()[0]);
+    assert!(priority_classes.get_opt("system-node-critical").await.unwrap().is_some());
 }
 
 #[tokio::test]
@@ -352,13 +363,13 @@ async fn requests_survive_a_restart_and_expiring_credentials() {
     let before = cluster.identify().await.unwrap();
 
     server.crash();
-    assert!(matches!(cluster.ready(LIMIT).await, Readiness::Unreachable { .. }));
-    let back = async {
+    assert!(matches!(cluster.check_readiness(TIMEOUT).await, Readiness::Unreachable { .. }));
+    let restart = async {
         // The token changes in the meantime.
         fs::write(&token, "sesame-two").unwrap();
         server.serve("sesame-two");
     };
-    let (after, ()) = tokio::join!(cluster.identify(), back);
+    let (after, ()) = tokio::join!(cluster.identify(), restart);
     assert_eq!(after.unwrap(), before);
 }
 
@@ -386,7 +397,7 @@ async fn a_server_that_answers_429_is_asked_again() {
             "--max-mutating-requests-inflight=1",
         ],
     );
-    // It knows the user's rights a moment after it has started.
+    // After a restart, the API server needs a moment to load the user's permissions.
     let before = loop {
         match cluster.identify().await {
             Ok(identity) => break identity,
@@ -401,7 +412,7 @@ async fn a_server_that_answers_429_is_asked_again() {
         admin.request_text(request).await.unwrap()
     };
     let busy = "apiserver_current_inflight_requests{request_kind=\"readOnly\"} 1";
-    // On a busy machine, a try can miss the seconds in which the list has the only place.
+    // On a busy machine, an attempt can miss the seconds in which the list occupies the only request slot.
     for _ in 0..20 {
         // This list waits for a version that does not exist, again and again, until it is dropped.
         let (roles, mut slow) = (roles.clone(), JoinSet::new());

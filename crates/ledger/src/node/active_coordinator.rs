@@ -68,7 +68,8 @@ impl ActiveCoordinator {
         Some(Ok(()))
     }
 
-    /// Checks whether a claim may go into the log. `ledger` must have all entries from before this node's term.
+    /// Checks whether a claim may be appended to the log. Fails with `InOffice` if another coordinator is still active.
+    /// `ledger` must have applied all entries from before this leader's term.
     pub(super) fn check_claim(
         &self,
         ledger: &Ledger,

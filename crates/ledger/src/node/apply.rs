@@ -6,17 +6,19 @@ use multibeam_model::reopen::ReopenEntry;
 use raft::eraftpb::{Entry, EntryType};
 
 use super::disk::{NodeId, ReadLog};
-use super::io::Outcome;
+use super::io::NodeResult;
 use super::members::{self, MemberChange};
 use super::{Node, NodeError, convert};
 
 impl<L: ReadLog> Node<L> {
-    pub(super) fn apply_committed_entries(&mut self, entries: Vec<Entry>) -> Outcome<()> {
+    /// Applies committed entries, and answers the reads that waited for them. Every `witness_every` entries, the state
+    /// is hashed so that diverging replicas are detected. An empty entry only advances the applied index.
+    pub(super) fn apply_committed_entries(&mut self, entries: Vec<Entry>) -> NodeResult<()> {
         for entry in entries {
             let (index, term) = (entry.index, entry.term);
             match entry.get_entry_type() {
                 EntryType::EntryNormal if entry.data.is_empty() => {
-                    self.ledger.apply_members(index, None);
+                    self.ledger.apply_member_change(index, None);
                 }
                 EntryType::EntryNormal if Attachment::is_attachment(&entry.data) => {
                     self.apply_attachment(&entry)?
@@ -26,15 +28,15 @@ impl<L: ReadLog> Node<L> {
                 }
                 EntryType::EntryNormal => self.apply_command(&entry)?,
                 EntryType::EntryConfChange | EntryType::EntryConfChangeV2 => {
-                    self.apply_members(&entry)?;
+                    self.apply_membership_entry(&entry)?;
                 }
             }
-            self.raw.mut_store().set_applied(index, term);
+            self.raw_node.mut_store().set_applied(index, term);
             if index.is_multiple_of(self.config.witness_every) {
                 self.record_state_hash(index);
             }
         }
-        let applied = self.ledger.applied();
+        let applied = self.ledger.applied_index();
         for ticket in self.reads.take_ready(applied) {
             let answer = self.confirmed_answer(ticket);
             self.answers.push((ticket, answer));
@@ -42,7 +44,9 @@ impl<L: ReadLog> Node<L> {
         Ok(())
     }
 
-    fn apply_command(&mut self, entry: &Entry) -> Outcome<()> {
+    /// Applies an ordinary command. Fails if the command is a `Witness`, which carries the leader's state hash, and
+    /// this node's hash differs.
+    fn apply_command(&mut self, entry: &Entry) -> NodeResult<()> {
         let index = entry.index;
         let command = (self.config.codec.decode)(&entry.data)
             .map_err(|source| NodeError::Entry { index, source })?;
@@ -68,36 +72,36 @@ impl<L: ReadLog> Node<L> {
         Ok(())
     }
 
-    fn apply_attachment(&mut self, entry: &Entry) -> Outcome<()> {
+    fn apply_attachment(&mut self, entry: &Entry) -> NodeResult<()> {
         let index = entry.index;
         let (attachment, _) =
             Attachment::decode(&entry.data).map_err(|source| NodeError::Entry { index, source })?;
-        let (reply, replaced) = self.ledger.attach(index, &attachment);
+        let (reply, replaced) = self.ledger.apply_attachment(index, &attachment);
         self.expired_payloads.extend(replaced);
         self.proposals.on_applied(index, entry.term, reply, &mut self.answers);
         Ok(())
     }
 
-    fn apply_reopen_entry(&mut self, entry: &Entry) -> Outcome<()> {
+    fn apply_reopen_entry(&mut self, entry: &Entry) -> NodeResult<()> {
         let index = entry.index;
         let reopen = ReopenEntry::decode(&entry.data)
             .map_err(|source| NodeError::Entry { index, source })?;
-        let reply = self.ledger.reopen(index, &reopen);
+        let reply = self.ledger.apply_reopen_entry(index, &reopen);
         self.proposals.on_applied(index, entry.term, reply, &mut self.answers);
         Ok(())
     }
 
-    fn apply_members(&mut self, entry: &Entry) -> Outcome<()> {
+    fn apply_membership_entry(&mut self, entry: &Entry) -> NodeResult<()> {
         let index = entry.index;
         let (change, member_change) = members::decode_change(&entry.data)
             .map_err(|source| NodeError::Entry { index, source })?;
-        let state = self.raw.apply_conf_change(&change)?;
-        self.raw.mut_store().set_membership(convert::membership(&state));
+        let state = self.raw_node.apply_conf_change(&change)?;
+        self.raw_node.mut_store().set_membership(convert::membership(&state));
         if let Some(MemberChange::Remove { id }) = &member_change {
             self.peer_formats.remove(id);
             self.is_removed_from_group |= *id == self.config.id;
         }
-        self.ledger.apply_members(index, member_change.as_ref());
+        self.ledger.apply_member_change(index, member_change.as_ref());
         Ok(())
     }
 
@@ -106,8 +110,8 @@ impl<L: ReadLog> Node<L> {
     fn record_state_hash(&mut self, index: u64) {
         let hash = self.ledger.hash_and_cache();
         self.last_state_hash = Some((index, hash));
-        if self.leads() {
-            self.follow_ups.push(Command::Witness { index, hash });
+        if self.is_leader() {
+            self.pending_leader_commands.push(Command::Witness { index, hash });
         }
     }
 

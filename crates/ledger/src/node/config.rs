@@ -7,7 +7,7 @@ use std::time::Duration;
 use multibeam_model::command::{Command, DecodeError};
 use multibeam_model::record::SKIP_RETRY_FORMAT;
 
-use super::disk::{Base, DiskContents, HardState, Membership, NodeId, Start};
+use super::disk::{DiskContents, HardState, LogStart, Membership, NodeId, SnapshotBase};
 use super::members::Member;
 use crate::Ledger;
 
@@ -16,11 +16,11 @@ use crate::Ledger;
 pub struct NodeConfig {
     /// Which member this is.
     pub id: NodeId,
-    /// A number that is unique to this start of the member. It distinguishes the node's read requests from those before
-    /// a restart.
+    /// A number that differs each time this member starts, so that replies to reads from before a restart can be
+    /// ignored.
     pub boot: u64,
-    /// Ticks without a leader before an election, chosen at random from this range (the end exclusive) each
-    /// time. A range of one makes a node reproducible.
+    /// The election timeout in ticks, chosen at random from this range each time. A range with a single value makes the
+    /// node deterministic.
     pub election_ticks: std::ops::Range<u32>,
     /// Ticks between the heartbeats of a leader.
     pub heartbeat_ticks: u32,
@@ -28,8 +28,8 @@ pub struct NodeConfig {
     pub office_silence: Duration,
     /// How many entries are applied between snapshots.
     pub compact_every: u64,
-    /// The snapshot bytes that may be written per applied entry. A large state is snapshotted less often, so that
-    /// snapshots cost less I/O than the log.
+    /// Makes snapshots of a large state less frequent, so that they cost less I/O than the log: at least
+    /// `snapshot size / state_bytes_per_entry` entries are applied between snapshots.
     pub state_bytes_per_entry: u64,
     /// How many entries stay in the log for members that lag behind.
     pub trailing: u64,
@@ -40,12 +40,12 @@ pub struct NodeConfig {
     /// The commands that this build can read.
     pub codec: Codec,
     /// The function that receives the raft crate's log lines.
-    pub log: fn(Level, &fmt::Arguments<'_>),
+    pub log: fn(RaftLogLevel, &fmt::Arguments<'_>),
 }
 
 /// The severity of one of raft's log lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Level {
+pub enum RaftLogLevel {
     /// The node is about to stop.
     Error,
     /// Something unexpected happened.
@@ -121,20 +121,20 @@ const MAX_UNCOMMITTED_BYTES: u64 = 64 << 20;
 /// The maximum size of the entries applied in one step.
 const MAX_APPLIED_BYTES: u64 = 8 << 20;
 
-/// The log index of a new group's initial snapshot. It is not 0, so that an empty member that joins later cannot
-/// mistake the log for complete without that snapshot.
+/// The log index of a new group's initial snapshot. It is above 0 so that a member that joins later, with an empty
+/// disk, is sent a snapshot. Replaying the log alone would miss the founding members.
 pub const FOUNDING_INDEX: u64 = 1;
 
-/// The initial content of each founding member's disk. All of them must get the same members.
+/// The initial contents of a founding member's disk. Every founding member must be initialized with the same `members`.
 #[must_use]
-pub fn founding(members: &BTreeMap<NodeId, Member>) -> DiskContents {
+pub fn initial_disk_contents(members: &BTreeMap<NodeId, Member>) -> DiskContents {
     let membership =
         Membership { voters: members.keys().copied().collect(), ..Membership::default() };
-    let base = Base { index: FOUNDING_INDEX, term: 1, membership };
+    let base = SnapshotBase { index: FOUNDING_INDEX, term: 1, membership };
     DiskContents {
-        state: Ledger::founded(members.clone()).snapshot(),
+        state: Ledger::with_founding_members(members.clone()).snapshot(),
         hard: HardState { term: 1, vote: 0, commit: FOUNDING_INDEX },
-        start: Start { first: FOUNDING_INDEX + 1, before: 1 },
+        start: LogStart { first: FOUNDING_INDEX + 1, before: 1 },
         terms: Vec::new(),
         last: FOUNDING_INDEX,
         base,

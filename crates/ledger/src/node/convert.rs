@@ -41,7 +41,7 @@ pub(super) fn raft_hard_state(hard: HardState) -> RaftHardState {
 
 pub(super) fn membership(state: &ConfState) -> Membership {
     let ids = |ids: &[u64]| {
-        // The raft crate keeps these in hash sets.
+        // Sort for a deterministic order: the raft crate keeps the ids in hash sets.
         let mut ids: Vec<NodeId> = ids.iter().copied().map(NodeId).collect();
         ids.sort_unstable();
         ids

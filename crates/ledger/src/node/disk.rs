@@ -1,8 +1,9 @@
 //! The data that a Raft node stores on disk, and the order in which it must be written.
 //!
-//! The disk has a *base* (a snapshot of the state up to one index) and a log. The log continues after the base, but
-//! starts somewhat before it, so that members that lag by a few entries need no snapshot. Earlier entries are deleted,
-//! except for those with payloads that the state refers to: their bytes are written once and never moved.
+//! The disk holds a *base* (a snapshot of the state up to one index) and a log. The log starts somewhat before the
+//! base, so that slightly lagging members can catch up without a snapshot. Earlier entries are deleted, unless they
+//! hold a payload, such as a spec report, that the state refers to by log index. Payloads are thus written once and
+//! never moved.
 //!
 //! ```text
 //!   kept payloads      first ........ base ........ last
@@ -69,7 +70,8 @@ pub struct Membership {
 
 /// The metadata of the snapshot on disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Base {
+#[serde(rename = "Base")]
+pub struct SnapshotBase {
     /// Everything up to this index is in the state.
     pub index: u64,
     /// The term of the entry with that index.
@@ -80,7 +82,8 @@ pub struct Base {
 
 /// The position at which the log starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Start {
+#[serde(rename = "Start")]
+pub struct LogStart {
     /// The log's first index; at most one after the base.
     pub first: u64,
     /// The term of the entry before `first`, for comparison with other members' logs.
@@ -91,27 +94,27 @@ pub struct Start {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DiskContents {
     /// The snapshot's metadata. Index 0 means that this node is empty and waits to be added to a group.
-    pub base: Base,
+    pub base: SnapshotBase,
     /// The state at the base: [`crate::Ledger::snapshot`]; empty when the base's index is 0.
     pub state: Vec<u8>,
     /// Terms and votes.
     pub hard: HardState,
     /// The position at which the log starts.
-    pub start: Start,
-    /// The terms of the log's entries, by index: the first index of each run of equal terms, and that term.
+    pub start: LogStart,
+    /// The terms of the log's entries, as pairs of (first index of a term, term), in log order.
     pub terms: Vec<(u64, u64)>,
-    /// The last index of the log, at least that of the base. If the log is empty, it is one before the first.
+    /// The log's last index, which is at least `base.index`. For an empty log, it is `start.first - 1`.
     pub last: u64,
 }
 
-/// An atomic, durable write. No message that depends on it leaves the node before it is done.
+/// An atomic write to the log. It must complete before any message that depends on it is sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Write {
+pub struct LogWrite {
     /// Entries without gaps. They replace all entries from the first one's index on.
     pub entries: Vec<LogEntry>,
     /// The new hard state, if it changed.
     pub hard: Option<HardState>,
-    /// Whether the write has to be synced. If not (only the commit index moved), it may be lost.
+    /// Whether the write must be synced. False if only the commit index changed, which is safe to lose in a crash.
     pub sync: bool,
 }
 
@@ -119,11 +122,11 @@ pub struct Write {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CompactedSnapshot {
     /// The new snapshot's metadata. Entries after it are unaffected.
-    pub base: Base,
+    pub base: SnapshotBase,
     /// The encoded snapshot.
     pub state: Vec<u8>,
     /// The log's new start: not before its current start, and not after the base.
-    pub start: Start,
+    pub start: LogStart,
     /// The sorted indexes of the entries before `start` that must be kept for their payloads. All others since the
     /// log's old start can be deleted. Entries kept by earlier compactions stay.
     pub keep: Vec<u64>,
@@ -131,16 +134,17 @@ pub struct CompactedSnapshot {
 
 impl CompactedSnapshot {
     /// Removes payloads that have expired in the meantime from `keep`.
-    pub fn forget(&mut self, payloads: &BTreeSet<u64>) {
+    #[doc(hidden)]
+    pub fn drop_expired_payloads(&mut self, payloads: &BTreeSet<u64>) {
         self.keep.retain(|index| !payloads.contains(index));
     }
 }
 
 /// A snapshot from another node, which replaces the disk's contents. Its payloads are already staged.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Install {
+pub struct SnapshotInstall {
     /// The snapshot's metadata. The log is emptied, and starts right after it.
-    pub base: Base,
+    pub base: SnapshotBase,
     /// The encoded snapshot.
     pub state: Vec<u8>,
     /// The hard state that goes with the installed state.

@@ -40,7 +40,7 @@ impl ReceivedMessage {
         reject_protobuf_groups(bytes, &MESSAGE)?;
         let message = Message::parse_from_carllerche_bytes(bytes);
         let message = message.map_err(|_| EnvelopeError::Malformed)?;
-        // Proposals reach the leader through its service, which checks them first.
+        // Forwarded proposals are rejected too, because they would bypass the checks in the leader's gRPC service.
         let kind = message.get_msg_type();
         if raft::raw_node::is_local_msg(kind) || kind == MessageType::MsgPropose {
             return Err(EnvelopeError::Local);
@@ -157,7 +157,7 @@ mod tests {
 
     #[test]
     fn groups_are_refused_at_every_depth() {
-        // Field 99, group start, more often than the parser's stack would survive.
+        // The start-group tag of field 99, repeated often enough to overflow the parser's stack.
         let start = [0x9b, 0x06];
         let groups: Vec<u8> = start.iter().copied().cycle().take(200_000).collect();
         assert_eq!(

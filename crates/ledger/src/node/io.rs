@@ -6,7 +6,7 @@ use multibeam_model::command::{Command, Reply};
 
 use super::NodeError;
 use super::compact::Compaction;
-use super::disk::{Install, NodeId, Write};
+use super::disk::{LogWrite, NodeId, SnapshotInstall};
 use super::envelope::ReceivedMessage;
 use super::members::{MemberChange, MemberRefusal};
 use crate::Ledger;
@@ -23,8 +23,7 @@ pub enum Input {
     Tick,
     /// A message from another member.
     Message(ReceivedMessage),
-    /// Commands to replicate, one after the other and without others in between. Answered by
-    /// [`Answer::Replies`].
+    /// Commands to replicate as consecutive log entries. Answered by [`Answer::Replies`].
     Propose {
         /// Identifies the request in the answer.
         ticket: Ticket,
@@ -44,8 +43,8 @@ pub enum Input {
         /// The coordinator's epoch.
         epoch: Epoch,
     },
-    /// The active coordinator steps down. Answered by [`Answer::InOffice`], as long as there is no newer
-    /// claim.
+    /// The active coordinator resigns. Answered by [`Answer::InOffice`], unless a newer coordinator has claimed the
+    /// role.
     Leave {
         /// Identifies the request in the answer.
         ticket: Ticket,
@@ -63,7 +62,7 @@ pub enum Input {
     },
     /// A message to this member could not be delivered.
     Unreachable(NodeId),
-    /// A [`SnapshotOrder`] has succeeded or failed.
+    /// A [`SnapshotSendRequest`] has succeeded or failed.
     SnapshotSent {
         /// The member the snapshot went to.
         to: NodeId,
@@ -77,7 +76,7 @@ pub enum Input {
         /// The state, as [`crate::Ledger::snapshot`] wrote it.
         state: Vec<u8>,
     },
-    /// The format of commands that a member can read. Members say this when they connect.
+    /// Reports the newest command format that a member can decode. Members announce their format when they connect.
     Reads {
         /// The member.
         node: NodeId,
@@ -104,7 +103,7 @@ pub enum Answer {
     NotLeader(Option<NodeId>),
     /// Too much is waiting to be replicated. It is safe to ask again later.
     Busy,
-    /// The command has a newer format than all members can read.
+    /// A command was rejected, because its format is too new for some members.
     Format {
         /// The newest format that is accepted at the moment.
         newest: u8,
@@ -123,37 +122,38 @@ pub struct OutgoingMessage {
 /// A request to send a snapshot and its payloads to a member that is too far behind for log entries. Encoding is slow
 /// if there are many reports, so another thread can do it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SnapshotOrder {
+pub struct SnapshotSendRequest {
     /// The recipient.
     pub to: NodeId,
     pub(super) message: Bytes,
     pub(super) ledger: Ledger,
 }
 
-impl SnapshotOrder {
+impl SnapshotSendRequest {
     /// Encodes the snapshot. Report the result of sending it with [`Input::SnapshotSent`].
     #[must_use]
-    pub fn make(self) -> OutgoingState {
-        OutgoingState {
+    #[doc(hidden)]
+    pub fn encode_snapshot(self) -> OutgoingSnapshot {
+        OutgoingSnapshot {
             to: self.to,
             message: self.message,
             state: self.ledger.snapshot().into(),
-            payloads: self.ledger.payloads(..),
+            payloads: self.ledger.payload_log_indexes(..),
         }
     }
 }
 
-/// An encoded [`SnapshotOrder`], ready to send.
+/// An encoded [`SnapshotSendRequest`], ready to send.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OutgoingState {
+pub struct OutgoingSnapshot {
     /// The recipient.
     pub to: NodeId,
     /// The Raft message for the recipient's [`Input::Snapshot`].
     pub message: Bytes,
     /// The encoded snapshot.
     pub state: Bytes,
-    /// The entries whose payloads the state refers to, in order. The member already has those up to its own
-    /// commit index.
+    /// The sorted log indexes of the payloads (such as spec reports) that the snapshot refers to. The recipient already
+    /// has the payloads up to its own commit index.
     pub payloads: Vec<u64>,
 }
 
@@ -163,15 +163,15 @@ pub struct Work {
     /// Messages to send at once.
     pub send: Vec<OutgoingMessage>,
     /// Snapshot transfers to start at once.
-    pub snapshots: Vec<SnapshotOrder>,
+    pub snapshots: Vec<SnapshotSendRequest>,
     /// Answers to deliver at once. They depend only on data that is already durable.
     pub answers: Vec<(Ticket, Answer)>,
     /// A staged snapshot that replaces the disk's contents, before anything is written.
-    pub install: Option<Install>,
+    pub install: Option<SnapshotInstall>,
     /// Whether staged payloads can be dropped, because their snapshot was not needed.
     pub unstage: bool,
     /// Entries and hard state to make durable.
-    pub write: Option<Write>,
+    pub write: Option<LogWrite>,
 }
 
 /// The actions that had to wait until a [`Work`] was durable.
@@ -180,12 +180,12 @@ pub struct FollowUpWork {
     /// Messages to send at once.
     pub send: Vec<OutgoingMessage>,
     /// Snapshot transfers to start at once.
-    pub snapshots: Vec<SnapshotOrder>,
+    pub snapshots: Vec<SnapshotSendRequest>,
     /// Answers to deliver at once.
     pub answers: Vec<(Ticket, Answer)>,
-    /// Payloads of expired runs. Their entries can be deleted from the disk.
+    /// The log indexes of payloads that are no longer needed, and can be deleted from disk.
     pub forget: Vec<u64>,
-    /// A new snapshot to store. No other follows until [`super::Node::compacted`] is called, or until an installed
+    /// A new snapshot to store. No other follows until [`super::Node::finish_compaction`] is called, or until an installed
     /// snapshot supersedes this one.
     pub compact: Option<Compaction>,
     /// Whether this node was removed from the group and has nothing more to do.
@@ -193,4 +193,4 @@ pub struct FollowUpWork {
 }
 
 /// The result of a node's methods. Every error is fatal.
-pub type Outcome<T> = Result<T, NodeError>;
+pub type NodeResult<T> = Result<T, NodeError>;

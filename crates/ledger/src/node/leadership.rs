@@ -17,11 +17,13 @@ use crate::plant::{self, Plant};
 const MAX_PROMOTION_LAG: u64 = 100;
 
 impl<L: ReadLog> Node<L> {
+    /// Advances raft's clock, and retries or times out unconfirmed reads. Remembers which members were active whenever
+    /// raft resets its election timer.
     pub(super) fn tick(&mut self) {
-        let (elapsed, active) = (self.raw.raft.election_elapsed, self.active_members());
-        self.raw.tick();
-        if self.raw.raft.election_elapsed < elapsed {
-            self.last_active = active;
+        let (elapsed, active) = (self.raw_node.raft.election_elapsed, self.active_members());
+        self.raw_node.tick();
+        if self.raw_node.raft.election_elapsed < elapsed {
+            self.previously_active_members = active;
         }
         let (timed_out, to_retry) = self.reads.tick(self.config.election_ticks.end);
         let leader = self.leader();
@@ -30,29 +32,33 @@ impl<L: ReadLog> Node<L> {
             self.answers.push((ticket, Answer::NotLeader(leader)));
         }
         for ticket in to_retry {
-            // The request may have been lost in transit, or dropped by a leader that was too new.
+            // The request may have been lost in transit, or dropped by a leader that had not yet committed an entry in
+            // its term.
             self.request_read_index(ticket);
         }
-        if self.leads() {
+        if self.is_leader() {
             self.leader_tick();
         }
     }
 
+    /// Proposes a newer command format once all members can decode it, finishes an interrupted membership change, and
+    /// promotes a learner that has caught up.
     fn leader_tick(&mut self) {
         let format = self.newest_common_format();
         if format > self.ledger.format().max(self.proposed_format) {
             self.proposed_format = format;
-            self.follow_ups.push(Command::Raise { format });
-            self.propose_follow_ups();
+            self.pending_leader_commands.push(Command::Raise { format });
+            self.propose_leader_commands();
         }
-        if self.raw.raft.has_pending_conf() {
+        if self.raw_node.raft.has_pending_conf() {
             return;
         }
-        if self.raw.store().snapshot_metadata().membership.auto_leave {
+        if self.raw_node.store().snapshot_metadata().membership.auto_leave {
             // The leader that started the membership change died before it could finish it.
-            let _ =
-                self.raw.propose_conf_change(Vec::new(), raft::eraftpb::ConfChangeV2::default());
-        } else if let Some(id) = self.learner_caught_up() {
+            let _ = self
+                .raw_node
+                .propose_conf_change(Vec::new(), raft::eraftpb::ConfChangeV2::default());
+        } else if let Some(id) = self.promotable_learner() {
             let _ = self.propose_member_change(&MemberChange::Promote { id });
         }
     }
@@ -64,12 +70,13 @@ impl<L: ReadLog> Node<L> {
         others.chain([self.config.codec.reads]).min().unwrap_or_default()
     }
 
-    fn learner_caught_up(&self) -> Option<NodeId> {
-        let learners = self.raw.store().snapshot_metadata().membership.learners;
-        let last = self.raw.raft.raft_log.last_index();
+    fn promotable_learner(&self) -> Option<NodeId> {
+        let learners = self.raw_node.store().snapshot_metadata().membership.learners;
+        let last = self.raw_node.raft.raft_log.last_index();
         learners.into_iter().find(|id| {
-            let peer = self.raw.raft.prs().get(id.0);
-            // A member that was never heard from counts as active at first, but has no entries.
+            let peer = self.raw_node.raft.prs().get(id.0);
+            // Raft initially marks a new member as active even if it never answered, so also require a replicated
+            // entry.
             peer.is_some_and(|peer| {
                 peer.recent_active && peer.matched > 0 && peer.matched + MAX_PROMOTION_LAG >= last
             })
@@ -81,7 +88,7 @@ impl<L: ReadLog> Node<L> {
     /// (The `plant` check injects a bug for tests.)
     pub(super) fn on_coordinator_heartbeat(&mut self, ticket: Ticket, epoch: Epoch) {
         let answer = self.check_coordinator(epoch);
-        if answer != Answer::InOffice(Ok(())) || plant::is(Plant::AttendUnconfirmed) {
+        if answer != Answer::InOffice(Ok(())) || plant::is_bug_injected(Plant::AttendUnconfirmed) {
             self.answers.push((ticket, answer));
             return;
         }
@@ -101,7 +108,7 @@ impl<L: ReadLog> Node<L> {
     }
 
     fn check_coordinator(&mut self, epoch: Epoch) -> Answer {
-        if !self.leads() {
+        if !self.is_leader() {
             return Answer::NotLeader(self.leader());
         }
         match self.active_coordinator.heartbeat(&self.ledger, epoch, self.now) {
@@ -119,18 +126,18 @@ impl<L: ReadLog> Node<L> {
     }
 
     /// Proposes the leader's own commands.
-    pub(super) fn propose_follow_ups(&mut self) {
-        for command in std::mem::take(&mut self.follow_ups) {
-            if self.leads() {
+    pub(super) fn propose_leader_commands(&mut self) {
+        for command in std::mem::take(&mut self.pending_leader_commands) {
+            if self.is_leader() {
                 let entry = Entry { data: command.encode().into(), ..Entry::default() };
-                // If raft drops the command, a new one is proposed at the next opportunity.
+                // A dropped command is harmless: the leader generates such commands again later.
                 let _ = self.append_entries(vec![entry]);
             }
         }
     }
 
     pub(super) fn change_members(&mut self, ticket: Ticket, change: &MemberChange, force: bool) {
-        let answer = if self.leads() {
+        let answer = if self.is_leader() {
             let result = self
                 .validate_member_change(change, force)
                 .and_then(|()| self.propose_member_change(change));
@@ -152,13 +159,15 @@ impl<L: ReadLog> Node<L> {
         self.append_entries(vec![entry]).map_err(|_| MemberRefusal::UnderWay)
     }
 
+    /// Checks a membership change. A leader does not remove itself: it refuses, and hands over leadership so that a
+    /// retry can succeed.
     fn validate_member_change(
         &mut self,
         change: &MemberChange,
         force: bool,
     ) -> Result<(), MemberRefusal> {
-        let membership = self.raw.store().snapshot_metadata().membership;
-        if self.raw.raft.has_pending_conf() || !membership.outgoing.is_empty() {
+        let membership = self.raw_node.store().snapshot_metadata().membership;
+        if self.raw_node.raft.has_pending_conf() || !membership.outgoing.is_empty() {
             return Err(MemberRefusal::UnderWay);
         }
         let is_member = self.ledger.members().contains_key(&change.id());
@@ -175,7 +184,7 @@ impl<L: ReadLog> Node<L> {
                 if others.is_empty() {
                     return Err(MemberRefusal::Last(*id));
                 }
-                let alive = others.iter().filter(|other| self.is_alive(**other)).count();
+                let alive = others.iter().filter(|other| self.is_member_alive(**other)).count();
                 if alive * 2 <= others.len() && !force {
                     let voters = others.len();
                     return Err(MemberRefusal::Quorum { id: *id, alive, voters });
@@ -191,27 +200,29 @@ impl<L: ReadLog> Node<L> {
 
     /// Whether this leader has recently heard from a member. Raft periodically clears all `recent_active` flags to
     /// check the quorum, so the previous period counts too.
-    pub(super) fn is_alive(&self, node: NodeId) -> bool {
-        let active = || self.raw.raft.prs().get(node.0).is_some_and(|peer| peer.recent_active);
-        node == self.config.id || active() || self.last_active.contains(&node)
+    pub(super) fn is_member_alive(&self, node: NodeId) -> bool {
+        let active = || self.raw_node.raft.prs().get(node.0).is_some_and(|peer| peer.recent_active);
+        node == self.config.id || active() || self.previously_active_members.contains(&node)
     }
 
     /// The members that raft has heard from since its last quorum check.
     fn active_members(&self) -> BTreeSet<NodeId> {
-        let progress = self.raw.raft.prs().iter();
+        let progress = self.raw_node.raft.prs().iter();
         progress.filter(|(_, peer)| peer.recent_active).map(|(id, _)| NodeId(*id)).collect()
     }
 
     /// Lets the member with the most complete log take over.
     pub(super) fn transfer_leadership(&mut self) {
-        if !self.leads() {
+        if !self.is_leader() {
             return;
         }
-        let voters = self.raw.store().snapshot_metadata().membership.voters;
-        let others = voters.into_iter().filter(|id| *id != self.config.id && self.is_alive(*id));
-        let matched = |id: &NodeId| self.raw.raft.prs().get(id.0).map_or(0, |peer| peer.matched);
+        let voters = self.raw_node.store().snapshot_metadata().membership.voters;
+        let others =
+            voters.into_iter().filter(|id| *id != self.config.id && self.is_member_alive(*id));
+        let matched =
+            |id: &NodeId| self.raw_node.raft.prs().get(id.0).map_or(0, |peer| peer.matched);
         if let Some(best) = others.max_by_key(matched) {
-            self.raw.transfer_leader(best.0);
+            self.raw_node.transfer_leader(best.0);
         }
     }
 }

@@ -4,9 +4,9 @@ use std::fmt;
 
 use slog::{Drain, Logger, OwnedKVList, Record, o};
 
-use super::config::Level;
+use super::config::RaftLogLevel;
 
-struct ForwardingDrain(fn(Level, &fmt::Arguments<'_>));
+struct ForwardingDrain(fn(RaftLogLevel, &fmt::Arguments<'_>));
 
 impl Drain for ForwardingDrain {
     type Ok = ();
@@ -15,16 +15,16 @@ impl Drain for ForwardingDrain {
     // The key-value pairs are ignored, because raft repeats them in the message.
     fn log(&self, record: &Record<'_>, _: &OwnedKVList) -> Result<(), slog::Never> {
         let level = match record.level() {
-            slog::Level::Critical | slog::Level::Error => Level::Error,
-            slog::Level::Warning => Level::Warning,
-            slog::Level::Info => Level::Info,
-            slog::Level::Debug | slog::Level::Trace => Level::Debug,
+            slog::Level::Critical | slog::Level::Error => RaftLogLevel::Error,
+            slog::Level::Warning => RaftLogLevel::Warning,
+            slog::Level::Info => RaftLogLevel::Info,
+            slog::Level::Debug | slog::Level::Trace => RaftLogLevel::Debug,
         };
         (self.0)(level, record.msg());
         Ok(())
     }
 }
 
-pub(super) fn logger(sink: fn(Level, &fmt::Arguments<'_>)) -> Logger {
+pub(super) fn logger(sink: fn(RaftLogLevel, &fmt::Arguments<'_>)) -> Logger {
     Logger::root(ForwardingDrain(sink), o!())
 }

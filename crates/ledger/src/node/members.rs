@@ -12,14 +12,14 @@ use super::id::NodeId;
 /// A member in the ledger's state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// The URL at which the others and the clients reach it.
+    /// The URL at which other members and clients reach this member.
     pub address: String,
 }
 
 /// A change of members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberChange {
-    /// A new member starts to follow. It becomes a voter by itself once it has caught up.
+    /// Adds a learner, which is promoted automatically once it has caught up.
     Add {
         /// The member's id. A removed member's id cannot be reused, because the others would ignore the new member.
         id: NodeId,
@@ -44,33 +44,33 @@ pub enum MemberRefusal {
     /// Another change is in progress.
     #[error("another change of members is in progress (hint: try again in a few seconds)")]
     UnderWay,
-    /// There is a member with this number.
+    /// A member with this id already exists.
     #[error("member {0} already exists")]
     Exists(NodeId),
-    /// A member that was removed had this number.
+    /// This id belonged to a member that was removed.
     #[error(
         "{0} is the number of a removed member, and the others would ignore a new one with it (hint: choose a number that no member has ever had)"
     )]
     Used(NodeId),
-    /// There is no member with this number.
+    /// There is no member with this id.
     #[error("there is no member {0}")]
     Unknown(NodeId),
     /// No voter would be left.
     #[error("member {0} is the last voting member")]
     Last(NodeId),
-    /// Too few of the others are alive.
+    /// After the removal, the live voters would not be a majority.
     #[error(
         "without member {id} only {alive} of {voters} members would be alive, fewer than a majority (hint: bring the others back first, or force it)"
     )]
     Quorum {
         /// The member to be removed.
         id: NodeId,
-        /// How many of the others that vote are alive.
+        /// How many of the remaining voters are alive.
         alive: usize,
-        /// How many of the others vote.
+        /// How many voters would remain.
         voters: usize,
     },
-    /// The member is the leader itself, so another member is asked to lead.
+    /// The member to remove is the leader. It is now transferring leadership, so that a retry can succeed.
     #[error(
         "member {0} is the leader; another one takes over now (hint: try again in a few seconds)"
     )]
@@ -104,14 +104,14 @@ impl MemberChange {
             ..ConfChangeV2::default()
         };
         change.set_changes(vec![single].into());
-        // This is joint even for a single member, so that all changes take the same path.
+        // Use joint consensus even for a single-member change, so that all changes take the same code path.
         change.set_transition(ConfChangeTransition::Implicit);
         change
     }
 }
 
-/// Decodes a membership entry into raft's change and the ledger's. The entry that leaves a joint configuration has only
-/// raft's.
+/// Decodes a membership entry into raft's `ConfChangeV2` and the ledger's `MemberChange`. The entry that leaves a joint
+/// configuration has no `MemberChange`.
 pub(super) fn decode_change(
     data: &bytes::Bytes,
 ) -> Result<(ConfChangeV2, Option<MemberChange>), DecodeError> {
@@ -130,7 +130,7 @@ pub(super) fn decode_change(
 
 impl crate::Ledger {
     /// Applies a change of members, or an entry without effect, at `index` in the log.
-    pub(super) fn apply_members(&mut self, index: u64, change: Option<&MemberChange>) {
+    pub(super) fn apply_member_change(&mut self, index: u64, change: Option<&MemberChange>) {
         assert!(
             index > self.applied,
             "entry {index} applied after command {}: the log is out of order",

@@ -17,7 +17,7 @@ struct Proposal {
     ticket: Ticket,
     /// The term in which the proposal was put into the log, by this node as the leader.
     term: u64,
-    /// The indices of the proposal's commands.
+    /// The log index of the proposal's first command. `last` is the index of its last command.
     first: u64,
     last: u64,
     replies: Vec<Reply>,
@@ -61,7 +61,7 @@ impl PendingProposals {
     }
 }
 
-/// Reads that wait for the leader's confirmation, or for the state to catch up with it.
+/// Linearizable reads that wait for the leader to confirm a read index, or for this node to apply that index.
 #[derive(Debug, Default)]
 pub(super) struct PendingReads {
     /// Reads that the leader has not confirmed, with the number of ticks that each has waited.

@@ -1,7 +1,7 @@
 //! Validates proposed commands and appends them to the Raft log in batches.
 //!
-//! All proposals between two calls of [`Node::work`] are appended together. Otherwise each would need its own round
-//! trip to each follower, and only a few of those can be in flight.
+//! All proposals between two calls of [`Node::work`] are appended together. Otherwise each proposal would need its own
+//! message to each follower, and the number of messages in flight is limited.
 
 use bytes::Bytes;
 use multibeam_model::Timestamp;
@@ -47,7 +47,7 @@ impl<L: ReadLog> Node<L> {
     #[doc(hidden)]
     pub fn propose_entries(&mut self, ticket: Ticket, entries: Vec<Bytes>) {
         let newest = self.ledger.format();
-        if !self.leads() {
+        if !self.is_leader() {
             self.answers.push((ticket, Answer::NotLeader(self.leader())));
         } else if entries.iter().any(|data| data.first().is_some_and(|format| *format > newest)) {
             self.answers.push((ticket, Answer::Format { newest }));
@@ -77,7 +77,8 @@ impl<L: ReadLog> Node<L> {
         if entries.is_empty() {
             return true;
         }
-        let (term, mut first) = (self.raw.raft.term, self.raw.raft.raft_log.last_index() + 1);
+        let (term, mut first) =
+            (self.raw_node.raft.term, self.raw_node.raft.raft_log.last_index() + 1);
         let is_appended = self.append_entries(entries).is_ok();
         for (ticket, count) in proposals {
             if is_appended {
@@ -90,9 +91,10 @@ impl<L: ReadLog> Node<L> {
         is_appended
     }
 
-    /// The answer to a proposal that does not go into the log.
+    /// Returns the answer to a proposal that is empty or must be rejected; `None` if the proposal should be appended.
+    /// The first byte of an encoded command is its format version.
     fn immediate_answer(&self, commands: &[(Command, Bytes)]) -> Option<Answer> {
-        if !self.leads() {
+        if !self.is_leader() {
             return Some(Answer::NotLeader(self.leader()));
         }
         if commands.is_empty() {
@@ -104,8 +106,9 @@ impl<L: ReadLog> Node<L> {
         }
         for (command, _) in commands {
             let Command::Claim { coordinator, at, take_over } = command else { continue };
-            // The log may have claims of an earlier term that are not in the state yet.
-            if self.raw.store().applied().1 != self.raw.raft.term {
+            // Until this leader has applied an entry of its own term, the log may hold unapplied claims, so a new claim
+            // cannot be checked.
+            if self.raw_node.store().applied_index_and_term().1 != self.raw_node.raft.term {
                 return Some(Answer::Busy);
             }
             let checked = self.active_coordinator.check_claim(
@@ -127,7 +130,7 @@ impl<L: ReadLog> Node<L> {
         let mut message = Message { from: self.config.id.0, ..Message::default() };
         message.set_msg_type(MessageType::MsgPropose);
         message.set_entries(entries.into());
-        self.raw.raft.step(message)
+        self.raw_node.raft.step(message)
     }
 }
 

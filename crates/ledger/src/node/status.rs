@@ -56,16 +56,16 @@ impl<L: ReadLog> Node<L> {
     /// The status of this node.
     #[must_use]
     pub fn status(&self) -> Status {
-        let raft = &self.raw.raft;
-        let store = self.raw.store();
+        let raft = &self.raw_node.raft;
+        let store = self.raw_node.store();
         let voters = store.snapshot_metadata().membership.voters;
-        let progress = |id: NodeId| raft.prs().get(id.0).filter(|_| self.leads());
+        let progress = |id: NodeId| raft.prs().get(id.0).filter(|_| self.is_leader());
         let members = self.ledger().members().iter().map(|(id, member)| MemberStatus {
             id: *id,
             address: member.address.clone(),
             votes: voters.contains(id),
             matched: progress(*id).map(|peer| peer.matched),
-            alive: progress(*id).map(|_| self.is_alive(*id)),
+            alive: progress(*id).map(|_| self.is_member_alive(*id)),
         });
         Status {
             id: self.id(),
@@ -77,9 +77,9 @@ impl<L: ReadLog> Node<L> {
             term: raft.term,
             leader: self.leader(),
             commit: raft.raft_log.committed,
-            applied: store.applied().0,
+            applied: store.applied_index_and_term().0,
             last: store.last_log_index(),
-            first: store.start().first,
+            first: store.log_start().first,
             members: members.collect(),
         }
     }

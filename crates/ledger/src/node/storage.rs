@@ -1,4 +1,4 @@
-//! The node's log as the raft crate sees it: sizes and terms in memory, the newest entries in a
+//! The node's log as the raft crate sees it: the index range and terms in memory, the newest entries in a
 //! bounded cache, older ones from the disk.
 
 use std::collections::VecDeque;
@@ -9,21 +9,21 @@ use raft::eraftpb::{Entry, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
 use super::convert;
-use super::disk::{Base, DiskContents, HardState, LogEntry, Membership, ReadLog, Start};
+use super::disk::{DiskContents, HardState, LogEntry, LogStart, Membership, ReadLog, SnapshotBase};
 
-/// Bytes of entries that are kept in memory: those that followers and the state machine need next.
+/// The maximum size of the cache. It holds the newest entries, which followers and the state machine need next.
 const CACHE_BYTES: usize = 16 << 20;
 
 /// The log of one node.
 pub(super) struct LogStore<L> {
     disk: L,
     hard_state: HardState,
-    start: Start,
-    last: u64,
-    /// The first index of each run of equal terms, and that term.
+    start: LogStart,
+    last_index: u64,
+    /// Pairs of (first index of a term, term), in log order.
     terms: VecDeque<(u64, u64)>,
     cache: Cache,
-    applied: (u64, u64),
+    applied_index_and_term: (u64, u64),
     membership: Membership,
     /// The first disk read error. The raft crate only gets a generic `Unavailable` error.
     failure: OnceLock<Box<dyn Error + Send + Sync>>,
@@ -39,36 +39,37 @@ struct Cache {
 
 impl<L: ReadLog> LogStore<L> {
     pub(super) fn new(recovered: &DiskContents, disk: L) -> Self {
-        // A commit index alone is written without a sync, so the base may have a newer one.
+        // Updates of only the commit index are not synced, so the stored commit index may lag behind the snapshot
+        // (`base`).
         let commit = recovered.hard.commit.max(recovered.base.index);
         Self {
             disk,
             hard_state: HardState { commit, ..recovered.hard },
             start: recovered.start,
-            last: recovered.last,
+            last_index: recovered.last,
             terms: recovered.terms.iter().copied().collect(),
             cache: Cache::default(),
-            applied: (recovered.base.index, recovered.base.term),
+            applied_index_and_term: (recovered.base.index, recovered.base.term),
             membership: recovered.base.membership.clone(),
             failure: OnceLock::new(),
         }
     }
 
-    pub(super) fn start(&self) -> Start {
+    pub(super) fn log_start(&self) -> LogStart {
         self.start
     }
 
     pub(super) fn last_log_index(&self) -> u64 {
-        self.last
+        self.last_index
     }
 
     /// The index and the term of the last entry that was applied.
-    pub(super) fn applied(&self) -> (u64, u64) {
-        self.applied
+    pub(super) fn applied_index_and_term(&self) -> (u64, u64) {
+        self.applied_index_and_term
     }
 
     pub(super) fn set_applied(&mut self, index: u64, term: u64) {
-        self.applied = (index, term);
+        self.applied_index_and_term = (index, term);
     }
 
     pub(super) fn set_membership(&mut self, membership: Membership) {
@@ -76,20 +77,20 @@ impl<L: ReadLog> LogStore<L> {
     }
 
     /// The metadata of a snapshot at the last applied entry.
-    pub(super) fn snapshot_metadata(&self) -> Base {
-        let (index, term) = self.applied;
-        Base { index, term, membership: self.membership.clone() }
+    pub(super) fn snapshot_metadata(&self) -> SnapshotBase {
+        let (index, term) = self.applied_index_and_term;
+        SnapshotBase { index, term, membership: self.membership.clone() }
     }
 
     pub(super) fn hard_state(&self) -> HardState {
         self.hard_state
     }
 
-    pub(super) fn set_hard_state(&mut self, hard: HardState) {
-        self.hard_state = hard;
+    pub(super) fn set_hard_state(&mut self, hard_state: HardState) {
+        self.hard_state = hard_state;
     }
 
-    pub(super) fn take_failure(&mut self) -> Option<Box<dyn Error + Send + Sync>> {
+    pub(super) fn take_read_error(&mut self) -> Option<Box<dyn Error + Send + Sync>> {
         self.failure.take()
     }
 
@@ -103,40 +104,41 @@ impl<L: ReadLog> LogStore<L> {
             if self.terms.back().is_none_or(|(_, term)| *term != entry.term) {
                 self.terms.push_back((entry.index, entry.term));
             }
-            self.last = entry.index;
+            self.last_index = entry.index;
             self.cache.push(entry);
         }
     }
 
     /// Moves the start of the log forward, for a compaction.
-    pub(super) fn set_start(&mut self, start: Start) {
+    pub(super) fn set_log_start(&mut self, start: LogStart) {
         self.start = start;
-        // The run of terms that contains the first entry stays.
+        // Drop the terms that end before the log's new first entry.
         while self.terms.get(1).is_some_and(|(from, _)| *from <= start.first) {
             self.terms.pop_front();
         }
-        if self.last < start.first {
+        if self.last_index < start.first {
             self.terms.clear();
         }
     }
 
     /// Resets the log to a snapshot received from another member.
-    pub(super) fn install(&mut self, base: &Base, hard: HardState) {
-        self.start = Start { first: base.index + 1, before: base.term };
-        self.last = base.index;
+    pub(super) fn reset_to_snapshot(&mut self, base: &SnapshotBase, hard_state: HardState) {
+        self.start = LogStart { first: base.index + 1, before: base.term };
+        self.last_index = base.index;
         self.terms.clear();
         self.cache = Cache::default();
-        self.hard_state = hard;
-        self.applied = (base.index, base.term);
+        self.hard_state = hard_state;
+        self.applied_index_and_term = (base.index, base.term);
         self.membership = base.membership.clone();
     }
 
-    /// The term of an entry of the log, or of the one before its first; `None` for others.
+    /// The term of the entry at `index`. It is known for all entries in the log, and for the entry just before the
+    /// log's start.
     pub(super) fn term_at(&self, index: u64) -> Option<u64> {
         if index + 1 == self.start.first {
             return Some(self.start.before);
         }
-        if index < self.start.first || index > self.last {
+        if index < self.start.first || index > self.last_index {
             return None;
         }
         self.terms.iter().rev().find(|(from, _)| *from <= index).map(|(_, term)| *term)
@@ -202,12 +204,12 @@ impl<L: ReadLog> Storage for LogStore<L> {
     }
 
     fn last_index(&self) -> raft::Result<u64> {
-        Ok(self.last)
+        Ok(self.last_index)
     }
 
     /// Returns only the metadata of a snapshot at the last applied entry. The data is sent outside raft's messages.
     fn snapshot(&self, request_index: u64, _to: u64) -> raft::Result<Snapshot> {
-        let (index, term) = self.applied;
+        let (index, term) = self.applied_index_and_term;
         if index < request_index {
             return Err(raft::Error::Store(StorageError::SnapshotTemporarilyUnavailable));
         }

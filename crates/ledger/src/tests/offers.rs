@@ -4,18 +4,18 @@ use multibeam_model::outcome::{ProcessEnd, Verdict};
 use multibeam_model::record::SKIP_RETRY_FORMAT;
 
 use super::*;
-use crate::merge::{Item, PlannedGroup, merge};
+use crate::merge::{MergedEntry, PlannedGroup, merge_target_reports};
 use SpecState::{Failed, Interrupted, Passed, Skipped};
 
 /// Session `n` is on cluster `n`.
 fn three_clusters(format: u8) -> Fixture {
-    let mut bench = Fixture::new();
-    bench.apply(Command::Raise { format });
+    let mut fixture = Fixture::new();
+    fixture.apply(Command::Raise { format });
     for n in 1..3 {
         let (session, cluster) = (SessionId(n), ClusterId(n));
-        bench.decide(Decision::OpenSession { session, target: TARGET, cluster });
+        fixture.decide(Decision::OpenSession { session, target: TARGET, cluster });
     }
-    bench
+    fixture
 }
 
 impl Fixture {
@@ -25,7 +25,7 @@ impl Fixture {
         self.decide(Decision::HandOut { attempt, process, worker: "w".into(), reports: 2 })
     }
 
-    fn ends_as(&mut self, number: u32, states: &[SpecState]) {
+    fn report_states(&mut self, number: u32, states: &[SpecState]) {
         for (ordinal, state) in (0..).zip(states) {
             let report =
                 Report { explained: *state != Passed, ..report(0, number, ordinal, *state) };
@@ -38,10 +38,10 @@ impl Fixture {
         let (verdict, at) = (Verdict::Incomplete, Timestamp(9));
         self.decide(Decision::EndTarget { target: TARGET, verdict, cause: None, at });
         let plan = [PlannedGroup { id: GroupId(0), selected: vec![spec(0, 0), spec(0, 1)] }];
-        let items = merge(self.record(), TARGET, &plan).items.into_iter();
+        let items = merge_target_reports(self.record(), TARGET, &plan).items.into_iter();
         let mut specs = Vec::from_iter(items.map(|item| match item {
-            Item::Spec { spec, attempt, state, .. } => (spec, (state, attempt.number)),
-            Item::Interrupted { spec, attempt, .. } => (spec, (Interrupted, attempt.number)),
+            MergedEntry::Spec { spec, attempt, state, .. } => (spec, (state, attempt.number)),
+            MergedEntry::Interrupted { spec, attempt, .. } => (spec, (Interrupted, attempt.number)),
             other => panic!("{other:?}"),
         }));
         specs.sort();
@@ -55,85 +55,85 @@ fn died() -> LossCause {
 
 #[test]
 fn a_group_with_skips_runs_once_on_each_cluster() {
-    let mut bench = three_clusters(SKIP_RETRY_FORMAT);
-    bench.offer(1, 0);
-    assert_eq!(bench.offer(2, 1), refused(Refusal::LiveAttempt), "nothing was skipped yet");
-    bench.ends_as(1, &[Skipped, Skipped]);
-    assert_eq!(bench.offer(2, 0), refused(Refusal::GroupDone));
-    assert_eq!([bench.offer(2, 1), bench.offer(3, 2)], [Reply::Done, Reply::Done]);
-    assert_eq!(bench.offer(4, 1), refused(Refusal::LiveAttempt));
-    bench.ends_as(3, &[Passed, Passed]);
-    bench.ends_as(2, &[Skipped, Failed]);
-    assert_eq!(bench.merged(), [(Passed, 3), (Failed, 2)]);
+    let mut fixture = three_clusters(SKIP_RETRY_FORMAT);
+    fixture.offer(1, 0);
+    assert_eq!(fixture.offer(2, 1), refused(Refusal::LiveAttempt), "nothing was skipped yet");
+    fixture.report_states(1, &[Skipped, Skipped]);
+    assert_eq!(fixture.offer(2, 0), refused(Refusal::GroupDone));
+    assert_eq!([fixture.offer(2, 1), fixture.offer(3, 2)], [Reply::Done, Reply::Done]);
+    assert_eq!(fixture.offer(4, 1), refused(Refusal::LiveAttempt));
+    fixture.report_states(3, &[Passed, Passed]);
+    fixture.report_states(2, &[Skipped, Failed]);
+    assert_eq!(fixture.merged(), [(Passed, 3), (Failed, 2)]);
 }
 
 #[test]
 fn no_offer_is_accepted_without_skips_or_before_all_members_know_offers() {
     for (format, second) in [(SKIP_RETRY_FORMAT, Passed), (SKIP_RETRY_FORMAT - 1, Skipped)] {
-        let mut bench = three_clusters(format);
-        bench.offer(1, 0);
-        bench.ends_as(1, &[Passed, second]);
-        assert_eq!(bench.offer(2, 1), refused(Refusal::GroupDone));
+        let mut fixture = three_clusters(format);
+        fixture.offer(1, 0);
+        fixture.report_states(1, &[Passed, second]);
+        assert_eq!(fixture.offer(2, 1), refused(Refusal::GroupDone));
     }
 }
 
 #[test]
 fn a_skip_does_not_count_if_the_spec_died_on_another_cluster() {
     for (cause, second) in [(died(), (Interrupted, 2)), (worker_lost(), (Skipped, 1))] {
-        let mut bench = three_clusters(SKIP_RETRY_FORMAT);
-        bench.offer(1, 0);
-        bench.ends_as(1, &[Passed, Skipped]);
-        bench.offer(2, 1);
-        bench.decide(Decision::Lose { attempt: attempt(0, 2), cause });
-        assert_eq!(bench.merged(), [(Passed, 1), second]);
+        let mut fixture = three_clusters(SKIP_RETRY_FORMAT);
+        fixture.offer(1, 0);
+        fixture.report_states(1, &[Passed, Skipped]);
+        fixture.offer(2, 1);
+        fixture.decide(Decision::Lose { attempt: attempt(0, 2), cause });
+        assert_eq!(fixture.merged(), [(Passed, 1), second]);
     }
 }
 
 #[test]
 fn a_lost_offer_is_blamed_on_the_step_that_was_running() {
-    let mut bench = three_clusters(SKIP_RETRY_FORMAT);
-    bench.offer(1, 0);
-    bench.ends_as(1, &[Skipped, Passed]);
-    bench.offer(2, 1);
-    bench.ends_as(2, &[Passed]);
-    bench.decide(Decision::Lose { attempt: attempt(0, 2), cause: died() });
-    assert_eq!(bench.merged(), [(Passed, 2), (Interrupted, 2)]);
+    let mut fixture = three_clusters(SKIP_RETRY_FORMAT);
+    fixture.offer(1, 0);
+    fixture.report_states(1, &[Skipped, Passed]);
+    fixture.offer(2, 1);
+    fixture.report_states(2, &[Passed]);
+    fixture.decide(Decision::Lose { attempt: attempt(0, 2), cause: died() });
+    assert_eq!(fixture.merged(), [(Passed, 2), (Interrupted, 2)]);
 }
 
 #[test]
 fn a_skip_does_not_count_if_another_cluster_was_lost_twice_with_the_spec() {
-    let mut bench = three_clusters(SKIP_RETRY_FORMAT);
-    bench.offer(1, 0);
-    bench.ends_as(1, &[Passed, Skipped]);
+    let mut fixture = three_clusters(SKIP_RETRY_FORMAT);
+    fixture.offer(1, 0);
+    fixture.report_states(1, &[Passed, Skipped]);
     for number in [2, 3] {
-        bench.offer(number, 1);
-        bench.decide(Decision::Lose { attempt: attempt(0, number), cause: cluster_lost() });
+        fixture.offer(number, 1);
+        fixture.decide(Decision::Lose { attempt: attempt(0, number), cause: cluster_lost() });
     }
-    assert_eq!(bench.merged(), [(Passed, 1), (Interrupted, 3)]);
+    assert_eq!(fixture.merged(), [(Passed, 1), (Interrupted, 3)]);
 }
 
 #[test]
-fn a_spec_that_was_held_back_elsewhere_is_still_open() {
-    let mut bench = three_clusters(SKIP_RETRY_FORMAT);
-    bench.offer(1, 0);
-    bench.ends_as(1, &[Skipped, Skipped]);
-    bench.offer(2, 1);
-    bench.ends_as(2, &[Failed]);
-    bench.change(Change::Report(report(0, 2, 1, Skipped)));
-    let group = bench.record().group(TARGET, GroupId(0)).unwrap();
+fn a_skip_stays_unresolved_if_a_failed_step_blocks_the_spec_on_another_cluster() {
+    let mut fixture = three_clusters(SKIP_RETRY_FORMAT);
+    fixture.offer(1, 0);
+    fixture.report_states(1, &[Skipped, Skipped]);
+    fixture.offer(2, 1);
+    fixture.report_states(2, &[Failed]);
+    fixture.change(Change::Report(report(0, 2, 1, Skipped)));
+    let group = fixture.record().group(TARGET, GroupId(0)).unwrap();
     assert_eq!(Vec::from_iter(group.unresolved_skips()), [spec(0, 1)]);
 }
 
 #[test]
 fn a_crash_counts_instead_of_an_earlier_failure() {
-    for (explained, counts) in [(true, 1), (false, 2)] {
-        let mut bench = three_clusters(SKIP_RETRY_FORMAT);
-        bench.offer(1, 0);
-        bench.ends_as(1, &[Failed, Skipped]);
-        bench.offer(2, 1);
-        bench.change(Change::Report(Report { explained, ..report(0, 2, 0, Failed) }));
-        bench.report(0, 2, 1);
-        assert_eq!(bench.merged(), [(Failed, counts), (Passed, 2)]);
+    for (explained, counted_attempt) in [(true, 1), (false, 2)] {
+        let mut fixture = three_clusters(SKIP_RETRY_FORMAT);
+        fixture.offer(1, 0);
+        fixture.report_states(1, &[Failed, Skipped]);
+        fixture.offer(2, 1);
+        fixture.change(Change::Report(Report { explained, ..report(0, 2, 0, Failed) }));
+        fixture.report(0, 2, 1);
+        assert_eq!(fixture.merged(), [(Failed, counted_attempt), (Passed, 2)]);
     }
 }
 
@@ -142,13 +142,13 @@ fn a_resume_ignores_a_before_suite_that_was_interrupted_or_repeated() {
     for (state, has_ended, counts) in
         [(Failed, false, true), (Failed, true, false), (Interrupted, false, false)]
     {
-        let mut bench = Fixture::new();
+        let mut fixture = Fixture::new();
         let (worker, share) = ("w".into(), Vec::new());
-        bench.decide(Decision::StartProcess { process: process(0, 1), worker, total: 2, share });
-        bench.decide(Decision::EndProcess { process: process(0, 1), complete: has_ended });
-        bench.decide(open(1));
-        bench.change(node(process(1, 1), 0, state));
-        assert_eq!(bench.record().has_counted_failure(SessionId(1)), counts);
+        fixture.decide(Decision::StartProcess { process: process(0, 1), worker, total: 2, share });
+        fixture.decide(Decision::EndProcess { process: process(0, 1), complete: has_ended });
+        fixture.decide(open(1));
+        fixture.change(node(process(1, 1), 0, state));
+        assert_eq!(fixture.record().has_counted_failure(SessionId(1)), counts);
     }
 }
 
@@ -162,29 +162,29 @@ fn a_failed_step_of_a_lost_attempt_counts_unless_an_outage_or_a_stop_explains_it
         (Failed, true, cluster_lost(), (Passed, 2)),
         (Interrupted, false, worker_lost(), (Passed, 2)),
     ] {
-        let mut bench = three_clusters(SKIP_RETRY_FORMAT);
-        bench.offer(1, 0);
-        bench.change(Change::Report(Report {
+        let mut fixture = three_clusters(SKIP_RETRY_FORMAT);
+        fixture.offer(1, 0);
+        fixture.change(Change::Report(Report {
             cluster_lost: is_unreachable,
             ..report(0, 1, 0, state)
         }));
-        bench.decide(Decision::Lose { attempt: attempt(0, 1), cause });
-        bench.offer(2, 1);
-        bench.ends_as(2, &[Passed, Passed]);
-        assert_eq!(bench.merged(), [first, (Passed, 2)]);
+        fixture.decide(Decision::Lose { attempt: attempt(0, 1), cause });
+        fixture.offer(2, 1);
+        fixture.report_states(2, &[Passed, Passed]);
+        assert_eq!(fixture.merged(), [first, (Passed, 2)]);
     }
 }
 
 #[test]
 fn a_crash_in_set_up_counts_unless_the_suite_was_started_once_more() {
     for has_ended in [false, true] {
-        let mut bench = Fixture::new();
+        let mut fixture = Fixture::new();
         let (worker, share) = ("w".into(), Vec::new());
-        bench.decide(Decision::StartProcess { process: process(0, 1), worker, total: 2, share });
-        bench.decide(Decision::EndProcess { process: process(0, 1), complete: has_ended });
-        bench.decide(open(1));
-        bench.change(node(process(1, 1), SuiteNode::END, Failed));
-        bench.decide(Decision::CloseSession { session: SessionId(1), lost: true });
-        assert_eq!(merge(bench.record(), TARGET, &[]).succeeded(), has_ended);
+        fixture.decide(Decision::StartProcess { process: process(0, 1), worker, total: 2, share });
+        fixture.decide(Decision::EndProcess { process: process(0, 1), complete: has_ended });
+        fixture.decide(open(1));
+        fixture.change(node(process(1, 1), SuiteNode::END, Failed));
+        fixture.decide(Decision::CloseSession { session: SessionId(1), lost: true });
+        assert_eq!(merge_target_reports(fixture.record(), TARGET, &[]).succeeded(), has_ended);
     }
 }

@@ -8,7 +8,7 @@ use multibeam_model::record::PayloadRef;
 use proptest::prelude::*;
 
 use super::*;
-use crate::merge::{Item, PlannedGroup, merge};
+use crate::merge::{MergedEntry, PlannedGroup, merge_target_reports};
 
 const GROUPS: u32 = 3;
 const SPECS: [u32; GROUPS as usize] = [1, 2, 3];
@@ -51,8 +51,8 @@ enum Op {
     EndTarget,
     EndRun,
     Resume(u8),
-    /// The command that many steps back, once more.
-    Again(usize),
+    /// Repeats the command from this many steps earlier.
+    Repeat(usize),
 }
 
 fn op() -> impl Strategy<Value = Op> {
@@ -82,7 +82,7 @@ fn op() -> impl Strategy<Value = Op> {
         1 => Just(Op::EndTarget),
         1 => Just(Op::EndRun),
         2 => (0..3_u8).prop_map(Op::Resume),
-        8 => (1..12_usize).prop_map(Op::Again),
+        8 => (1..12_usize).prop_map(Op::Repeat),
     ]
 }
 
@@ -100,7 +100,7 @@ fn command(op: &Op, newest: Epoch, log: &[Step]) -> Option<Command> {
     };
     let change = match *op {
         Op::Claim(at) => return Some(claim("x", 100 + i64::from(at))),
-        Op::Again(back) => return log.iter().rev().nth(back).map(|step| step.command.clone()),
+        Op::Repeat(back) => return log.iter().rev().nth(back).map(|step| step.command.clone()),
         Op::HandOut { old, group, number, process: k } => decide(
             old,
             Decision::HandOut {
@@ -142,27 +142,31 @@ fn command(op: &Op, newest: Epoch, log: &[Step]) -> Option<Command> {
     Some(Command::Run { run: run(), change })
 }
 
-/// Runs the operations and checks what can be checked at each step.
+/// Applies the operations, and checks that each is idempotent.
 fn play(ops: &[Op]) -> (Fixture, Vec<Step>) {
-    let mut bench = Fixture::new();
+    let mut fixture = Fixture::new();
     let mut log: Vec<Step> = Vec::new();
     for op in ops {
-        let Some(command) = command(op, bench.ledger.epoch(), &log) else {
+        let Some(command) = command(op, fixture.ledger.epoch(), &log) else {
             continue;
         };
-        let reply = bench.apply(command.clone());
-        log.push(Step { index: bench.index, command: command.clone(), reply: reply.clone() });
-        // Whatever is repeated at once changes nothing the second time.
-        let before = (bench.ledger.claim.clone(), bench.ledger.runs.clone());
-        let again = bench.apply(command.clone());
-        assert_eq!(before, (bench.ledger.claim.clone(), bench.ledger.runs.clone()), "{command:?}");
+        let reply = fixture.apply(command.clone());
+        log.push(Step { index: fixture.index, command: command.clone(), reply: reply.clone() });
+        // A command that is repeated immediately changes nothing.
+        let before = (fixture.ledger.claim.clone(), fixture.ledger.runs.clone());
+        let again = fixture.apply(command.clone());
+        assert_eq!(
+            before,
+            (fixture.ledger.claim.clone(), fixture.ledger.runs.clone()),
+            "{command:?}"
+        );
         let repeated = match &reply {
             Reply::Done => Reply::Duplicate,
             other => other.clone(),
         };
         assert_eq!(again, repeated, "{command:?}");
     }
-    (bench, log)
+    (fixture, log)
 }
 
 /// The oracle's view of one attempt.
@@ -170,57 +174,57 @@ fn play(ops: &[Op]) -> (Fixture, Vec<Step>) {
 struct ExpectedAttempt {
     /// First report of each ordinal that came while it was live, by ordinal: spec and index.
     reports: BTreeMap<u32, (SpecIndex, PayloadRef, SpecState)>,
-    /// The failures among them that no outage explains.
+    /// The failed reports that no outage explains.
     failures: Vec<(SpecIndex, PayloadRef)>,
     sealed: bool,
     lost: bool,
     returned: bool,
 }
 
-/// Derives the story of every attempt of a group from the log. It lives from the assignment that was done to
-/// the first loss, return, or give-up that was done. It is sealed if all its ordinals arrived in between, and
-/// if it was not the group's first loss of its cluster.
-fn stories(log: &[Step], group: u32) -> BTreeMap<u32, ExpectedAttempt> {
-    let mut stories = BTreeMap::new();
-    let mut excuse_used = false;
-    for (place, step) in log.iter().enumerate() {
-        let Some(number) = done_hand_out(step, group) else {
+/// Derives every attempt of a group from the log. An attempt is live from its accepted assignment to the first accepted
+/// loss, return, or give-up. It is sealed if all its ordinals arrived in between, unless it was the group's first loss
+/// of its cluster.
+fn attempt_histories(log: &[Step], group: u32) -> BTreeMap<u32, ExpectedAttempt> {
+    let mut histories = BTreeMap::new();
+    let mut had_outage = false;
+    for (position, step) in log.iter().enumerate() {
+        let Some(number) = assigned_attempt_number(step, group) else {
             continue;
         };
-        let mut story = ExpectedAttempt::default();
-        let mut gone = false;
-        for step in &log[place..] {
+        let mut history = ExpectedAttempt::default();
+        let mut excused_by_outage = false;
+        for step in &log[position..] {
             let Command::Run { change, .. } = &step.command else {
                 continue;
             };
             match change {
                 Change::Report(r) if r.attempt == attempt(group, number) => {
                     let valid = r.ordinal < SPECS[group as usize];
-                    if valid && !story.reports.contains_key(&r.ordinal) {
+                    if valid && !history.reports.contains_key(&r.ordinal) {
                         let at = PayloadRef { index: step.index };
-                        story.reports.insert(r.ordinal, (r.spec, at, r.state));
+                        history.reports.insert(r.ordinal, (r.spec, at, r.state));
                         let counts = r.state == SpecState::Failed && !r.cluster_lost;
-                        story.failures.extend(counts.then_some((r.spec, at)));
-                        gone |= r.cluster_lost && !excuse_used;
+                        history.failures.extend(counts.then_some((r.spec, at)));
+                        excused_by_outage |= r.cluster_lost && !had_outage;
                     }
-                    let complete = story.reports.len() == SPECS[group as usize] as usize;
-                    if complete && !gone {
-                        story.sealed = true;
+                    let complete = history.reports.len() == SPECS[group as usize] as usize;
+                    if complete && !excused_by_outage {
+                        history.sealed = true;
                         break;
                     }
                 }
                 Change::Decide { decision, .. } if step.reply == Reply::Done => match decision {
                     Decision::Lose { attempt: id, cause } if *id == attempt(group, number) => {
-                        story.lost = true;
-                        excuse_used |= *cause == cluster_lost();
+                        history.lost = true;
+                        had_outage |= *cause == cluster_lost();
                         break;
                     }
                     Decision::Return { attempt: id } if *id == attempt(group, number) => {
-                        story.returned = true;
+                        history.returned = true;
                         break;
                     }
                     Decision::GiveUp { group: g, .. } if *g == GroupId(group) => {
-                        story.lost = true;
+                        history.lost = true;
                         break;
                     }
                     _ => {}
@@ -228,12 +232,12 @@ fn stories(log: &[Step], group: u32) -> BTreeMap<u32, ExpectedAttempt> {
                 _ => {}
             }
         }
-        assert!(stories.insert(number, story).is_none(), "attempt {number} was made twice");
+        assert!(histories.insert(number, history).is_none(), "attempt {number} was made twice");
     }
-    stories
+    histories
 }
 
-fn done_hand_out(step: &Step, group: u32) -> Option<u32> {
+fn assigned_attempt_number(step: &Step, group: u32) -> Option<u32> {
     match &step.command {
         Command::Run {
             change: Change::Decide { decision: Decision::HandOut { attempt, .. }, .. },
@@ -252,25 +256,29 @@ fn plan() -> Vec<PlannedGroup> {
         .collect()
 }
 
-/// What the report must say about each spec of a group, according to the log. During the run, only sealed
-/// attempts count; at the end, the last attempt that began does. The first failure of a spec always counts.
-fn expected(log: &[Step], bench: &Fixture, group: u32) -> BTreeMap<SpecIndex, Option<PayloadRef>> {
-    let stories = stories(log, group);
-    let record = &bench.record().targets[&TARGET];
+/// The expected payload for each spec of a group, according to the log. During the run, only sealed attempts count; at
+/// the end, the last attempt that started does. The first failure of a spec always counts.
+fn expected(
+    log: &[Step],
+    fixture: &Fixture,
+    group: u32,
+) -> BTreeMap<SpecIndex, Option<PayloadRef>> {
+    let histories = attempt_histories(log, group);
+    let record = &fixture.record().targets[&TARGET];
     let given_up = record.groups.get(&GroupId(group)).is_some_and(|g| g.given_up.is_some());
     let over = record.end.is_some() || given_up;
-    let sealed = stories.values().find(|story| story.sealed);
-    let last = stories.values().rev().find(|story| !story.returned).filter(|_| over);
+    let sealed = histories.values().find(|history| history.sealed);
+    let last = histories.values().rev().find(|history| !history.returned).filter(|_| over);
     let mut specs: BTreeMap<_, _> =
         (0..SPECS[group as usize]).map(|ordinal| (spec(group, ordinal), None)).collect();
-    if let Some(story) = sealed.or(last) {
-        for &(spec, at, state) in story.reports.values() {
-            if story.sealed || state != SpecState::Skipped {
+    if let Some(history) = sealed.or(last) {
+        for &(spec, at, state) in history.reports.values() {
+            if history.sealed || state != SpecState::Skipped {
                 specs.insert(spec, Some(at));
             }
         }
     }
-    let failures = stories.values().rev().flat_map(|story| &story.failures);
+    let failures = histories.values().rev().flat_map(|history| &history.failures);
     specs.extend(failures.map(|&(spec, at)| (spec, Some(at))));
     specs
 }
@@ -281,21 +289,21 @@ proptest! {
     #[test]
     fn random_logs_agree_with_the_oracle(ops in prop::collection::vec(op(), 1..150)) {
         let (bench, log) = play(&ops);
-        let merged = merge(bench.record(), TARGET, &plan());
-        // Every selected spec once, and from where the oracle says.
+        let merged = merge_target_reports(bench.record(), TARGET, &plan());
+        // Every selected spec appears once, with the payload that the oracle expects.
         let mut payload_by_spec = BTreeMap::new();
         let mut nodes = BTreeSet::new();
         for item in &merged.items {
             match item {
-                Item::Spec { spec, payload, .. } => {
+                MergedEntry::Spec { spec, payload, .. } => {
                     prop_assert!(payload_by_spec.insert(*spec, Some(*payload)).is_none());
                 }
-                Item::Interrupted { spec, .. }
-                | Item::Skipped { spec }
-                | Item::NotRun { spec, .. } => {
+                MergedEntry::Interrupted { spec, .. }
+                | MergedEntry::Skipped { spec }
+                | MergedEntry::NotRun { spec, .. } => {
                     prop_assert!(payload_by_spec.insert(*spec, None).is_none());
                 }
-                Item::SuiteNode { payload, .. } | Item::FailedProcess { payload, .. } => {
+                MergedEntry::SuiteNode { payload, .. } | MergedEntry::FailedProcess { payload, .. } => {
                     prop_assert!(nodes.insert(*payload));
                 }
             }
@@ -306,7 +314,7 @@ proptest! {
         let complete = payload_by_spec.values().all(Option::is_some);
         prop_assert_eq!(complete, merged.interrupted + merged.not_run == 0);
         for group in 0..GROUPS {
-            let stories = stories(&log, group);
+            let stories = attempt_histories(&log, group);
             // At most one attempt is sealed, it is the last one, and no two were live at the same time.
             let open = stories.values().filter(|s| !s.lost && !s.returned).count();
             prop_assert!(open <= 1, "{:?}", stories);
@@ -343,7 +351,7 @@ proptest! {
             }
             let command = Command::decode(&step.command.encode()).unwrap();
             prop_assert_eq!(replica.ledger.apply(step.index, &command), step.reply.clone());
-            // What is kept from one comparison is right at the next one.
+            // A cached hash must not make a later comparison wrong.
             let _ = replica.ledger.hash_and_cache();
             let again = replica.ledger.apply(step.index + 1, &command);
             prop_assert!(!matches!(again, Reply::Done), "{:?}", command);

@@ -2,7 +2,7 @@
 
 mod group;
 
-use multibeam_model::attachment::{ATTACHMENT_FORMAT, Attachment, AttachmentSubject};
+use multibeam_model::attachment::{ATTACHMENT_FORMAT, Attachment, AttachmentKey};
 use multibeam_model::command::{Change, Command, Decision, DecodeError, Refusal, Reply, SuiteNode};
 use multibeam_model::record::SKIP_RETRY_FORMAT;
 use multibeam_model::{
@@ -14,7 +14,7 @@ use crate::node::disk::NodeId;
 use crate::node::io::{Answer, Input};
 use crate::node::members::{MemberChange, MemberRefusal};
 use crate::node::{Codec, NodeError};
-use group::{Group, TICK};
+use group::{RaftGroup, TICK};
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
@@ -25,12 +25,12 @@ fn run() -> RunId {
     RunId::from("r")
 }
 
-fn claim(who: &str, at: i64) -> Command {
-    Command::Claim { coordinator: who.to_owned(), at: Timestamp(at), take_over: false }
+fn claim(coordinator: &str, at: i64) -> Command {
+    Command::Claim { coordinator: coordinator.to_owned(), at: Timestamp(at), take_over: false }
 }
 
-/// A run with an open session, by the first coordinator.
-fn beginning() -> Vec<Command> {
+/// The commands with which the first coordinator creates a run and opens a session.
+fn setup_commands() -> Vec<Command> {
     let decide = |decision| Command::Run {
         run: run(),
         change: Change::Decide { epoch: Epoch(1), decision },
@@ -47,16 +47,16 @@ fn beginning() -> Vec<Command> {
 }
 
 /// The report of a suite node, with a payload that identifies it.
-fn node(ordinal: u32) -> Command {
+fn suite_node(ordinal: u32) -> Command {
     let process = ProcessId { session: SessionId(1), number: ProcessNumber(1), incarnation: 1 };
     let payload = ordinal.to_le_bytes().repeat(100);
     let node = SuiteNode { process, ordinal, state: SpecState::Passed, payload };
     Command::Run { run: run(), change: Change::SuiteNode(node) }
 }
 
-/// Claims are proposed alone; everything else can go in batches.
-fn begin(group: &mut Group) {
-    for command in beginning() {
+/// Commits the setup commands one at a time, because a claim cannot be part of a batch.
+fn start_run(group: &mut RaftGroup) {
+    for command in setup_commands() {
         let replies = group.propose(vec![command]);
         assert!(!matches!(replies[..], [Reply::Refused(_)]), "{replies:?}");
     }
@@ -64,87 +64,87 @@ fn begin(group: &mut Group) {
 
 #[test]
 fn a_single_node_commits_alone_and_recovers_after_a_crash() {
-    let mut group = Group::new(1, |_| {});
-    assert!(group.nodes[&ONE].leads(), "there is nothing to wait for");
-    begin(&mut group);
-    assert_eq!(group.propose((0..20).map(node).collect()), vec![Reply::Done; 20]);
+    let mut group = RaftGroup::new(1, |_| {});
+    assert!(group.nodes[&ONE].is_leader(), "there is nothing to wait for");
+    start_run(&mut group);
+    assert_eq!(group.propose((0..20).map(suite_node).collect()), vec![Reply::Done; 20]);
     let before = group.nodes[&ONE].ledger().clone();
     group.stop(ONE);
     group.start(ONE);
     group.settle();
     assert_eq!(group.nodes[&ONE].ledger().runs().next(), before.runs().next());
-    assert_eq!(group.propose(vec![node(3), node(20)]), [Reply::Duplicate, Reply::Done]);
+    assert_eq!(group.propose(vec![suite_node(3), suite_node(20)]), [Reply::Duplicate, Reply::Done]);
 }
 
 #[test]
 fn acknowledged_commands_survive_their_leader_without_duplicates() {
-    let mut group = Group::new(3, |_| {});
-    begin(&mut group);
+    let mut group = RaftGroup::new(3, |_| {});
+    start_run(&mut group);
     let first = group.leader();
-    group.propose(vec![node(0)]);
-    // The leader is cut off: it does not answer what it is given now, but does not forget it either.
-    group.cut.insert(first);
-    assert_eq!(group.propose_to(first, vec![node(1)]), None);
+    group.propose(vec![suite_node(0)]);
+    // A partitioned leader keeps new proposals, but cannot answer them.
+    group.partitioned.insert(first);
+    assert_eq!(group.propose_to(first, vec![suite_node(1)]), None);
     let second = group.leader();
     assert_ne!(second, first);
-    assert_eq!(group.propose(vec![node(0), node(2)]), [Reply::Duplicate, Reply::Done]);
-    group.cut.clear();
+    assert_eq!(group.propose(vec![suite_node(0), suite_node(2)]), [Reply::Duplicate, Reply::Done]);
+    group.partitioned.clear();
     group.run(40);
     assert!(
         group.answers.values().any(|answer| matches!(answer, Answer::NotLeader(_))),
         "the old leader has said that it does not know"
     );
-    // Asked again, as every client does.
-    assert_eq!(group.propose(vec![node(1)]), [Reply::Done]);
+    // Clients retry such a proposal.
+    assert_eq!(group.propose(vec![suite_node(1)]), [Reply::Done]);
     group.assert_equal();
 }
 
 #[test]
 fn a_minority_answers_nothing() {
-    let mut group = Group::new(3, |_| {});
-    begin(&mut group);
+    let mut group = RaftGroup::new(3, |_| {});
+    start_run(&mut group);
     let leader = group.leader();
     for id in [ONE, TWO, THREE].into_iter().filter(|id| *id != leader) {
         group.stop(id);
     }
-    assert_eq!(group.propose_to(leader, vec![node(0)]), None);
+    assert_eq!(group.propose_to(leader, vec![suite_node(0)]), None);
     group.run(60);
-    assert!(!group.nodes[&leader].leads(), "it has noticed");
-    let answer = group.propose_to(leader, vec![node(1)]);
+    assert!(!group.nodes[&leader].is_leader(), "it has noticed");
+    let answer = group.propose_to(leader, vec![suite_node(1)]);
     assert_eq!(answer, Some(Answer::NotLeader(None)));
 }
 
 #[test]
 fn a_node_that_was_down_for_long_gets_a_snapshot_and_its_payloads() {
-    let mut group = Group::new(3, |config| {
+    let mut group = RaftGroup::new(3, |config| {
         config.compact_every = 100;
         config.trailing = 20;
         config.trailing_most = 50;
     });
-    begin(&mut group);
+    start_run(&mut group);
     let leader = group.leader();
-    let away = if leader == THREE { TWO } else { THREE };
-    group.stop(away);
+    let offline = if leader == THREE { TWO } else { THREE };
+    group.stop(offline);
     for ordinal in 0..400 {
-        group.propose(vec![node(ordinal)]);
+        group.propose(vec![suite_node(ordinal)]);
     }
     let (log, kept) = group.disks[&leader].sizes();
     assert!(log < 200, "the log was cut: {log}");
     assert!(kept > 200, "payloads were kept: {kept}");
-    group.start(away);
+    group.start(offline);
     group.run(60);
     assert_eq!(group.snapshots, 1);
     group.assert_equal();
-    // It can lead and send the state on, with all payloads.
-    let third = [ONE, TWO, THREE].into_iter().find(|id| *id != away && *id != leader).unwrap();
+    // The restarted node has all payloads, which it would need to send a snapshot as leader.
+    let third = [ONE, TWO, THREE].into_iter().find(|id| *id != offline && *id != leader).unwrap();
     group.stop(third);
-    group.disks.insert(third, group::disk::Disk::founded(empty()));
+    group.disks.insert(third, group::disk::Disk::with_contents(empty()));
     group.stop(leader);
-    let record = group.nodes[&away].ledger().run(&run()).unwrap().clone();
+    let record = group.nodes[&offline].ledger().run(&run()).unwrap().clone();
     let nodes = &record.sessions[&SessionId(1)].nodes;
     for (ordinal, node) in nodes.values().flatten() {
         use crate::node::disk::ReadLog as _;
-        let entry = group.disks[&away].entry(node.payload.index).unwrap().unwrap();
+        let entry = group.disks[&offline].entry(node.payload.index).unwrap().unwrap();
         let Command::Run { change: Change::SuiteNode(stored), .. } =
             Command::decode(&entry.data).unwrap()
         else {
@@ -161,63 +161,69 @@ fn empty() -> crate::node::disk::DiskContents {
 
 #[test]
 fn a_restart_after_compaction_continues_from_the_base() {
-    let mut group = Group::new(1, |config| {
+    let mut group = RaftGroup::new(1, |config| {
         config.compact_every = 50;
         config.trailing = 10;
     });
-    begin(&mut group);
+    start_run(&mut group);
     for ordinal in 0..180 {
-        group.propose(vec![node(ordinal)]);
+        group.propose(vec![suite_node(ordinal)]);
     }
     let before = group.nodes[&ONE].ledger().run(&run()).cloned();
     group.stop(ONE);
     group.start(ONE);
     group.settle();
     assert_eq!(group.nodes[&ONE].ledger().run(&run()).cloned(), before);
-    assert_eq!(group.propose(vec![node(179), node(180)]), [Reply::Duplicate, Reply::Done]);
+    assert_eq!(
+        group.propose(vec![suite_node(179), suite_node(180)]),
+        [Reply::Duplicate, Reply::Done]
+    );
 }
 
 #[test]
 fn a_slow_snapshot_holds_the_state_from_when_it_started() {
-    let mut group = Group::new(1, |config| {
+    let mut group = RaftGroup::new(1, |config| {
         config.compact_every = 10;
         config.trailing = 0;
     });
-    begin(&mut group);
-    let base = |group: &Group| group.disks[&ONE].recovered().base.index;
-    group.held = Some(Vec::new());
+    start_run(&mut group);
+    let base = |group: &RaftGroup| group.disks[&ONE].recovered().base.index;
+    group.held_compactions = Some(Vec::new());
     let before = base(&group);
     for ordinal in 0..100 {
-        group.propose(vec![node(ordinal)]);
+        group.propose(vec![suite_node(ordinal)]);
     }
-    let held = group.held.as_ref().unwrap().len();
+    let held = group.held_compactions.as_ref().unwrap().len();
     assert_eq!((held, base(&group)), (1, before), "one at a time, and the node continues");
 
-    group.let_go();
+    group.release_compactions();
     let at = base(&group);
     assert!(before < at && at < before + 20, "{before} and {at}");
     let state = Ledger::from_snapshot(&group.disks[&ONE].recovered().state).unwrap();
-    assert_eq!(state.applied(), at);
+    assert_eq!(state.applied_index(), at);
 
-    group.propose(vec![node(100)]);
+    group.propose(vec![suite_node(100)]);
     assert!(base(&group) > before + 100, "the next one follows at once");
     group.stop(ONE);
     group.start(ONE);
     group.settle();
-    assert_eq!(group.propose(vec![node(100), node(101)]), [Reply::Duplicate, Reply::Done]);
+    assert_eq!(
+        group.propose(vec![suite_node(100), suite_node(101)]),
+        [Reply::Duplicate, Reply::Done]
+    );
 }
 
 #[test]
 fn a_large_state_is_written_less_often() {
-    let mut group = Group::new(1, |config| {
+    let mut group = RaftGroup::new(1, |config| {
         config.compact_every = 10;
         config.trailing = 0;
         config.state_bytes_per_entry = 50;
     });
-    begin(&mut group);
+    start_run(&mut group);
     let mut bases = Vec::new();
     for ordinal in 0..1500 {
-        group.propose(vec![node(ordinal)]);
+        group.propose(vec![suite_node(ordinal)]);
         let base = group.disks[&ONE].recovered().base.index;
         if bases.last() != Some(&base) {
             bases.push(base);
@@ -230,12 +236,13 @@ fn a_large_state_is_written_less_often() {
 
 #[test]
 fn simultaneous_proposals_are_sent_together_and_answered_separately() {
-    let mut group = Group::new(3, |_| {});
-    begin(&mut group);
+    let mut group = RaftGroup::new(3, |_| {});
+    start_run(&mut group);
     let leader = group.leader();
     let before = group.messages;
-    let tickets: Vec<_> =
-        (0..200).map(|ordinal| group.ask(leader, vec![node(ordinal), node(ordinal)])).collect();
+    let tickets: Vec<_> = (0..200)
+        .map(|ordinal| group.submit(leader, vec![suite_node(ordinal), suite_node(ordinal)]))
+        .collect();
     group.settle();
     for ticket in tickets {
         let answer = Answer::Replies(vec![Reply::Done, Reply::Duplicate]);
@@ -248,20 +255,20 @@ fn simultaneous_proposals_are_sent_together_and_answered_separately() {
 
 #[test]
 fn proposals_see_the_log_as_if_each_had_come_alone() {
-    let mut group = Group::new(3, |_| {});
-    begin(&mut group);
+    let mut group = RaftGroup::new(3, |_| {});
+    start_run(&mut group);
     let leader = group.leader();
-    // A question between two of them sees the first one, but not what follows.
-    let first = group.ask(leader, vec![node(0)]);
+    // A read between two proposals sees only the first.
+    let first = group.submit(leader, vec![suite_node(0)]);
     let read = group.ticket();
     group.handle(leader, Input::Read { ticket: read });
-    let second = group.ask(leader, vec![node(1)]);
+    let second = group.submit(leader, vec![suite_node(1)]);
     // If two claims come together, the second one is judged after the first one.
     let claims = [claim("b", 3), claim("c", 4)].map(|claim| {
         let Command::Claim { coordinator, at, .. } = claim else { unreachable!() };
-        group.ask(leader, vec![Command::Claim { coordinator, at, take_over: true }])
+        group.submit(leader, vec![Command::Claim { coordinator, at, take_over: true }])
     });
-    let late = group.ask(leader, vec![claim("d", 5)]);
+    let late = group.submit(leader, vec![claim("d", 5)]);
     group.settle();
     group.run(4);
     assert_eq!(group.answers[&read], Answer::Readable);
@@ -276,9 +283,9 @@ fn proposals_see_the_log_as_if_each_had_come_alone() {
 
 #[test]
 fn a_read_on_any_node_sees_all_acknowledged_commands() {
-    let mut group = Group::new(3, |_| {});
-    begin(&mut group);
-    group.propose(vec![node(0)]);
+    let mut group = RaftGroup::new(3, |_| {});
+    start_run(&mut group);
+    group.propose(vec![suite_node(0)]);
     let leader = group.leader();
     for id in [ONE, TWO, THREE] {
         let ticket = group.ticket();
@@ -289,7 +296,7 @@ fn a_read_on_any_node_sees_all_acknowledged_commands() {
         assert_eq!(record.sessions[&SessionId(1)].nodes.len(), 1, "{id}");
     }
     // A node that is cut off gives no such answer, and neither does the old leader.
-    group.cut.insert(leader);
+    group.partitioned.insert(leader);
     let ticket = group.ticket();
     group.handle(leader, Input::Read { ticket });
     group.run(60);
@@ -298,16 +305,16 @@ fn a_read_on_any_node_sees_all_acknowledged_commands() {
 
 #[test]
 fn members_join_as_learners_and_can_be_removed() {
-    let mut group = Group::new(3, |config| config.compact_every = 10);
-    begin(&mut group);
-    group.propose((0..30).map(node).collect());
-    let change = |group: &mut Group, change| {
+    let mut group = RaftGroup::new(3, |config| config.compact_every = 10);
+    start_run(&mut group);
+    group.propose((0..30).map(suite_node).collect());
+    let change = |group: &mut RaftGroup, change| {
         let leader = group.leader();
         let ticket = group.ticket();
         group.handle(leader, Input::Members { ticket, change, force: false });
         group.settle();
         match group.answers.remove(&ticket) {
-            Some(Answer::Members(begun)) => begun,
+            Some(Answer::Members(result)) => result,
             other => panic!("{other:?}"),
         }
     };
@@ -320,7 +327,7 @@ fn members_join_as_learners_and_can_be_removed() {
         Err(MemberRefusal::Unknown(NodeId(9)))
     );
     let leader = group.leader();
-    let votes = |group: &Group, id| {
+    let votes = |group: &RaftGroup, id| {
         let members = group.nodes[&leader].status().members;
         members.iter().find(|member| member.id == id).map(|member| member.votes)
     };
@@ -331,21 +338,21 @@ fn members_join_as_learners_and_can_be_removed() {
     assert_eq!(votes(&group, FOUR), Some(true));
     group.assert_equal();
     // Of four, three must be alive to continue.
-    let gone = if leader == ONE { TWO } else { ONE };
-    assert_eq!(change(&mut group, MemberChange::Remove { id: gone }), Ok(()));
+    let removed = if leader == ONE { TWO } else { ONE };
+    assert_eq!(change(&mut group, MemberChange::Remove { id: removed }), Ok(()));
     group.run(20);
-    assert_eq!(votes(&group, gone), None);
-    assert_eq!(group.propose(vec![node(30)]), [Reply::Done]);
+    assert_eq!(votes(&group, removed), None);
+    assert_eq!(group.propose(vec![suite_node(30)]), [Reply::Done]);
     // The leader hands over before it leaves.
-    let leads = group.leader();
-    let refused = change(&mut group, MemberChange::Remove { id: leads });
-    assert_eq!(refused, Err(MemberRefusal::Leads(leads)));
+    let old_leader = group.leader();
+    let refused = change(&mut group, MemberChange::Remove { id: old_leader });
+    assert_eq!(refused, Err(MemberRefusal::Leads(old_leader)));
     group.run(40);
     let next = group.leader();
-    assert_ne!(next, leads);
-    assert_eq!(change(&mut group, MemberChange::Remove { id: leads }), Ok(()));
+    assert_ne!(next, old_leader);
+    assert_eq!(change(&mut group, MemberChange::Remove { id: old_leader }), Ok(()));
     group.run(20);
-    // Two are left; without the other one, one would be alone in the end.
+    // Two members remain.
     let members = group.nodes[&next].status().members;
     let other = members.iter().map(|member| member.id).find(|id| *id != next).unwrap();
     group.stop(other);
@@ -355,7 +362,7 @@ fn members_join_as_learners_and_can_be_removed() {
 
 #[test]
 fn a_member_that_the_majority_needs_is_not_removed() {
-    let mut group = Group::new(3, |_| {});
+    let mut group = RaftGroup::new(3, |_| {});
     let leader = group.leader();
     let others: Vec<NodeId> = [ONE, TWO, THREE].into_iter().filter(|id| *id != leader).collect();
     group.stop(others[1]);
@@ -370,9 +377,9 @@ fn a_member_that_the_majority_needs_is_not_removed() {
 
 #[test]
 fn members_that_answer_are_alive_at_every_moment() {
-    let mut group = Group::new(3, |_| {});
+    let mut group = RaftGroup::new(3, |_| {});
     let leader = group.leader();
-    let dead = |group: &Group| {
+    let dead = |group: &RaftGroup| {
         let members = group.nodes[&leader].status().members.into_iter();
         members
             .filter(|member| member.alive != Some(true))
@@ -384,18 +391,18 @@ fn members_that_answer_are_alive_at_every_moment() {
         group.run(1);
         assert_eq!(dead(&group), [] as [NodeId; 0]);
     }
-    let gone = if leader == ONE { TWO } else { ONE };
-    group.stop(gone);
+    let stopped = if leader == ONE { TWO } else { ONE };
+    group.stop(stopped);
     group.run(30);
     for _ in 0..60 {
         group.run(1);
-        assert_eq!(dead(&group), [gone]);
+        assert_eq!(dead(&group), [stopped]);
     }
 }
 
 #[test]
 fn a_coordinator_is_replaced_only_after_a_long_silence() {
-    let mut group = Group::new(3, |_| {});
+    let mut group = RaftGroup::new(3, |_| {});
     assert_eq!(group.propose(vec![claim("a", 1)]), [Reply::Claimed(Epoch(1))]);
     let refusal = Reply::Refused(Refusal::InOffice { coordinator: "a".to_owned() });
     assert_eq!(group.propose(vec![claim("b", 2)]), std::slice::from_ref(&refusal));
@@ -404,7 +411,7 @@ fn a_coordinator_is_replaced_only_after_a_long_silence() {
     let silence = 15_000 / u32::try_from(TICK.as_millis()).unwrap();
     group.run(silence / 2);
     let leader = group.leader();
-    let attend = |group: &mut Group, id, epoch| {
+    let attend = |group: &mut RaftGroup, id, epoch| {
         let ticket = group.ticket();
         group.handle(id, Input::Attend { ticket, epoch: Epoch(epoch) });
         group.settle();
@@ -418,24 +425,24 @@ fn a_coordinator_is_replaced_only_after_a_long_silence() {
         "it was heard from"
     );
     // A new leader starts counting from zero.
-    group.cut.insert(leader);
+    group.partitioned.insert(leader);
     let next = group.leader();
     group.run(10);
     assert_eq!(group.propose(vec![claim("b", 2)]), [refusal]);
     group.run(silence + 10);
     assert_eq!(group.propose(vec![claim("b", 3)]), [Reply::Claimed(Epoch(2))]);
     assert_eq!(attend(&mut group, next, 1), Answer::InOffice(Err(Epoch(2))));
-    // Or if it is forced.
+    // A forced claim succeeds at once.
     let forced = Command::Claim { coordinator: "c".to_owned(), at: Timestamp(4), take_over: true };
     assert_eq!(group.propose(vec![forced]), [Reply::Claimed(Epoch(3))]);
 }
 
 #[test]
 fn after_a_coordinator_has_stepped_down_the_next_claim_is_accepted_at_once() {
-    let mut group = Group::new(3, |_| {});
+    let mut group = RaftGroup::new(3, |_| {});
     assert_eq!(group.propose(vec![claim("a", 1)]), [Reply::Claimed(Epoch(1))]);
     let leader = group.leader();
-    let leave = |group: &mut Group, epoch| {
+    let leave = |group: &mut RaftGroup, epoch| {
         let ticket = group.ticket();
         group.handle(leader, Input::Leave { ticket, epoch: Epoch(epoch) });
         group.settle();
@@ -445,15 +452,20 @@ fn after_a_coordinator_has_stepped_down_the_next_claim_is_accepted_at_once() {
     assert_eq!(group.propose(vec![claim("b", 2)]), [Reply::Claimed(Epoch(2))]);
     let refusal = Reply::Refused(Refusal::InOffice { coordinator: "b".to_owned() });
     assert_eq!(group.propose(vec![claim("c", 3)]), std::slice::from_ref(&refusal), "once");
-    // Repeated or late, it has no effect on the next one.
+    // A repeated or late resignation does not affect the next coordinator.
     assert_eq!(leave(&mut group, 1), Answer::InOffice(Err(Epoch(2))));
     assert_eq!(group.propose(vec![claim("c", 3)]), [refusal]);
 }
 
 /// Sends a claim to the leader, without waiting for its effect.
-fn send_claim(group: &mut Group, leader: NodeId, who: &str, at: i64) -> crate::node::io::Ticket {
+fn send_claim(
+    group: &mut RaftGroup,
+    leader: NodeId,
+    coordinator: &str,
+    at: i64,
+) -> crate::node::io::Ticket {
     let ticket = group.ticket();
-    let command = claim(who, at);
+    let command = claim(coordinator, at);
     let bytes = command.encode().into();
     group.handle(leader, Input::Propose { ticket, commands: vec![(command, bytes)] });
     ticket
@@ -461,7 +473,7 @@ fn send_claim(group: &mut Group, leader: NodeId, who: &str, at: i64) -> crate::n
 
 #[test]
 fn of_two_claims_that_come_together_one_is_admitted() {
-    let mut group = Group::new(3, |_| {});
+    let mut group = RaftGroup::new(3, |_| {});
     let leader = group.leader();
     let (first, second) =
         (send_claim(&mut group, leader, "a", 1), send_claim(&mut group, leader, "b", 2));
@@ -473,7 +485,7 @@ fn of_two_claims_that_come_together_one_is_admitted() {
 
 #[test]
 fn no_coordinator_is_confirmed_while_a_claim_is_pending() {
-    let mut group = Group::new(3, |_| {});
+    let mut group = RaftGroup::new(3, |_| {});
     assert_eq!(group.propose(vec![claim("a", 1)]), [Reply::Claimed(Epoch(1))]);
     group.run(15_000 / u32::try_from(TICK.as_millis()).unwrap() + 10);
     let leader = group.leader();
@@ -488,12 +500,12 @@ fn no_coordinator_is_confirmed_while_a_claim_is_pending() {
 
 #[test]
 fn a_replaced_leader_confirms_no_coordinator() {
-    let mut group = Group::new(3, |_| {});
+    let mut group = RaftGroup::new(3, |_| {});
     assert_eq!(group.propose(vec![claim("a", 1)]), [Reply::Claimed(Epoch(1))]);
     let leader = group.leader();
-    group.cut.insert(leader);
+    group.partitioned.insert(leader);
     // It does not know yet that the others may have another leader.
-    assert!(group.nodes[&leader].leads());
+    assert!(group.nodes[&leader].is_leader());
     let ticket = group.ticket();
     group.handle(leader, Input::Attend { ticket, epoch: Epoch(1) });
     group.settle();
@@ -504,12 +516,12 @@ fn a_replaced_leader_confirms_no_coordinator() {
 
 #[test]
 fn expired_runs_are_deleted_with_their_payloads() {
-    let mut group = Group::new(1, |config| {
+    let mut group = RaftGroup::new(1, |config| {
         config.compact_every = 20;
         config.trailing = 5;
     });
-    begin(&mut group);
-    group.propose((0..40).map(node).collect());
+    start_run(&mut group);
+    group.propose((0..40).map(suite_node).collect());
     let refusal = Reply::Refused(Refusal::UnderWay { run: run() });
     assert_eq!(group.propose(vec![Command::Expire { runs: vec![run()] }]), [refusal]);
     let decision = Decision::EndRun { at: Timestamp(9) };
@@ -523,8 +535,8 @@ fn expired_runs_are_deleted_with_their_payloads() {
 
 #[test]
 fn a_node_whose_state_differs_stops() {
-    let mut group = Group::new(3, |config| config.witness_every = 10);
-    begin(&mut group);
+    let mut group = RaftGroup::new(3, |config| config.witness_every = 10);
+    start_run(&mut group);
     let leader = group.leader();
     let wrong = if leader == TWO { THREE } else { TWO };
     // Its memory is damaged: it reads another command than was written.
@@ -544,41 +556,45 @@ fn a_node_whose_state_differs_stops() {
     group.start(wrong);
     group.run(10);
     for ordinal in 0..30 {
-        group.propose(vec![node(ordinal)]);
+        group.propose(vec![suite_node(ordinal)]);
     }
     group.run(10);
-    assert!(matches!(group.ended[&wrong], NodeError::Diverged { .. }), "{:?}", group.ended);
+    assert!(
+        matches!(group.fatal_errors[&wrong], NodeError::Diverged { .. }),
+        "{:?}",
+        group.fatal_errors
+    );
     assert_eq!(group.nodes.len(), 2);
     group.assert_equal();
 }
 
-const NEXT: u8 = SKIP_RETRY_FORMAT + 1;
+const NEXT_FORMAT: u8 = SKIP_RETRY_FORMAT + 1;
 
-/// Commands of the next format: as the first one's, with another number in front.
-fn next_format(bytes: &[u8]) -> Result<Command, DecodeError> {
+/// Decodes a simulated future format, which is format 1 with a different version byte.
+fn decode_next_format(bytes: &[u8]) -> Result<Command, DecodeError> {
     match bytes {
-        [NEXT, body @ ..] => Command::decode(&[&[1], body].concat()),
+        [NEXT_FORMAT, body @ ..] => Command::decode(&[&[1], body].concat()),
         _ => Command::decode(bytes),
     }
 }
 
 fn upgraded(config: &mut crate::node::NodeConfig) {
-    config.codec = Codec { reads: NEXT, decode: next_format };
+    config.codec = Codec { reads: NEXT_FORMAT, decode: decode_next_format };
 }
 
 fn in_next_format(command: &Command) -> bytes::Bytes {
     let mut bytes = command.encode();
-    bytes[0] = NEXT;
+    bytes[0] = NEXT_FORMAT;
     bytes.into()
 }
 
 #[test]
 fn members_are_upgraded_one_by_one_and_newer_commands_wait_for_the_last() {
-    let mut group = Group::new(3, |_| {});
-    begin(&mut group);
-    let propose_next = |group: &mut Group, ordinal| {
+    let mut group = RaftGroup::new(3, |_| {});
+    start_run(&mut group);
+    let propose_next = |group: &mut RaftGroup, ordinal| {
         let (leader, ticket) = (group.leader(), group.ticket());
-        let command = node(ordinal);
+        let command = suite_node(ordinal);
         let bytes = in_next_format(&command);
         group.handle(leader, Input::Propose { ticket, commands: vec![(command, bytes)] });
         group.settle();
@@ -588,17 +604,20 @@ fn members_are_upgraded_one_by_one_and_newer_commands_wait_for_the_last() {
     for (ordinal, id) in (0..).zip([ONE, TWO, THREE]) {
         // A new ledger accepts only the first format until its members have told each other what they read.
         let refused = propose_next(&mut group, ordinal);
-        assert!(matches!(refused, Some(Answer::Format { newest }) if newest < NEXT), "{refused:?}");
+        assert!(
+            matches!(refused, Some(Answer::Format { newest }) if newest < NEXT_FORMAT),
+            "{refused:?}"
+        );
         group.stop(id);
         group.run(30);
-        group.propose(vec![node(ordinal)]);
+        group.propose(vec![suite_node(ordinal)]);
         group.start(id);
         group.run(60);
-        // What nodes tell each other when they connect.
+        // Nodes announce the formats that they can read when they connect.
         for (at, node, format) in [ONE, TWO, THREE]
             .into_iter()
             .flat_map(|at| [ONE, TWO, THREE].map(|n| (at, n, n)))
-            .map(|(at, node, n)| (at, node, if n <= id { NEXT } else { SKIP_RETRY_FORMAT }))
+            .map(|(at, node, n)| (at, node, if n <= id { NEXT_FORMAT } else { SKIP_RETRY_FORMAT }))
         {
             group.handle(at, Input::Reads { node, format });
         }
@@ -607,7 +626,7 @@ fn members_are_upgraded_one_by_one_and_newer_commands_wait_for_the_last() {
     assert_eq!(propose_next(&mut group, 3), Some(Answer::Replies(vec![Reply::Done])));
     group.run(4);
     group.assert_equal();
-    assert_eq!(group.nodes[&ONE].ledger().format(), NEXT);
+    assert_eq!(group.nodes[&ONE].ledger().format(), NEXT_FORMAT);
     // A node of the earlier version stops at the first entry that it cannot read. It never skips one.
     group.stop(THREE);
     group.configure = |_| {};
@@ -615,26 +634,26 @@ fn members_are_upgraded_one_by_one_and_newer_commands_wait_for_the_last() {
     group.run(60);
     assert!(
         matches!(
-            group.ended[&THREE],
-            NodeError::Entry { source: DecodeError::Format { found: NEXT }, .. }
+            group.fatal_errors[&THREE],
+            NodeError::Entry { source: DecodeError::Format { found: NEXT_FORMAT }, .. }
         ),
         "{:?}",
-        group.ended
+        group.fatal_errors
     );
 }
 
 #[test]
 fn attachments_wait_for_the_last_upgrade_and_reach_a_member_that_was_down() {
-    let mut group = Group::new(3, |config| {
+    let mut group = RaftGroup::new(3, |config| {
         config.compact_every = 10;
         config.trailing = 2;
         config.trailing_most = 4;
     });
-    begin(&mut group);
-    let attach = |group: &mut Group, version| {
+    start_run(&mut group);
+    let attach = |group: &mut RaftGroup, version| {
         let (leader, ticket) = (group.leader(), group.ticket());
         let attachment =
-            Attachment { run: run(), subject: AttachmentSubject::Plan, version, payload: vec![1] };
+            Attachment { run: run(), key: AttachmentKey::Plan, version, payload: vec![1] };
         group
             .nodes
             .get_mut(&leader)
@@ -643,7 +662,7 @@ fn attachments_wait_for_the_last_upgrade_and_reach_a_member_that_was_down() {
         group.settle();
         group.answers[&ticket].clone()
     };
-    let tell = |group: &mut Group, format| {
+    let announce_format = |group: &mut RaftGroup, format| {
         for (at, node) in
             [ONE, TWO, THREE].into_iter().flat_map(|at| [(at, ONE), (at, TWO), (at, THREE)])
         {
@@ -651,20 +670,20 @@ fn attachments_wait_for_the_last_upgrade_and_reach_a_member_that_was_down() {
         }
         group.run(4);
     };
-    tell(&mut group, ATTACHMENT_FORMAT - 1);
+    announce_format(&mut group, ATTACHMENT_FORMAT - 1);
     assert_eq!(attach(&mut group, 1), Answer::Format { newest: ATTACHMENT_FORMAT - 1 });
-    tell(&mut group, ATTACHMENT_FORMAT);
+    announce_format(&mut group, ATTACHMENT_FORMAT);
     let leader = group.leader();
-    let away = if leader == THREE { TWO } else { THREE };
-    group.stop(away);
+    let offline = if leader == THREE { TWO } else { THREE };
+    group.stop(offline);
     for version in 1..40 {
         assert_eq!(attach(&mut group, version), Answer::Replies(vec![Reply::Done]));
     }
-    // So the attachment is no longer in the log, and has to come with the state.
-    (0..40).for_each(|ordinal| drop(group.propose(vec![node(ordinal)])));
-    group.start(away);
+    // Push the attachment out of the log, so that it must arrive with the snapshot.
+    (0..40).for_each(|ordinal| drop(group.propose(vec![suite_node(ordinal)])));
+    group.start(offline);
     group.run(60);
     assert!(group.snapshots > 0);
     group.assert_equal();
-    assert_eq!(group.nodes[&away].ledger().attachments(&run(), None).len(), 1);
+    assert_eq!(group.nodes[&offline].ledger().attachment_log_indexes(&run(), None).len(), 1);
 }

@@ -41,7 +41,7 @@ pub enum DecodeError {
 }
 
 impl Command {
-    /// The oldest format that has this command.
+    /// The format version that introduced this kind of command.
     #[must_use]
     pub fn format(&self) -> u8 {
         match self {
@@ -56,7 +56,7 @@ impl Command {
         }
     }
 
-    /// The bytes that the ledger's log and the wire carry: a format number, then postcard.
+    /// Encodes the command for the Raft log and the network: a format number, followed by the postcard encoding.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         encode(self.format(), self)
@@ -76,7 +76,7 @@ impl Command {
 }
 
 impl Reply {
-    /// The bytes that the wire carries: a format number, then postcard.
+    /// Encodes the reply for the network: a format number, followed by the postcard encoding.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         encode(FIRST_FORMAT, self)

@@ -51,10 +51,10 @@ impl NodeRecord {
 }
 
 impl GroupRecord {
-    /// The attempt with a provisional report, unless another one has started since.
+    /// The group's most recently started attempt, if that attempt has a provisional report.
     #[doc(hidden)]
     #[must_use]
-    pub fn provisional(&self) -> Option<&AttemptRecord> {
+    pub fn provisional_attempt(&self) -> Option<&AttemptRecord> {
         let has_provisional_report =
             |attempt: &&AttemptRecord| attempt.received.values().any(ReportRecord::is_provisional);
         self.attempts

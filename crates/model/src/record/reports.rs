@@ -5,8 +5,9 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::ReportRecord;
 
-/// Reports by ordinal, in a sorted `Vec` that is encoded as a map. A ledger has hundreds of thousands of attempts,
-/// nearly all with one report, and a `BTreeMap` would allocate eleven slots for each.
+/// Reports by ordinal, in a sorted `Vec` that is encoded as a map. This saves memory: a ledger has hundreds of
+/// thousands of attempts, nearly all with one report, and even the smallest `BTreeMap` node has room for eleven
+/// entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Reports(Vec<(u32, ReportRecord)>);

@@ -9,7 +9,7 @@ use crate::ids::{ClusterId, ProcessId, SessionId, SpecIndex};
 use crate::outcome::{LossCause, SpecState};
 
 /// The first ledger format in which a group with self-skipped specs can be retried on other clusters, even
-/// concurrently. The number is from the sequence of command formats, but no log entry has this format.
+/// concurrently. This format number only enables the behavior: no log entry is encoded with it.
 #[doc(hidden)]
 pub const SKIP_RETRY_FORMAT: u8 = 6;
 
@@ -30,8 +30,9 @@ impl ReportRecord {
         self.state == SpecState::Skipped && self.explained
     }
 
-    /// Ranks the reports of one spec, from highest: failed, passed, prevented from running, self-skipped. A failure
-    /// that ended its process outranks other failures, because listing the spec as a known failure does not excuse it.
+    /// A sort key for the reports of one spec. From highest to lowest: failed fatally (crashed, interrupted, or
+    /// aborted), failed, passed, prevented from running, self-skipped. A fatal failure ranks first because it fails the
+    /// run even if the user has listed the spec as a known failure.
     #[doc(hidden)]
     #[must_use]
     pub fn precedence(&self) -> impl Ord + use<> {
@@ -43,18 +44,18 @@ impl ReportRecord {
 }
 
 impl AttemptRecord {
-    /// Whether all the attempt's reports count. This includes an attempt that version 0.6 has
-    /// [reopened](crate::reopen).
+    /// Whether all the attempt's reports count. They do if the attempt completed (`Sealed`), even if a coordinator of
+    /// version 0.6 [reopened](crate::reopen) it afterwards.
     #[doc(hidden)]
     #[must_use]
-    pub fn is_result(&self) -> bool {
+    pub fn counts_as_result(&self) -> bool {
         self.state == AttemptState::Sealed || self.is_reopened()
     }
 
-    /// All reports if the attempt [is a result](Self::is_result), otherwise only the failures that neither an outage
-    /// nor a stop explains.
+    /// The reports that count. For a completed attempt, these are all reports. For any other attempt, only real
+    /// failures count: those that were not caused by a cluster outage or by stopping the process.
     fn counted_reports(&self) -> impl Iterator<Item = &ReportRecord> {
-        let is_result = self.is_result();
+        let is_result = self.counts_as_result();
         let is_hung = matches!(self.state, AttemptState::Lost(LossCause::Hung { .. }));
         self.received.values().filter(move |report| match report.state {
             _ if is_result => true,
@@ -67,7 +68,8 @@ impl AttemptRecord {
 }
 
 impl GroupRecord {
-    /// The report that counts for each spec so far, with its attempt. The earliest of equal ones counts.
+    /// The report with the highest precedence for each spec, together with its attempt. In a tie, the earliest report
+    /// wins.
     #[doc(hidden)]
     #[must_use]
     pub fn best_reports(&self) -> BTreeMap<SpecIndex, (&AttemptRecord, &ReportRecord)> {
@@ -104,7 +106,9 @@ impl GroupRecord {
     }
 
     fn first_with_skips(&self) -> Option<&AttemptRecord> {
-        self.attempts.iter().find(|attempt| attempt.is_result() && attempt.self_skip_count() > 0)
+        self.attempts
+            .iter()
+            .find(|attempt| attempt.counts_as_result() && attempt.self_skip_count() > 0)
     }
 }
 
@@ -120,12 +124,12 @@ impl RunRecord {
     #[doc(hidden)]
     #[must_use]
     pub fn clusters_with_result(&self, group: &GroupRecord) -> BTreeSet<ClusterId> {
-        let results = group.attempts.iter().filter(|attempt| attempt.is_result());
+        let results = group.attempts.iter().filter(|attempt| attempt.counts_as_result());
         results.filter_map(|attempt| self.cluster_of(attempt)).collect()
     }
 
-    /// The last attempt in which the group hung, crashed, or was lost repeatedly, among the clusters on which it has no
-    /// result. Such a cluster does not count as having skipped the group.
+    /// The group's latest serious loss on a cluster where the group has no result. A loss is serious if it is a crash,
+    /// a hang, or a repeated loss on the same cluster. Such a cluster must not be reported as having skipped the group.
     #[doc(hidden)]
     #[must_use]
     pub fn unresolved_loss<'a>(
@@ -153,28 +157,30 @@ impl RunRecord {
         })
     }
 
-    /// Whether a session that was left open has a suite-node failure that counts. If it ran no attempt, interrupts and
-    /// failures of a repeated suite are ignored: plain Ginkgo would have neither interrupted the before-suite nor
-    /// restarted the suite.
+    /// Whether a session that was never closed has a suite-node failure that counts toward the verdict.
+    ///
+    /// In a session that ran no specs, two kinds of failure are ignored, because they cannot happen under plain Ginkgo:
+    /// an interrupted suite node, and any failure after an earlier session has completed the suite on the same cluster.
     #[doc(hidden)]
     #[must_use]
     pub fn has_counted_failure(&self, id: SessionId) -> bool {
         let has_attempts = self.attempts().any(|(_, attempt)| attempt.process.session == id);
-        self.counted_nodes(id).any(|(.., node)| {
+        self.counted_suite_nodes(id).any(|(.., node)| {
             node.state.is_failure()
                 && (has_attempts || node.state != SpecState::Interrupted && !self.repeats_suite(id))
         })
     }
 
-    /// The session's suite-node reports that count toward the verdict. A process that only failed to restart the suite
-    /// is ignored, because plain Ginkgo would have started it only once.
+    /// The session's suite-node reports that count toward the verdict. The failure of a process ([`SuiteNode::END`]) is
+    /// ignored if the process ran no specs and belongs to a lost session that repeats the suite. Plain Ginkgo would
+    /// have started the suite only once.
     #[doc(hidden)]
-    pub fn counted_nodes(
+    pub fn counted_suite_nodes(
         &self,
         id: SessionId,
     ) -> impl Iterator<Item = (ProcessId, u32, &NodeRecord)> {
         self.sessions.get(&id).into_iter().flat_map(move |session| {
-            session.counting_nodes().filter(move |(process, ordinal, _)| {
+            session.suite_nodes_for_verdict().filter(move |(process, ordinal, _)| {
                 *ordinal != SuiteNode::END
                     || session.closed != Some(true)
                     || !self.repeats_suite(id)
@@ -185,7 +191,7 @@ impl RunRecord {
 }
 
 impl super::SessionRecord {
-    /// Whether the session's last process 1 completed the suite.
+    /// Whether Ginkgo's process 1 completed the suite. If that process was restarted, its latest incarnation decides.
     #[doc(hidden)]
     #[must_use]
     pub fn has_completed_suite(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{RunLine, RunRecord};
+use super::{LedgerRunEntry, RunRecord};
 
 /// The newest format of records that this build knows.
 pub const RECORD_FORMAT: u8 = 2;
@@ -65,7 +65,7 @@ macro_rules! wire {
 }
 
 wire!(RunRecord);
-wire!(RunLine);
+wire!(LedgerRunEntry);
 
 impl RunRecord {
     /// Encodes the record for a reader that knows formats up to `reader_format`, which is 0 if the reader did not state
@@ -87,21 +87,21 @@ mod tests {
     use crate::ids::RunId;
     use crate::time::Timestamp;
 
-    fn line() -> RunLine {
+    fn run_entry() -> LedgerRunEntry {
         let (created, run) = (Timestamp(5), RunId::from("r"));
-        RunLine { run, created, ended: None, cancelled: false, verdict: None }
+        LedgerRunEntry { run, created, ended: None, cancelled: false, verdict: None }
     }
 
     #[test]
     fn every_format_since_the_first_release_is_read_and_no_other() {
         for format in FIRST_FORMAT..=RECORD_FORMAT {
-            assert_eq!(RunLine::decode(&encode(format, &line())).unwrap(), line());
+            assert_eq!(LedgerRunEntry::decode(&encode(format, &run_entry())).unwrap(), run_entry());
         }
         for other in [FIRST_FORMAT - 1, RECORD_FORMAT + 1] {
-            let read = RunLine::decode(&encode(other, &line()));
+            let read = LedgerRunEntry::decode(&encode(other, &run_entry()));
             assert!(matches!(read, Err(RecordError::Format { found }) if found == other));
         }
-        assert!(matches!(RunLine::decode(&[]), Err(RecordError::Empty)));
+        assert!(matches!(LedgerRunEntry::decode(&[]), Err(RecordError::Empty)));
     }
 
     #[test]

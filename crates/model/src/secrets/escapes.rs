@@ -55,7 +55,7 @@ impl UnescapedText {
         decoded.finish(text)
     }
 
-    /// Joins the lines of Base64, with or without indentation. `None` if the text has none.
+    /// Joins line-wrapped Base64, removing any indentation. Returns `None` if the text contains no wrapped Base64.
     pub(super) fn from_wrapped_base64(text: &[u8]) -> Option<Self> {
         let (mut decoded, mut end) = (Self::default(), 0);
         let is_base64 = |byte: &u8| byte.is_ascii_alphanumeric() || b"+/_-".contains(byte);
@@ -86,6 +86,7 @@ impl UnescapedText {
         offset..offset + 1
     }
 
+    /// Copies the unchanged text that precedes the `original` range, then appends `replacement` in place of that range.
     fn replace(&mut self, text: &[u8], original: Range<usize>, replacement: &[u8]) {
         let copied = self.escapes.last().map_or(0, |(_, last)| last.end);
         self.text.extend_from_slice(&text[copied..original.start]);
@@ -94,6 +95,7 @@ impl UnescapedText {
         self.escapes.push((start..self.text.len(), original));
     }
 
+    /// Copies the text after the last escape. Returns `None` if nothing was replaced.
     fn finish(mut self, text: &[u8]) -> Option<Self> {
         self.text.extend_from_slice(&text[self.escapes.last()?.1.end..]);
         Some(self)

@@ -11,10 +11,12 @@ use super::escapes::{ESCAPES, UnescapedText};
 use super::mask::{decode_base64_text, is_secret_by_name, secret_value_ranges};
 use super::{REDACTED, is_secret, is_token, split_name_into_words};
 
-/// How deeply a secret is split into parts: credentials in Base64 in JSON in Base64 take four steps.
+/// How many times the parts of a secret are split again. For example, reaching the password in an image pull Secret
+/// takes four steps: decode Base64, parse JSON, decode Base64, and split `user:password`.
 const MAX_SPLIT_DEPTH: usize = 5;
 
-/// The longest part that is also searched for in double Base64. The lines of private keys are longer.
+/// The longest part that is also searched for Base64-encoded twice. The limit excludes the 64-character lines of
+/// private keys.
 const MAX_DOUBLE_ENCODED_LEN: usize = 63;
 
 /// The maximum length of an ordinary word, or of a compound of two words.
@@ -44,6 +46,7 @@ pub(super) fn secret_parts(secret: &str) -> BTreeSet<String> {
     parts
 }
 
+/// Splits a secret by one level: into JSON values, lines, decoded Base64, credentials, setting values, and tokens.
 fn split_secret(secret: &str) -> Vec<String> {
     let mut parts = Vec::new();
     if let Ok(json) = serde_json::from_str(secret) {
@@ -129,7 +132,8 @@ fn secret_setting_values(line: &str) -> Vec<&str> {
 pub(super) fn encoded_forms(part: &str) -> Vec<String> {
     let [json, go_json] = json_forms(part);
     let literals = BTreeSet::from([part.to_owned(), json, go_json]);
-    // URL queries; quoting in YAML, shells (two styles), and CSV; Windows line endings.
+    // How the text changes in a URL query, in YAML quotes, in shell quotes (two styles), in CSV quotes, and with
+    // Windows line endings.
     let substitutions = [
         (" ", "+"),
         ("'", "''"),
@@ -146,7 +150,8 @@ pub(super) fn encoded_forms(part: &str) -> Vec<String> {
         forms.push(Vec::from_iter(part.chars().map(String::from)).join("\0"));
     }
     for form in &literals {
-        // After `password=`, the text may be masked already, but only up to a space or a quote.
+        // Heuristic masking may already have replaced the start of the secret, up to its first space or quote. Search
+        // for that partly masked form too.
         let ends =
             [form.find(|letter: char| letter.is_whitespace() || letter == '"'), form.find('\'')];
         let unmasked_tails = ends.into_iter().flatten().map(|end| &form[end..]);

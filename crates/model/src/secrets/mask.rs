@@ -18,7 +18,7 @@ const MIN_BASE64_LEN: usize = 11;
 /// ordinary words.
 const MIN_INPUT_LEN: usize = 6;
 
-/// Shorter than any access token, and longer than a UUID.
+/// The length from which [`mask_error`] treats any word as a token. UUIDs are shorter, and access tokens are longer.
 const MIN_OPAQUE_TOKEN_LEN: usize = 40;
 
 /// How many nested encodings are decoded.
@@ -30,8 +30,9 @@ pub fn mask_text(text: &str) -> String {
     mask_nested(text, MAX_ENCODING_DEPTH)
 }
 
-/// Masks the error message of a program that handles credentials. In such a message, a name such as `token:` introduces
-/// the reason rather than a secret, and any long word may be a token. `inputs` are the values passed to the program.
+/// Masks the error message of a program that handles credentials. Unlike [`mask_text`], this keeps the text after a
+/// name such as `token:`, which in an error is the explanation, and it masks every long word as a possible token.
+/// `inputs` are the values that were passed to the program, which are masked too.
 #[must_use]
 pub fn mask_error<'a>(text: &str, inputs: impl IntoIterator<Item = &'a str>) -> String {
     let inputs = inputs.into_iter().map(str::to_owned).collect();
@@ -159,13 +160,14 @@ impl YamlMasker {
     }
 }
 
-/// Whether a value is a secret because of its name. The word "webhook" is ignored, because in a cluster it refers to a
-/// Service rather than a secret URL.
+/// Whether a value is a secret because of its name. To test only the name, pass a placeholder value such as `"any"`.
+/// The word "webhook" is ignored, because in a cluster it refers to a Service rather than a secret URL.
 pub(super) fn is_secret_by_name(name: &str, value: &str) -> bool {
     let name = name.replace("webhook", "").replace("Webhook", "");
     is_secret(&name, "any") && is_secret(&name, value)
 }
 
+/// Masks the values of secret settings in a line, as in `password=VALUE`.
 fn mask_settings(line: &str) -> String {
     let (mut out, mut copied) = (String::with_capacity(line.len()), 0);
     for value in secret_value_ranges(line) {
@@ -232,7 +234,7 @@ fn split_value(text: &str) -> (&str, &str) {
     value.split_at(end.unwrap_or(value.trim_end().len()))
 }
 
-/// Masks the words that are secrets by their form.
+/// Masks the words that look like secrets regardless of any name: URLs with credentials, and tokens.
 fn mask_words(line: &str) -> String {
     let is_token = |word: &str| word.len() >= MIN_TOKEN_LEN && is_secret("", word);
     let is_address = |word: &str| {
@@ -242,23 +244,25 @@ fn mask_words(line: &str) -> String {
     let line = replace_words(line, ends_word, |word| is_address(word) && is_token(word));
     let ends_token = |c: char| !c.is_ascii_alphanumeric() && !"+/_.~-".contains(c);
     replace_words(&line, ends_token, |word| {
-        // The word has lost its Base64 padding. Pad it with its own characters, because `=` would make it look like a
-        // setting.
+        // Splitting removed any `=` padding, but Base64 is only recognized if its length is a multiple of 4. Pad with
+        // the word's own characters, because `=` would make the word look like `NAME=VALUE`.
         let padded = format!("{word}{}", &word[..word.len().wrapping_neg() % 4]);
         word.len() >= MIN_TOKEN_LEN && (is_token(&padded) || word.split('/').any(is_token))
     })
 }
 
+/// Replaces each word that `should_mask` selects with [`REDACTED`]. Words shorter than [`MIN_BASE64_LEN`] are always
+/// kept.
 fn replace_words(
     line: &str,
     ends_word: impl Fn(char) -> bool + Copy,
-    is_masked: impl Fn(&str) -> bool,
+    should_mask: impl Fn(&str) -> bool,
 ) -> String {
     let mut out = String::with_capacity(line.len());
     for part in line.split_inclusive(ends_word) {
         let word = part.trim_end_matches(ends_word);
-        let is_masked = word.len() >= MIN_BASE64_LEN && is_masked(word);
-        out.extend([if is_masked { REDACTED } else { word }, &part[word.len()..]]);
+        let should_mask = word.len() >= MIN_BASE64_LEN && should_mask(word);
+        out.extend([if should_mask { REDACTED } else { word }, &part[word.len()..]]);
     }
     out
 }

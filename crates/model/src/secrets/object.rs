@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use super::mask::{data_url_header, is_secret_by_name, mask_text};
 use super::{REDACTED, is_secret, redact_arguments};
 
-/// This annotation repeats the whole object, also the data of a Secret.
+/// This annotation holds a copy of the whole object, including the data of a Secret.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// Masks an object of any kind, or a list of them: the data of Secrets, and each value that looks like a secret by its
@@ -27,8 +27,9 @@ pub fn mask_object(object: &mut Value) {
 fn mask_fields(fields: &mut Map<String, Value>) {
     fields.remove("managedFields");
     fields.remove(LAST_APPLIED);
-    // The items of a list have no `kind`. Only Secrets have both `type` and `data`.
-    let has_secrets = fields.get("kind").is_some_and(|kind| kind == "Secret")
+    // The items of a list have no `kind`, so a Secret is also recognized by its top-level `type` field, which a
+    // ConfigMap lacks.
+    let is_secret_object = fields.get("kind").is_some_and(|kind| kind == "Secret")
         || fields.contains_key("type") && fields.contains_key("metadata");
     // Environment variables and probe headers are `name`/`value` pairs.
     let name_field = fields.get("name").and_then(Value::as_str).map(str::to_owned);
@@ -37,7 +38,7 @@ fn mask_fields(fields: &mut Map<String, Value>) {
             ("data" | "stringData" | "binaryData", Value::Object(data)) => {
                 for (name, value) in data {
                     let text = value.as_str().unwrap_or_default();
-                    if has_secrets || key == "binaryData" || is_secret_by_name(name, text) {
+                    if is_secret_object || key == "binaryData" || is_secret_by_name(name, text) {
                         *value = REDACTED.into()
                     } else {
                         mask_object(value)

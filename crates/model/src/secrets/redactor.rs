@@ -29,10 +29,12 @@ pub struct Redactor {
     patterns: Option<Arc<Patterns>>,
 }
 
-/// The search patterns for a set of secrets: every encoding of every part.
+/// The search patterns for a set of secrets: each secret and each of its parts, such as the password in a URL, in every
+/// supported encoding.
 struct Patterns {
     automaton: AhoCorasick,
-    /// For each pattern, whether it could occur in a name by chance.
+    /// For each pattern, whether it is an ordinary word, number, date, or path. [`RedactionContext::Name`] ignores such
+    /// patterns.
     is_ordinary: Vec<bool>,
 }
 
@@ -98,10 +100,11 @@ impl Redactor {
         Self::of_values([&self.secrets, more].concat())
     }
 
-    /// This redactor with values that are certain to be secrets, and so may be shorter.
+    /// This redactor with additional values that were explicitly declared as secrets. A lower minimum length applies to
+    /// these values.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_declared(&self, declared: &[String]) -> Self {
+    pub fn with_declared_secrets(&self, declared: &[String]) -> Self {
         let mut secrets = [&self.secrets, declared].concat();
         secrets
             .retain(|secret| secret.len() >= MIN_DECLARED_SECRET_LEN && !REDACTED.contains(secret));
@@ -143,7 +146,7 @@ impl Redactor {
         merged
     }
 
-    /// The length of the longest form of a secret, without escapes.
+    /// The length of the longest search pattern. A match in escaped text can be longer.
     #[doc(hidden)]
     #[must_use]
     pub fn max_pattern_len(&self) -> usize {
@@ -157,7 +160,7 @@ impl std::fmt::Debug for Redactor {
     }
 }
 
-/// Every encoding of every part of the secrets, each with whether it could occur in a name by chance.
+/// Builds the search patterns for the secrets. Each pattern maps to its [`Patterns::is_ordinary`] flag.
 fn all_forms(secrets: &[String], min_len: usize) -> BTreeMap<String, bool> {
     let mut patterns = BTreeMap::new();
     let parts = secrets.iter().flat_map(|secret| secret_parts(secret));
@@ -183,7 +186,7 @@ fn push_or_merge(ranges: &mut Vec<Range<usize>>, new: Range<usize>) {
 impl Patterns {
     fn new(patterns: BTreeMap<String, bool>) -> Option<Arc<Self>> {
         (!patterns.is_empty()).then(|| {
-            // The fastest kind would take megabytes for a single private key.
+            // A DFA would be faster, but would take megabytes for a single private key.
             let kind = Some(AhoCorasickKind::ContiguousNFA);
             let automaton = AhoCorasick::builder().kind(kind).build(patterns.keys());
             let automaton = automaton.expect("secrets are far smaller than the automaton's limit");

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use super::{
-    ClusterStatus, Failure, Outlook, Queue, RefusedWorker, RunStatus, RunningSpec, SessionStatus,
-    Silence, TargetStatus, UnsealedAttempt,
+    ClusterStatus, Failure, QueueReason, RefusedWorker, RemainingTimeEstimate, RunStatus,
+    RunningSpec, SessionStatus, TargetStatus, UnresponsivePeriod, UnsealedAttempt,
 };
 use crate::compat::MissingWorkers;
 use crate::counted::LedgerCounts;
@@ -48,8 +48,8 @@ impl TargetStatus {
         self.unsealed.clear();
     }
 
-    /// Removes a lost attempt's results from the counts, unless `given_up` says that there will be no retry. The
-    /// attempt's failed specs stay in the list of failures.
+    /// Removes a lost attempt's results from the counts, because the attempt will be retried. Its failures stay listed,
+    /// except for interrupted specs. If `given_up` is set, there is no retry, and all results are kept.
     fn discard_lost_attempt(&mut self, attempt: AttemptId, given_up: bool) {
         let Some(index) = self.unsealed.iter().position(|u| u.attempt == attempt) else {
             return;
@@ -126,7 +126,7 @@ impl RunStatus {
                 };
             }
             EventKind::Queued { behind, cluster } => {
-                self.queued = Some(Queue { behind: behind.0.clone(), cluster: *cluster });
+                self.queued = Some(QueueReason { behind: behind.0.clone(), cluster: *cluster });
             }
             EventKind::Dequeued => self.queued = None,
             EventKind::WorkerJoined { worker, cluster, slots } => {
@@ -145,7 +145,7 @@ impl RunStatus {
             }
             EventKind::WorkerSilent { worker, cluster, since, until } => {
                 if let Some(cluster) = self.cluster_mut(*cluster) {
-                    let silence = Silence { since: *since, until: *until };
+                    let silence = UnresponsivePeriod { since: *since, until: *until };
                     cluster.silent.insert(worker.clone(), silence);
                 }
             }
@@ -194,7 +194,7 @@ impl RunStatus {
             }
             EventKind::Outlook { target, left } => {
                 if let Some(target) = self.target_mut(*target) {
-                    target.outlook = Some(Outlook { at, left: *left });
+                    target.outlook = Some(RemainingTimeEstimate { at, left: *left });
                 }
             }
             EventKind::SessionOpened { session, target, cluster, processes } => {
@@ -253,8 +253,8 @@ impl RunStatus {
             } => {
                 let mut serial = false;
                 if let Some(session) = self.sessions.get_mut(&process.session) {
-                    // Match by attempt, not by process: a skip is reported only once it is final, and by then the
-                    // process may run another group.
+                    // Match by attempt, not by process. The event for a skipped spec is delayed until no other cluster
+                    // will retry the spec, and by then the process may be running another group.
                     session.running.retain(|running| running.attempt != *attempt);
                     // Only serial specs run in that phase.
                     serial = session.phase == Phase::Serial;
@@ -268,13 +268,13 @@ impl RunStatus {
                     target.ran_expected += *expected;
                     *target.states.entry(*state).or_default() += 1;
                     target.track_unsealed(*attempt, *state, *expected, serial);
-                    let is_listed = |failure: &Failure| {
+                    let is_from_earlier_attempt = |failure: &Failure| {
                         failure.spec == *spec
                             && failure.attempt.is_some_and(|earlier| {
                                 earlier.group == attempt.group && earlier != *attempt
                             })
                     };
-                    if state.is_failure() && !target.failures.iter().any(is_listed) {
+                    if state.is_failure() && !target.failures.iter().any(is_from_earlier_attempt) {
                         target.failures.push(Failure {
                             attempt: Some(*attempt),
                             spec: spec.clone(),
@@ -316,8 +316,8 @@ impl RunStatus {
             EventKind::ClusterReady { cluster, ready, detail } => {
                 if let Some(cluster) = self.cluster_mut(*cluster) {
                     cluster.unready = !ready;
-                    // An event has no detail if only one of several workers can reach the cluster again. In that case,
-                    // keep the previous detail.
+                    // When one worker regains access while others still cannot reach the cluster, the event says "not
+                    // ready" without a detail. Keep the previous detail in that case.
                     if *ready || !detail.is_empty() {
                         cluster.detail = if *ready { String::new() } else { detail.clone() };
                     }
@@ -337,7 +337,8 @@ impl RunStatus {
             EventKind::TargetEnded { target, verdict, cause } => {
                 if let Some(target) = self.target_mut(*target) {
                     if *verdict <= Verdict::Failed && cause.is_some() {
-                        // The suite skipped itself: no spec is missing.
+                        // The target is complete although specs did not run, which means that the whole suite skipped
+                        // itself. Count the unreported specs as skipped.
                         let unreported = target.selected.saturating_sub(target.done);
                         *target.states.entry(SpecState::Skipped).or_default() += unreported;
                         target.done += unreported;
@@ -372,7 +373,7 @@ impl RunStatus {
         }
     }
 
-    /// Removes a worker from the refused ones, and the warning about it.
+    /// Removes a worker from the target's list of refused workers, and withdraws the corresponding warning.
     fn clear_refusal(&mut self, worker: &str, target: TargetId) {
         let Some(target) = self.targets.get_mut(target.0 as usize) else { return };
         let Some(index) = target.refused.iter().position(|refused| refused.worker == worker) else {
@@ -409,7 +410,7 @@ impl RunStatus {
 
 /// The warning that these clusters have no worker. It is withdrawn when one joins.
 #[must_use]
-pub fn waiting_for(clusters: &[&str]) -> String {
+pub fn missing_workers_warning(clusters: &[&str]) -> String {
     MissingWorkers { clusters: clusters.to_vec() }.encode()
 }
 

@@ -5,9 +5,9 @@ use crate::outcome::LossCause;
 
 fn fold(events: Vec<EventKind>) -> RunStatus {
     let mut status = RunStatus::default();
-    for (at, what) in events.into_iter().enumerate() {
+    for (at, kind) in events.into_iter().enumerate() {
         let at = Timestamp(i64::try_from(at).unwrap());
-        status.apply(&Event { at, what });
+        status.apply(&Event { at, what: kind });
     }
     status
 }
@@ -99,8 +99,8 @@ fn events_after_the_end_of_a_target_do_not_count() {
 
 #[test]
 fn events_survive_json() {
-    for what in one_spec_done() {
-        let event = Event { at: Timestamp(7), what };
+    for kind in one_spec_done() {
+        let event = Event { at: Timestamp(7), what: kind };
         let json = serde_json::to_string(&event).unwrap();
         assert_eq!(serde_json::from_str::<Event>(&json).unwrap(), event, "{json}");
     }
@@ -125,7 +125,7 @@ fn a_cluster_is_waited_for_until_it_has_a_worker() {
         slots: 1,
     };
     let mut events =
-        vec![run, warning("other"), warning(&waiting_for(&["a", "b"])), joined("w", 1)];
+        vec![run, warning("other"), warning(&missing_workers_warning(&["a", "b"])), joined("w", 1)];
     assert_eq!(fold(events.clone()).warnings, ["other", "waiting for a worker of cluster a"]);
     events.push(joined("v", 0));
     assert_eq!(fold(events).warnings, ["other"]);
@@ -134,14 +134,14 @@ fn a_cluster_is_waited_for_until_it_has_a_worker() {
 #[test]
 fn a_cluster_keeps_the_reason_why_it_is_not_ready() {
     let mut events = one_spec_done();
-    let told = |ready, detail: &str| EventKind::ClusterReady {
+    let readiness = |ready, detail: &str| EventKind::ClusterReady {
         cluster: ClusterId(0),
         ready,
         detail: detail.to_owned(),
     };
-    // One of its workers is gone, and another one still cannot reach it.
-    events.extend([told(false, "connection refused"), told(false, "")]);
+    // One of the cluster's workers has left, and another still cannot reach the cluster.
+    events.extend([readiness(false, "connection refused"), readiness(false, "")]);
     assert_eq!(fold(events.clone()).clusters[0].detail, "connection refused");
-    events.push(told(true, ""));
+    events.push(readiness(true, ""));
     assert_eq!(fold(events).clusters[0].detail, "");
 }

@@ -15,8 +15,8 @@ fn only_the_newest_count_of_lost_output_is_listed() {
     let start = StartProcess { target, total: 2, serial_share, facts: Vec::new() };
     inventory.note_order(&run, process, &ProcessOrder::Start(start));
     let cut = |bytes| ProcessEvent::OutputCut(OutputCut { bytes, error: String::new() });
-    for news in [cut(1), ProcessEvent::Aborted, cut(7)] {
-        inventory.note_news(&run, process, &news, now);
+    for event in [cut(1), ProcessEvent::Aborted, cut(7)] {
+        inventory.note_event(&run, process, &event, now);
     }
     let (_, state) = inventory.processes(now).remove(0);
     assert_eq!(state.news, [ProcessEvent::Aborted, cut(7)]);

@@ -63,7 +63,7 @@ pub(super) fn lines(end: Duration) -> Markup {
     }
 }
 
-/// `0`, `30s`, `1m30s`, `10m`, `1h`, `1h30m`, `2d`.
+/// Formats a tick's time, omitting units that are zero: `0`, `30s`, `1m30s`, `10m`, `1h`, `1h30m`, `2d`.
 fn tick_label(secs: u64) -> String {
     let units = [(86_400, "d"), (3_600, "h"), (60, "m"), (1, "s")];
     let mut remaining_secs = secs;
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_short() {
+    fn tick_labels_omit_zero_units() {
         assert_eq!(
             [0, 30, 90, 600, 5_400, 172_800].map(tick_label),
             ["0", "30s", "1m30s", "10m", "1h30m", "2d"]
@@ -95,7 +95,8 @@ mod tests {
         {
             let ticks = ticks(Duration::from_secs(end));
             for (level, max_ticks) in MAX_TICKS.into_iter().enumerate() {
-                let shown = ticks.iter().filter(|(_, secs)| *secs <= level).count() as u64;
+                let shown =
+                    ticks.iter().filter(|(_, tick_level)| *tick_level <= level).count() as u64;
                 assert!((1..=max_ticks).contains(&shown), "{end}: {shown} of level {level}");
             }
             assert!(!(5..10_000_000).contains(&end) || ticks.len() >= 5, "{end}: {ticks:?}");

@@ -1,10 +1,10 @@
-//! The scripts in a real browser: `chromium`, if it is on the PATH.
+//! Tests the page's scripts in a real browser: `chromium`, if it is on the PATH.
 
 use std::process::Command;
 
 use crate::sample::page;
 
-/// The page as the browser has it after its scripts ran, or nothing without a browser.
+/// The DOM of the sample page after its scripts ran, or `None` without a browser.
 fn open(query: &str) -> Option<String> {
     let path = format!("{}/parts.html", env!("CARGO_TARGET_TMPDIR"));
     std::fs::write(&path, page("<b>&amp;")).unwrap();

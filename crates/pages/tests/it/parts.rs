@@ -1,4 +1,4 @@
-//! The page is complete, accessible, and safe with any text.
+//! Tests that an HTML page is self-contained, accessible, and safe with untrusted text.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -62,8 +62,8 @@ fn scripts_come_with_the_parts_that_need_them() {
     let plain = Page::new("a").section("b", "c", html! { "<div class=\"filter\"" }).render();
     assert_eq!(scripts(&plain), 0);
     assert!(plain.contains("script-src 'none'"));
-    let own = Page::new("a").script("'use strict';").render();
-    assert_eq!(scripts(&own), 1);
+    let with_script = Page::new("a").script("'use strict';").render();
+    assert_eq!(scripts(&with_script), 1);
 }
 
 #[test]

@@ -17,40 +17,53 @@ pub const STATUS_TRUNCATED: u16 = 599;
 pub struct Step {
     /// The HTTP method and path. In a path such as `apps/v1/~/deployments`, `~` is the check's namespace. If the path
     /// ends in `watch=true`, the first event is the response.
-    ask: String,
+    #[serde(rename = "ask")]
+    method_and_path: String,
     /// The body of the request.
-    with: Value,
+    #[serde(rename = "with")]
+    body: Value,
     /// Further headers of the request.
     headers: BTreeMap<String, String>,
     /// A script for `sh`, in place of a request.
-    run: String,
+    #[serde(rename = "run")]
+    script: String,
     /// The pod that runs the script; `None` for the node's default pod.
     pod: Option<String>,
     /// The expected HTTP status, if it is not 2xx.
     status: Option<u16>,
     /// A JSON pointer to the part of the response that is checked. That part must exist.
-    at: String,
+    #[serde(rename = "at")]
+    json_pointer: String,
     /// A pattern that the response must match.
-    like: Pattern,
+    #[serde(rename = "like")]
+    must_match: Pattern,
     /// A pattern that the response must not match.
-    unlike: Pattern,
+    #[serde(rename = "unlike")]
+    must_not_match: Pattern,
     /// Fields that the response must contain. Null stands for an absent field, and lists have no order.
-    has: Value,
+    #[serde(rename = "has")]
+    expected_fields: Value,
     /// The variable in which to store the checked part.
-    keep: Option<String>,
+    #[serde(rename = "keep")]
+    store_as: Option<String>,
     /// The failure message. `$GOT` is the response.
-    otherwise: Option<String>,
+    #[serde(rename = "otherwise")]
+    failure_message: Option<String>,
     /// Whether a retry cannot change the response, so that all checks can share it.
-    pub is_final: bool,
-    /// Whether a wrong response never counts, because a healthy cluster may take any time, as for pulling an image.
+    #[serde(rename = "is-final")]
+    pub is_cacheable: bool,
+    /// Whether the step is never reported as failed, because even a healthy cluster may take arbitrarily long, for
+    /// example to pull an image.
     pub may_be_slow: bool,
     /// Whether the step waits for a controller or kubelet, whose work queue may be backed up by running specs. Such a
     /// step gets 50% more time.
-    pub is_queued: bool,
+    #[serde(rename = "is-queued")]
+    pub waits_on_work_queue: bool,
     /// Whether a missing response counts as a failure, because that is the symptom of a firewall.
     pub must_answer: bool,
     /// Whether a truncated response counts as a failure.
-    must_last: bool,
+    #[serde(rename = "must-last")]
+    fails_if_truncated: bool,
 }
 
 /// The request that a step sends.
@@ -82,8 +95,8 @@ pub enum StepVerdict {
 pub struct Variables(BTreeMap<String, String>);
 
 impl Variables {
-    /// Sets a variable. Values come from the cluster and go into scripts and JSON, so this refuses all characters but
-    /// those of names and addresses. Returns whether the value was taken.
+    /// Sets a variable, and returns whether the value was accepted. Only characters that occur in names and addresses
+    /// are allowed, because values come from the cluster and are inserted into scripts and JSON.
     pub fn set(&mut self, name: &str, value: &str) -> bool {
         let is_plain = value.chars().all(|c| c.is_ascii_alphanumeric() || "-._:/@[]".contains(c));
         if is_plain {
@@ -93,7 +106,7 @@ impl Variables {
     }
 
     fn substitute(&self, text: &str) -> String {
-        // The reverse order puts `$NODES` before `$NODE`.
+        // Substitute in reverse order, so that `$NODES` is replaced before its prefix `$NODE`.
         self.0.iter().rev().fold(text.to_owned(), |text, (name, value)| text.replace(name, value))
     }
 }
@@ -109,11 +122,11 @@ impl Step {
     /// Builds the step's request, with its variables substituted.
     #[must_use]
     pub fn request(&self, variables: &Variables) -> Request {
-        let Some((method, path)) = self.ask.split_once(' ') else {
+        let Some((method, path)) = self.method_and_path.split_once(' ') else {
             let pod = variables.substitute(self.pod.as_deref().unwrap_or("pod-$INDEX"));
             return Request::Exec {
                 pod,
-                script: format!("{SHELL_FUNCTIONS}{}\ntrue", variables.substitute(&self.run)),
+                script: format!("{SHELL_FUNCTIONS}{}\ntrue", variables.substitute(&self.script)),
             };
         };
         let root = match path.split('/').next() {
@@ -122,12 +135,12 @@ impl Step {
             _ => "/apis/",
         };
         let path = variables.substitute(&format!("{root}{path}").replace('~', "namespaces/$NS"));
-        let body = if self.with.is_null() {
+        let body = if self.body.is_null() {
             String::new()
         } else {
-            variables.substitute(&self.with.to_string())
+            variables.substitute(&self.body.to_string())
         };
-        // A port is a number in JSON.
+        // Variables are substituted inside JSON strings, but ports must be numbers, so remove their quotes.
         let ports = ["$PORT", "$LOCAL_PORT"].map(|name| variables.substitute(name));
         let body = ports.iter().fold(body, |body, port| body.replace(&format!("\"{port}\""), port));
         let format = if method == "PATCH" { "strategic-merge-patch+json" } else { "json" };
@@ -138,12 +151,12 @@ impl Step {
         Request::Api { method: method.to_owned(), path, headers, body }
     }
 
-    /// The node and the name of the pod that the step creates without the scheduler, if it does.
+    /// If the step creates a pod with `nodeName` set, returns that node and the pod's name.
     #[must_use]
     pub fn bound_pod(&self, variables: &Variables) -> Option<(String, String)> {
         let (node, name) =
-            (self.with["spec"]["nodeName"].as_str()?, self.with["metadata"]["name"].as_str()?);
-        (self.ask == "POST v1/~/pods")
+            (self.body["spec"]["nodeName"].as_str()?, self.body["metadata"]["name"].as_str()?);
+        (self.method_and_path == "POST v1/~/pods")
             .then(|| (variables.substitute(node), variables.substitute(name)))
     }
 
@@ -156,7 +169,7 @@ impl Step {
     ) -> StepVerdict {
         let fail = |actual: &str| {
             let actual = if actual.is_empty() { "nothing" } else { actual };
-            let message = variables.substitute(self.otherwise.as_deref().unwrap_or("$GOT"));
+            let message = variables.substitute(self.failure_message.as_deref().unwrap_or("$GOT"));
             StepVerdict::Failed(message.replace("$GOT", actual))
         };
         let is_expected =
@@ -164,41 +177,43 @@ impl Step {
         match status {
             _ if is_expected => {}
             // An earlier attempt, or another check, has created the object.
-            409 if self.ask.starts_with("POST") => return StepVerdict::Passed,
+            409 if self.method_and_path.starts_with("POST") => return StepVerdict::Passed,
             403 if body.contains("\" cannot ") => return StepVerdict::Impossible(body.to_owned()),
             // The check's pod was deleted.
             404 if body.starts_with("pods \"") => return StepVerdict::Impossible(body.to_owned()),
             503 if body.contains("error trying to reach") => return fail(body.trim()),
-            STATUS_TRUNCATED if self.must_last => return fail(body),
+            STATUS_TRUNCATED if self.fails_if_truncated => return fail(body),
             401 | 409 | 429 | 500.. => return StepVerdict::Unknown(body.to_owned()),
             ..300 => return fail("no error"),
             _ => return fail(body.trim()),
         }
-        if !self.run.is_empty()
+        if !self.script.is_empty()
             && body.lines().any(|line| line.contains("sh: ") && line.ends_with("not found"))
         {
             return StepVerdict::Impossible(body.to_owned());
         }
-        let json: Value = if self.at.is_empty() && self.has.is_null() {
+        let json: Value = if self.json_pointer.is_empty() && self.expected_fields.is_null() {
             Value::Null
         } else {
             serde_json::from_str(body).unwrap_or_default()
         };
-        if !self.has.is_null()
-            && let Some(difference) = first_difference("", &self.has, &json, variables)
+        if !self.expected_fields.is_null()
+            && let Some(difference) = first_difference("", &self.expected_fields, &json, variables)
         {
             return fail(difference.trim_start_matches('.'));
         }
-        let actual = match json.pointer(&self.at) {
-            _ if self.at.is_empty() => body.trim(),
+        let actual = match json.pointer(&self.json_pointer) {
+            _ if self.json_pointer.is_empty() => body.trim(),
             None | Some(Value::Null) => return fail(""),
             Some(Value::String(text)) => text,
             Some(other) => &other.to_string(),
         };
-        if !self.like.is_empty() && !self.like.is_match(actual) || self.unlike.is_match(actual) {
+        if !self.must_match.is_empty() && !self.must_match.is_match(actual)
+            || self.must_not_match.is_match(actual)
+        {
             return fail(actual);
         }
-        if self.keep.as_ref().is_some_and(|name| !variables.set(name, actual)) {
+        if self.store_as.as_ref().is_some_and(|name| !variables.set(name, actual)) {
             return StepVerdict::Impossible(format!("`{actual}` is not a plain name or address"));
         }
         StepVerdict::Passed
@@ -207,7 +222,7 @@ impl Step {
     /// The patterns of the step.
     #[must_use]
     pub fn patterns(&self) -> [&Pattern; 2] {
-        [&self.like, &self.unlike]
+        [&self.must_match, &self.must_not_match]
     }
 }
 

@@ -27,16 +27,16 @@ fn fields_that_kubernetes_itself_adds_are_ignored() {
 
 #[test]
 fn each_change_belongs_to_one_need_and_shows_no_secret() {
-    let mut got = pod();
-    got["spec"]["containers"].as_array_mut().unwrap().insert(0, json!({"name": "proxy"}));
-    got["spec"]["securityContext"]["runAsUser"] = json!(1000);
-    let main = &mut got["spec"]["containers"][1];
+    let mut admitted = pod();
+    admitted["spec"]["containers"].as_array_mut().unwrap().insert(0, json!({"name": "proxy"}));
+    admitted["spec"]["securityContext"]["runAsUser"] = json!(1000);
+    let main = &mut admitted["spec"]["containers"][1];
     main["resources"] = json!({"limits": {"cpu": "1"}});
     main["env"] = json!([{"name": "KEY", "value": "sesame"}]);
     main["image"] = json!("mirror/a:1");
-    got["metadata"]["annotations"] = json!({"login": "sesame"});
-    let asked = json!({"spec": {"containers": [{"name": "main", "image": "a:1"}]}});
-    let violations = unmet_needs("it", &changed_fields(&asked, &got));
+    admitted["metadata"]["annotations"] = json!({"login": "sesame"});
+    let requested = json!({"spec": {"containers": [{"name": "main", "image": "a:1"}]}});
+    let violations = unmet_needs("it", &changed_fields(&requested, &admitted));
     let expected = [
         "added-containers: it got spec.containers[proxy]",
         "changed-users: it got spec.securityContext.runAsUser=1000",
@@ -45,17 +45,21 @@ fn each_change_belongs_to_one_need_and_shows_no_secret() {
         "changed-objects: it got metadata.annotations.login and spec.containers[main].env[KEY]",
     ];
     assert_eq!(
-        Vec::from_iter(violations.iter().map(|one| format!("{}: {}", one.kind, one.proof))),
+        Vec::from_iter(
+            violations
+                .iter()
+                .map(|violation| format!("{}: {}", violation.need_id, violation.proof))
+        ),
         expected
     );
 }
 
 #[test]
 fn no_change_is_reported_for_applied_objects_or_without_managed_fields() {
-    let mut got = pod();
-    got["spec"]["dnsPolicy"] = json!("ClusterFirst");
-    got["metadata"]["managedFields"][0]["operation"] = json!("Apply");
-    assert_eq!(added_fields(&got), []);
-    got["metadata"]["managedFields"] = Value::Null;
-    assert_eq!(added_fields(&got), []);
+    let mut admitted = pod();
+    admitted["spec"]["dnsPolicy"] = json!("ClusterFirst");
+    admitted["metadata"]["managedFields"][0]["operation"] = json!("Apply");
+    assert_eq!(added_fields(&admitted), []);
+    admitted["metadata"]["managedFields"] = Value::Null;
+    assert_eq!(added_fields(&admitted), []);
 }

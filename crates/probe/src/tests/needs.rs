@@ -10,7 +10,7 @@ use crate::needs::{
 };
 
 fn steps() -> impl Iterator<Item = &'static Step> {
-    let of_needs = NEEDS.iter().flat_map(|need| need.given.iter().chain(&need.expect));
+    let of_needs = NEEDS.iter().flat_map(|need| need.setup_steps.iter().chain(&need.check_steps));
     of_needs.chain(&SETUP_STEPS.namespace).chain(&SETUP_STEPS.node)
 }
 
@@ -20,11 +20,17 @@ fn every_need_has_a_unique_id_messages_and_valid_patterns() {
     for need in NEEDS.iter() {
         assert!(ids.insert(&need.id), "{} stands twice", need.id);
         assert!(
-            ![&need.id, &need.fault, &need.advice].iter().any(|text| text.is_empty()),
+            ![&need.id, &need.fault_description, &need.advice].iter().any(|text| text.is_empty()),
             "{need:?}"
         );
         assert!(!need.only_explains || !need.specs.is_empty(), "a run would warn of {}", need.id);
-        for pattern in [&need.specs, &need.symptom, &need.unless, &need.fields, &need.output] {
+        for pattern in [
+            &need.specs,
+            &need.symptom,
+            &need.exempt_specs,
+            &need.protected_fields,
+            &need.log_pattern,
+        ] {
             assert!(!pattern.is_match(""), "{}: {pattern:?} finds anything", need.id);
         }
     }
@@ -39,10 +45,12 @@ fn no_need_is_tried_in_a_release_whose_conformance_tests_lack_it() {
     let mut wrong = Vec::new();
     for need in NEEDS.iter().filter(|need| !need.specs.is_empty()) {
         let rows =
-            list.lines().filter(|row| need.specs.is_match(row) && !need.unless.is_match(row));
+            list.lines().filter(|row| need.specs.is_match(row) && !need.exempt_specs.is_match(row));
         let first = rows.map(|row| row[2..4].parse::<u32>().unwrap()).min();
         // Multibeam runs the suites from v1.30 on.
-        if first.is_none_or(|first| !need.expect.is_empty() && first > need.since.max(30)) {
+        if first.is_none_or(|first| {
+            !need.check_steps.is_empty() && first > need.min_minor_version.max(30)
+        }) {
             wrong.push((&need.id, first));
         }
     }
@@ -103,7 +111,7 @@ fn a_value_of_the_cluster_never_becomes_a_command() {
 }
 
 #[test]
-fn an_answer_may_have_more_than_a_step_asks_for() {
+fn a_response_may_have_extra_fields() {
     let step =
         || json!({"ask": "GET /x", "has": {"all": [{"name": "b", "code": 7}], "gone": null}});
     let all = json!([{"name": "a", "code": 0}, {"name": "b", "code": 7, "more": 1}]);
@@ -120,7 +128,7 @@ fn an_answer_may_have_more_than_a_step_asks_for() {
 }
 
 #[test]
-fn a_need_that_only_explains_holds_up_no_run() {
+fn an_explanatory_requirement_does_not_block_a_run() {
     let need = NEEDS.iter().find(|need| need.id == "stop-hooks").unwrap();
     assert!(need.specs.is_match("PreStop should") && !need.is_needed_by("PreStop should"));
 }
@@ -140,8 +148,9 @@ fn a_pod_that_touches_its_host_does_nothing_else() {
 fn the_checks_use_nine_pods_on_the_first_node_and_four_on_every_other_node() {
     let pods = |scopes: &[Scope]| {
         let needs = NEEDS.iter().filter(|need| scopes.contains(&need.scope));
-        let steps =
-            needs.flat_map(|need| need.given.iter().chain(&need.expect)).chain(&SETUP_STEPS.node);
+        let steps = needs
+            .flat_map(|need| need.setup_steps.iter().chain(&need.check_steps))
+            .chain(&SETUP_STEPS.node);
         steps
             .filter_map(|step| step.bound_pod(&Variables::default()))
             .collect::<BTreeSet<_>>()

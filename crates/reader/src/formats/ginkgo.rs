@@ -7,26 +7,26 @@ use multibeam_ginkgo::compat::SpecDisposition;
 use multibeam_ginkgo::report::{NodeType, ReportError, SpecSummary, SuiteHeader, read_reports};
 use multibeam_ginkgo::spec::{self, match_text};
 use multibeam_model::outcome::{SUITE_PROCESS, SpecState};
-use multibeam_results::run_json::timestamp;
+use multibeam_results::run_json::timestamp_from_go;
 use serde_json::value::RawValue;
 
 use crate::cases::FileResults;
-use crate::end::{Reason, ReportedRunStatus};
+pub use crate::compat::formats_ginkgo_names::*;
+use crate::end::{IncompleteReason, ReportedRunStatus};
 use crate::error::FileError;
-use crate::model::{Role, Test};
+use crate::model::{Test, TestRole};
 use crate::outcome::Outcome;
 use crate::outcomes::Target;
 
-/// Reads the outcomes in a report into a target without a name. Nothing else of the report stays in memory.
-/// Specs that were not selected are left out. Suite nodes such as BeforeSuite have their type in brackets
-/// before their text, as in JUnit files.
+/// Streams a report, and returns the outcome of each selected spec in an unnamed [`Target`]. Suite nodes are named with
+/// their type in brackets, such as `[BeforeSuite]`, as in JUnit files.
 ///
 /// # Errors
 /// If the input cannot be read, or is not a report.
 pub fn read(report: impl Read) -> Result<Target, ReportError> {
     let mut target = Target::default();
     read_reports(report, |summary: SpecSummary| add(&mut target, &summary))?;
-    conclude(&mut target);
+    finish_target(&mut target);
     Ok(target)
 }
 
@@ -35,25 +35,25 @@ pub fn add(target: &mut Target, summary: &SpecSummary) {
     if let Some(outcome) = outcome(summary) {
         let nanos = u64::try_from(summary.run_time).unwrap_or_default();
         if nanos > 0 {
-            target.took.insert(name(summary), Duration::from_nanos(nanos));
+            target.took.insert(spec_name(summary), Duration::from_nanos(nanos));
         }
         match summary.leaf_node_type {
-            NodeType::It => target.add(name(summary), outcome),
-            _ => target.add_suite_node(name(summary), outcome),
+            NodeType::It => target.add(spec_name(summary), outcome),
+            _ => target.add_suite_node(spec_name(summary), outcome),
         }
     }
 }
 
 /// Completes a target after its report has been read. A report lists the synthetic "suite process" node only if a
 /// process failed, so a missing node is added as passed.
-pub fn conclude(target: &mut Target) {
+pub fn finish_target(target: &mut Target) {
     let process = process_node_name();
     if !target.specs.is_empty() && !target.specs.contains_key(&process) {
         target.add_suite_node(process, Outcome::Passed);
     }
 }
 
-/// The name of the suite node that stands for the suite processes. A report lists it only if one of them failed.
+/// The name of the synthetic suite node with which Multibeam reports that a suite process failed.
 fn process_node_name() -> String {
     format!("[ReportAfterSuite] {SUITE_PROCESS}")
 }
@@ -92,15 +92,17 @@ pub(crate) fn collect_results_observed(
     result.and_then(|()| add_suites(content, &suites))
 }
 
+/// Adds a spec or suite node to `content`. Every spec goes into `roster`, the list of all specs; only selected ones
+/// become tests. A negative run time is invalid, and is kept as text in `unread_time`.
 fn add_test(content: &mut FileResults, summary: &SpecSummary) -> Result<(), FileError> {
     if summary.state == spec::SpecState::Invalid || summary.leaf_node_type == NodeType::Invalid {
         content.unknown_spec.get_or_insert_with(|| summary.leaf_text.clone());
-        content.merge_status(ReportedRunStatus::Incomplete(Reason::NotUnderstood));
+        content.merge_status(ReportedRunStatus::Incomplete(IncompleteReason::NotUnderstood));
     }
     content.roster.add(summary);
     let Some(outcome) = outcome(summary) else { return Ok(()) };
-    let role = if summary.is_spec() { Role::Test } else { Role::Setup };
-    let mut test = Test::new(name(summary), role, outcome);
+    let role = if summary.is_spec() { TestRole::Test } else { TestRole::Setup };
+    let mut test = Test::new(spec_name(summary), role, outcome);
     test.lacks_result = SpecDisposition::from_summary(summary).lacks_result();
     test.attempts = test.attempts.max(u32::try_from(summary.num_attempts).unwrap_or_default());
     match u64::try_from(summary.run_time) {
@@ -112,16 +114,17 @@ fn add_test(content: &mut FileResults, summary: &SpecSummary) -> Result<(), File
 
 fn add_suites(content: &mut FileResults, suites: &[SuiteHeader]) -> Result<(), FileError> {
     let times = suites.iter().map(|suite| &suite.start_time).filter(|time| !time.is_zero());
-    content.started = times.map(timestamp).min();
+    content.started = times.map(timestamp_from_go).min();
     content.suites = suites.to_vec();
     content.roster.add_suites(suites);
     content.merge_status(ReportedRunStatus::of_suites(suites));
-    content.add(Test::new(process_node_name(), Role::Setup, Outcome::Passed), None)
+    content.add(Test::new(process_node_name(), TestRole::Setup, Outcome::Passed), None)
 }
 
-/// The text of a spec, which is the same for all versions of Ginkgo. Suite nodes have their type before it.
+/// The name of a spec, in a form that does not depend on the Ginkgo version. The name of a suite node starts with its
+/// type in brackets.
 #[must_use]
-pub fn name(summary: &SpecSummary) -> String {
+pub fn spec_name(summary: &SpecSummary) -> String {
     let text = match_text(&summary.container_texts, &summary.leaf_text);
     match summary.leaf_node_type {
         NodeType::It => text,
@@ -129,7 +132,7 @@ pub fn name(summary: &SpecSummary) -> String {
     }
 }
 
-/// `None` for a spec that was not selected.
+/// The outcome of a spec. `None` if it was not selected, is pending, or has an unknown state.
 fn outcome(summary: &SpecSummary) -> Option<Outcome> {
     let message = || summary.failure_message.clone().unwrap_or_default();
     let failed = |state| Outcome::Failed { state, message: message() };

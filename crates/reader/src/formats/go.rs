@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use super::message::is_go_status_line;
 use crate::cases::{self, FileResults};
-use crate::end::{Reason, ReportedRunStatus};
+use crate::end::{IncompleteReason, ReportedRunStatus};
 use crate::error::{FileError, Warning};
 use crate::limits::{MAX_EVENT_LINE_BYTES, MAX_TOTAL_CASE_BYTES};
 use crate::outcome::Outcome;
@@ -109,7 +109,7 @@ pub(crate) fn read(
     }
     for ((package, test), entry) in std::mem::take(&mut reader.running) {
         if entry.has_started {
-            reader.content.merge_status(ReportedRunStatus::Incomplete(Reason::CutOff));
+            reader.content.merge_status(ReportedRunStatus::Incomplete(IncompleteReason::CutOff));
         }
         if entry.has_started && !test.is_empty() {
             reader.add_test(&package, &test, Outcome::Interrupted, None)?;
@@ -125,16 +125,18 @@ fn failed_outcome(output: &str) -> Outcome {
 // === impl Reader ===
 
 impl Reader<'_> {
+    /// Updates the running tests for one event, and records each test that ends. `key` is `(package, test)`.
     fn handle_event(&mut self, event: Event) -> Result<(), FileError> {
         if self.content.started.is_none() {
             self.content.started =
                 time::parse(&event.time).filter(|time| time.0 > time::TIME_ZONE_TOLERANCE);
         }
-        let took = event.elapsed.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+        let duration = event.elapsed.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
         let key = (event.package, event.test);
         match event.action.as_str() {
             "start" | "run" | "cont" | "pause" => {
-                // `go tool test2json` names no package, and may emit no end event for it.
+                // Expect an end event only for a named package. `go tool test2json` leaves the name empty, and may emit
+                // no end event for the package.
                 self.get_or_insert_running((key.0.clone(), String::new())).has_started |=
                     !key.0.is_empty();
                 let entry = self.get_or_insert_running(key);
@@ -163,7 +165,8 @@ impl Reader<'_> {
                     _ => Outcome::Passed,
                 };
                 let failed = &mut self.get_or_insert_running((key.0.clone(), String::new())).failed;
-                // With `-count`, a pass does not make up for a failure. A retry is a new run of the package.
+                // With `-count`, a test runs several times within one run of its package, and a later pass must not
+                // hide a failure. Real retries are not affected, because they run the package again.
                 let is_ignored_pass = outcome == Outcome::Passed && failed.contains(&key.1);
                 failed.extend((event.action == "fail").then(|| key.1.clone()));
                 if let Some(at) = output.find("panic: ").filter(|_| event.action == "fail") {
@@ -172,14 +175,15 @@ impl Reader<'_> {
                     self.content.fill_missing_messages(&format!("{name}/"), output[at..].trim());
                 }
                 if outcome == Outcome::Passed {
-                    // Go loses the end of a subtest whose output does not end with a line break.
+                    // Go emits no end event for a subtest whose output lacks a final newline. The parent passed, so
+                    // such subtests passed too.
                     for subtest in self.running_with_prefix(&key.0, &format!("{}/", key.1)) {
                         self.remove_running(&subtest);
                         self.add_test(&subtest.0, &subtest.1, Outcome::Passed, None)?;
                     }
                 }
                 if !is_ignored_pass {
-                    self.add_test(&key.0, &key.1, outcome, took)?;
+                    self.add_test(&key.0, &key.1, outcome, duration)?;
                 }
             }
             _ => {}
@@ -220,14 +224,14 @@ impl Reader<'_> {
     fn end_package(
         &mut self,
         package: &str,
-        has_failed: bool,
-        build: &str,
+        package_failed: bool,
+        failed_build: &str,
     ) -> Result<(), FileError> {
         let package_entry = self.remove_running(&(package.to_owned(), String::new()));
-        let mut has_failure = !package_entry.failed.is_empty();
+        let mut any_test_failed = !package_entry.failed.is_empty();
         for key in self.running_with_prefix(package, "") {
             let entry = self.remove_running(&key);
-            let outcome = match (has_failed, entry.is_paused) {
+            let outcome = match (package_failed, entry.is_paused) {
                 (false, _) => Outcome::Passed,
                 (true, true) => Outcome::Interrupted,
                 (true, false) => failed_outcome(if entry.output.is_empty() {
@@ -236,12 +240,14 @@ impl Reader<'_> {
                     &entry.output
                 }),
             };
-            has_failure |= outcome.failed() == Some(true);
+            any_test_failed |= outcome.failed() == Some(true);
             self.add_test(package, &key.1, outcome, None)?;
         }
-        if has_failed && !has_failure {
-            let output =
-                self.builds.get(build).map_or(&package_entry.output, |build| &build.output);
+        if package_failed && !any_test_failed {
+            let output = self
+                .builds
+                .get(failed_build)
+                .map_or(&package_entry.output, |failed_build| &failed_build.output);
             self.add_test(package, PACKAGE_FAILURE_TEST, failed_outcome(output), None)?;
         }
         Ok(())
@@ -252,11 +258,12 @@ impl Reader<'_> {
         package: &str,
         name: &str,
         outcome: Outcome,
-        took: Option<Duration>,
+        duration: Option<Duration>,
     ) -> Result<(), FileError> {
         let mut test = cases::test_from_case(package, name, outcome);
-        (test.took, test.line) = (took, Some(self.line));
-        // All tests share one retry scope: the package is in the name, and gotestsum appends its retries to the file.
+        (test.took, test.line) = (duration, Some(self.line));
+        // The constant `Some(0)` makes all results with the same name count as attempts of one test. That is right
+        // because the name includes the package, and gotestsum appends its retries to the same file.
         self.content.add(test, Some(0))
     }
 }
@@ -264,8 +271,9 @@ impl Reader<'_> {
 // === impl RunningEntry ===
 
 impl RunningEntry {
-    /// Appends output, and returns the change in length. On overflow it keeps the tail, where the error usually is, or
-    /// the start of a panic, whose message precedes its stack traces.
+    /// Appends output, and returns the change in length. If the output grows too long, its older half is dropped,
+    /// because errors usually come last. After a panic, the text from `panic: ` onward is kept instead, because the
+    /// message precedes the stack traces.
     fn append_output(&mut self, text: &str) -> isize {
         let before = self.output.len();
         if before + text.len() > MAX_FAILURE_TEXT_BYTES {

@@ -5,23 +5,23 @@ use std::io::Read;
 use std::path::Path;
 use std::time::Duration;
 
-use multibeam_conformance::junit::{Elements, FailedCaseText, JunitError, Step};
+use multibeam_conformance::junit::{ElementEvent, FailedCaseText, JunitError, XmlElementReader};
 use multibeam_conformance::limits::MAX_MESSAGE_BYTES;
 use multibeam_ginkgo::compat::SpecDisposition;
 use multibeam_model::SpecState;
 
 use super::message;
 use crate::cases::{self, FileResults};
-use crate::end::{Reason, ReportedRunStatus};
+use crate::end::{IncompleteReason, ReportedRunStatus};
 use crate::error::{FileError, Warning};
-use crate::model::Role;
+use crate::model::TestRole;
 use crate::outcome::Outcome;
 use crate::time;
 
 /// The root suite names of Jest, Vitest, and Mocha. They write one case per test, so a repeated title is not a retry.
 const SUITES_WITHOUT_RETRIES: [&str; 3] = ["jest tests", "vitest tests", "Mocha Tests"];
 
-/// How many filters of the suites in a file are kept.
+/// How many Ginkgo focus and label filters are kept per file.
 const MAX_FILTERS: usize = 16;
 
 /// An open `<testsuite>` or `<testsuites>`.
@@ -35,7 +35,8 @@ struct Suite {
     declares_failures: bool,
     /// The number of failures in the file before this suite.
     failures_before: usize,
-    /// Ginkgo's `SuiteSucceeded`. Ginkgo writes one case for each spec, so two with the same name are two specs.
+    /// Ginkgo's `SuiteSucceeded` property; `None` for other tools. In a Ginkgo suite, cases with the same name are
+    /// different specs, never retries.
     succeeded: Option<bool>,
     /// Ginkgo's `SpecialSuiteFailureReason`.
     reasons: String,
@@ -58,14 +59,15 @@ struct Case {
 }
 
 struct Reader<'a, R> {
-    xml: Elements<R>,
+    xml: XmlElementReader<R>,
     path: &'a Path,
     content: &'a mut FileResults,
     suites: Vec<Suite>,
     last_scope: usize,
     /// Failed attempts so far.
     failures: usize,
-    /// Whether this file already has a warning about (a timestamp, a case). Each kind is reported once per file.
+    /// `.0`: whether an invalid timestamp has been warned about. `.1`: whether an unrecognised case has been. Each
+    /// warning is given once per file.
     warned: (bool, bool),
 }
 
@@ -75,7 +77,7 @@ pub(crate) fn read(
     path: &Path,
     content: &mut FileResults,
 ) -> Result<(), FileError> {
-    let xml = Elements::new(input);
+    let xml = XmlElementReader::new(input);
     Reader {
         xml,
         path,
@@ -92,10 +94,11 @@ pub(crate) fn read(
 
 impl<R: Read> Reader<'_, R> {
     fn read(&mut self) -> Result<(), FileError> {
-        // For each open element, whether it is a suite. Several files may have been joined, so there may be more roots.
+        // For each open element, whether it is a suite. The input may be several files concatenated, so more than one
+        // root is accepted.
         let mut open = Vec::new();
-        while let Some(step) = self.xml.step()? {
-            if step == Step::End {
+        while let Some(event) = self.xml.next_event()? {
+            if event == ElementEvent::End {
                 if open.pop() == Some(true) {
                     self.end_suite();
                 }
@@ -171,8 +174,9 @@ impl<R: Read> Reader<'_, R> {
         let value = self.xml.attribute("value");
         match self.xml.attribute("name") {
             "FocusStrings" | "FocusFiles" | "LabelFilter" if !value.is_empty() => {
-                // Ginkgo joins patterns with commas, so they cannot be split, and only serve to compare selections.
-                let others = &mut self.content.roster.filters.others;
+                // Ginkgo joins patterns with commas, which patterns can also contain, so the value cannot be split. It
+                // is kept as opaque text, only to tell whether two runs used the same filters.
+                let others = &mut self.content.roster.filters.non_name_filters;
                 if others.len() < MAX_FILTERS {
                     others.push(truncated(value));
                 }
@@ -188,7 +192,8 @@ impl<R: Read> Reader<'_, R> {
         truncated(self.xml.attribute("message"))
     }
 
-    /// Reads a case to its end.
+    /// Reads a `<testcase>` through its end tag, determines its outcome, and adds it to the results. Ginkgo specs,
+    /// selected or not, are also added to `roster`, the list of all specs.
     fn read_case(&mut self) -> Result<(), FileError> {
         let (line, name) = (self.xml.line(), self.xml.attribute("name").to_owned());
         let time = truncated(self.xml.attribute("time").trim());
@@ -208,7 +213,7 @@ impl<R: Read> Reader<'_, R> {
             SpecDisposition::from_skip_message(skip_message).lacks_result()
         });
         let skip_reason = skip_reason.map(str::to_owned);
-        // Other tools write names like Ginkgo's, but not its properties.
+        // Recognise Ginkgo by its `SuiteSucceeded` property, because other tools imitate its case names.
         let is_ginkgo_suite = self.suites.last().is_some_and(|suite| suite.succeeded.is_some());
         let outcome = match (case.failure, case.skipped, case.unknown) {
             (Some((state, message)), ..) => Outcome::Failed {
@@ -226,7 +231,7 @@ impl<R: Read> Reader<'_, R> {
                 self.content.may_hide_specs |=
                     skip_message != "pending" && self.suites.last().is_some_and(has_stopped);
                 let spec = cases::test_from_case(&class, &name, Outcome::Skipped);
-                if spec.role == Role::Test {
+                if spec.role == TestRole::Test {
                     self.content.roster.add_unselected(spec.name, skip_message == "pending");
                 }
                 return Ok(());
@@ -240,12 +245,13 @@ impl<R: Read> Reader<'_, R> {
                         what: description,
                     });
                 }
-                self.content.merge_status(ReportedRunStatus::Incomplete(Reason::NotUnderstood));
+                self.content
+                    .merge_status(ReportedRunStatus::Incomplete(IncompleteReason::NotUnderstood));
                 Outcome::Skipped
             }
             // pytest writes a nameless case for the test during which it was stopped.
             _ if is_nameless => {
-                self.content.merge_status(ReportedRunStatus::Incomplete(Reason::CutOff));
+                self.content.merge_status(ReportedRunStatus::Incomplete(IncompleteReason::CutOff));
                 return Ok(());
             }
             _ if case.retries > 0 => Outcome::Flaked,
@@ -253,7 +259,7 @@ impl<R: Read> Reader<'_, R> {
         };
         let mut test = cases::test_from_case(&class, &name, outcome);
         test.attempts = test.attempts.saturating_add(case.retries);
-        if test.role == Role::Test && (is_ginkgo_suite || skip_reason.is_some()) {
+        if test.role == TestRole::Test && (is_ginkgo_suite || skip_reason.is_some()) {
             self.content.roster.add_selected(test.name.clone(), skip_reason.as_deref());
         }
         test.line = Some(line);
@@ -274,8 +280,8 @@ impl<R: Read> Reader<'_, R> {
     /// Reads the elements within a case.
     fn read_case_children(&mut self, case: &mut Case) -> Result<(), FileError> {
         let (mut depth, mut has_message) = (0, false);
-        while let Some(step) = self.xml.step()? {
-            if step == Step::End {
+        while let Some(event) = self.xml.next_event()? {
+            if event == ElementEvent::End {
                 depth -= 1;
                 match depth {
                     ..0 => break,
@@ -288,19 +294,20 @@ impl<R: Read> Reader<'_, R> {
             match self.xml.name() {
                 "testcase" | "testsuite" => case.unknown = Some("a test within a test".to_owned()),
                 _ if depth > 1 => {}
-                // A failure counts even beside a `<skipped>`. The first one is the cause of the others.
+                // A failure counts even if the case also has a `<skipped>`. Only the first failure is kept, because
+                // later ones usually follow from it.
                 "failure" | "error" if !has_message => {
                     let state = case.failure.take().map_or(SpecState::Failed, |(state, _)| state);
                     (case.failure, has_message) = (Some((state, self.message())), true);
-                    self.xml.keep_failure();
+                    self.xml.capture_failure();
                 }
                 "skipped" => case.skipped = Some(self.message()),
                 "flakyFailure" | "flakyError" | "rerunFailure" | "rerunError" | "rerun" => {
                     case.retries = case.retries.saturating_add(1);
                 }
-                "system-err" if case.failure.is_some() => self.xml.keep_output(),
+                "system-err" if case.failure.is_some() => self.xml.capture_output(),
                 "system-out" if case.failure.is_some() && case.texts.output.text.is_empty() => {
-                    self.xml.keep_output()
+                    self.xml.capture_output()
                 }
                 "failure" | "error" => {}
                 other => {

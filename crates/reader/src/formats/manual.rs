@@ -9,10 +9,10 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::cases::FileResults;
-use crate::end::{Reason, ReportedRunStatus};
+use crate::end::{IncompleteReason, ReportedRunStatus};
 use crate::error::FileError;
-use crate::limits::{MANUAL_NODES, MAX_MANUAL_FILE_BYTES};
-use crate::model::{Role, Test};
+use crate::limits::{MAX_MANUAL_FILE_BYTES, MAX_MANUAL_YAML_NODES};
+use crate::model::{Test, TestRole};
 use crate::outcomes::Outcome;
 
 #[derive(Default, Deserialize)]
@@ -33,21 +33,23 @@ struct Details {
     system_out: Value,
 }
 
-/// The kinds of leaf statuses that were seen, apart from test outcomes.
+/// Records whether any leaf had a status that is not a test outcome.
 #[derive(Default)]
 struct OtherStatuses {
     /// A plugin-specific status, such as `complete`.
     has_custom: bool,
+    /// A status that is missing or `unknown`.
     has_unknown: bool,
 }
 
-/// Reads a file, and returns whether it has plugin-specific statuses. Such a file may be an inventory without tests.
+/// Adds the tests in a file to `content`. Returns whether any item has a plugin-specific status: such a plugin may only
+/// collect data, and rightly have no tests.
 pub(crate) fn read(input: impl Read, content: &mut FileResults) -> Result<bool, FileError> {
     let too_large = FileError::Limit { most: MAX_MANUAL_FILE_BYTES, what: "bytes" };
     let text =
         std::io::read_to_string(&*read_at_most(input, MAX_MANUAL_FILE_BYTES)?.ok_or(too_large)?)?;
     let options = serde_saphyr::options! {
-        budget: serde_saphyr::budget! { max_nodes: MANUAL_NODES, max_events: 2 * MANUAL_NODES },
+        budget: serde_saphyr::budget! { max_nodes: MAX_MANUAL_YAML_NODES, max_events: 2 * MAX_MANUAL_YAML_NODES },
         with_snippet: false,
     };
     let documents: Vec<Item> = serde_saphyr::from_str_multiple_with_options(&text, options)
@@ -61,7 +63,7 @@ pub(crate) fn read(input: impl Read, content: &mut FileResults) -> Result<bool, 
         add_item(root, "", content, &mut other_statuses)?;
     }
     if other_statuses.has_unknown && !other_statuses.has_custom {
-        content.merge_status(ReportedRunStatus::Incomplete(Reason::NotUnderstood));
+        content.merge_status(ReportedRunStatus::Incomplete(IncompleteReason::NotUnderstood));
     }
     Ok(other_statuses.has_custom)
 }
@@ -87,9 +89,11 @@ fn add_item(
     let message = [failure, error, output, system_out].into_iter().find(|value| !value.is_null());
     let message =
         message.map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
-    let message =
-        multibeam_text::cut(message.as_deref().unwrap_or_default(), MAX_FAILURE_TEXT_BYTES)
-            .to_owned();
+    let message = multibeam_text::truncate_to_bytes(
+        message.as_deref().unwrap_or_default(),
+        MAX_FAILURE_TEXT_BYTES,
+    )
+    .to_owned();
     let outcome = match item.status.unwrap_or_default().to_lowercase().as_str() {
         "passed" | "pass" => Outcome::Passed,
         "failed" | "fail" | "failure" | "error" => {
@@ -104,5 +108,5 @@ fn add_item(
             return Ok(());
         }
     };
-    content.add(Test::new(name, Role::Test, outcome), None)
+    content.add(Test::new(name, TestRole::Test, outcome), None)
 }

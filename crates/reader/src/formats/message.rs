@@ -23,15 +23,15 @@ const GO_STATUS_PREFIXES: [&str; 7] =
     ["=== RUN ", "=== PAUSE ", "=== CONT ", "=== NAME ", "--- FAIL: ", "--- PASS: ", "--- SKIP: "];
 
 /// The failure message of the test `name`. If the `message` attribute is generic, the element's text is used instead.
-pub(crate) fn from_failure(name: &str, message: &str, text: &str) -> String {
-    let stripped = message.trim().trim_end_matches('.');
+pub(crate) fn from_failure(name: &str, attribute: &str, text: &str) -> String {
+    let stripped = attribute.trim().trim_end_matches('.');
     let stripped = stripped.strip_prefix(name).unwrap_or(stripped).trim_start();
     if !GENERIC_MESSAGES.iter().any(|generic| generic.eq_ignore_ascii_case(stripped)) {
-        return message.to_owned();
+        return attribute.to_owned();
     }
-    let text = self::message(text);
+    let text = message(text);
     let body = Vec::from_iter(text.lines().filter(|line| !is_go_status_line(line))).join("\n");
-    if body.trim().is_empty() { message } else { body.trim() }.to_owned()
+    if body.trim().is_empty() { attribute } else { body.trim() }.to_owned()
 }
 
 pub(crate) fn is_go_status_line(line: &str) -> bool {

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use multibeam_files::read_at_most;
 use multibeam_model::Timestamp;
-use multibeam_results::build::Build;
+use multibeam_results::build::ProwBuild;
 use serde_json::{Map, Value};
 
 use super::Format;
-use crate::end::{Reason, ReportedRunStatus};
+use crate::end::{IncompleteReason, ReportedRunStatus};
 use crate::error::{FileError, Warning};
 use crate::limits::MAX_BUILD_FILE_BYTES;
 use crate::model::{Run, TargetRun};
@@ -44,8 +44,8 @@ impl BuildFiles {
     ) -> ReportedRunStatus {
         let files = [&self.started, &self.finished].map(Option::as_ref);
         let [started, finished] = files.map(|file| file.map(|(bytes, _)| bytes.as_slice()));
-        let Ok(build) = Build::read(started, finished) else {
-            return ReportedRunStatus::Incomplete(Reason::Unreadable);
+        let Ok(build) = ProwBuild::read(started, finished) else {
+            return ReportedRunStatus::Incomplete(IncompleteReason::Unreadable);
         };
         let [started, ended] = files.map(|file| -> Option<Timestamp> {
             let value = file.map(|(_, time)| time).filter(|time| !time.is_null())?;
@@ -66,11 +66,12 @@ impl BuildFiles {
         match (build.verdict, build.passed) {
             _ if self.finished.is_none() => ReportedRunStatus::Running,
             (Some(verdict), _) if verdict.starts_with("incomplete") => {
-                ReportedRunStatus::Incomplete(Reason::NotAllRan(verdict))
+                ReportedRunStatus::Incomplete(IncompleteReason::NotAllRan(verdict))
             }
             (_, Some(true)) => ReportedRunStatus::Passed,
             (_, Some(false)) => ReportedRunStatus::Failed,
-            // An empty object says no more than a missing file.
+            // A `finished.json` with neither a result nor a timestamp is treated as missing: the build is still
+            // running.
             (_, None) if ended.is_none() => ReportedRunStatus::Running,
             (_, None) => ReportedRunStatus::Nothing,
         }

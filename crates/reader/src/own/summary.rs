@@ -7,45 +7,48 @@ use std::path::Path;
 
 use multibeam_model::outcome::Verdict;
 use multibeam_results::context::SHARD_LABEL;
-use multibeam_results::run_json::timestamp;
+use multibeam_results::run_json::timestamp_from_go;
 use multibeam_results::{RunJson, TargetJson};
 
 use crate::cases::{FileResults, merge_tests};
-use crate::end::{End, Reason, ReportedRunStatus};
+use crate::end::{IncompleteReason, ReportedRunStatus, TargetRunStatus};
 use crate::error::ReadError;
 use crate::formats::ginkgo;
-use crate::model::{Role, Run, TargetRun, Test};
+use crate::model::{Run, TargetRun, Test, TestRole};
 use crate::outcomes::mark_interrupted;
-use crate::roster::Roster;
+use crate::roster::SpecRoster;
 
-/// How many digits of a digest are kept: enough to tell two suites apart.
+/// How many hex digits of the suite binary's digest are kept: enough to tell two binaries apart.
 const DIGEST_DIGITS: usize = 12;
 
 /// The tests in a JSON report of Ginkgo. `path` is its name in errors.
 ///
 /// # Errors
 /// When it cannot be read, or is not a report.
-pub fn tests(report: impl Read, path: &Path) -> Result<Vec<Test>, ReadError> {
+pub fn tests_from_report(report: impl Read, path: &Path) -> Result<Vec<Test>, ReadError> {
     Ok(tests_with_roster(report, path)?.0)
 }
 
 /// The tests in a Ginkgo JSON report, and its roster: the list of all specs, including those that did not run.
 ///
 /// # Errors
-/// As [`tests`].
+/// As [`tests_from_report`].
 #[doc(hidden)]
-pub fn tests_with_roster(report: impl Read, path: &Path) -> Result<(Vec<Test>, Roster), ReadError> {
+pub fn tests_with_roster(
+    report: impl Read,
+    path: &Path,
+) -> Result<(Vec<Test>, SpecRoster), ReadError> {
     let mut content = FileResults::default();
     ginkgo::collect_results(report, &mut content).map_err(|error| ReadError::file(path, error))?;
     Ok((merge_tests(Vec::new(), content.take_tests()), content.roster))
 }
 
 /// Builds a run from its summary, and from the tests of each target in the summary's order.
-pub fn run(
+pub fn run_from_summary(
     summary: &RunJson,
     tests: impl IntoIterator<Item = Result<Vec<Test>, ReadError>>,
 ) -> Run {
-    let read = tests.into_iter().map(|tests| Ok((tests?, Roster::default())));
+    let read = tests.into_iter().map(|tests| Ok((tests?, SpecRoster::default())));
     run_with_rosters(summary, read)
 }
 
@@ -53,22 +56,22 @@ pub fn run(
 #[doc(hidden)]
 pub fn run_with_rosters(
     summary: &RunJson,
-    tests: impl IntoIterator<Item = Result<(Vec<Test>, Roster), ReadError>>,
+    tests: impl IntoIterator<Item = Result<(Vec<Test>, SpecRoster), ReadError>>,
 ) -> Run {
     let mut run = Run {
         id: summary.run.clone(),
         name: summary.run.clone(),
-        started: Some(timestamp(&summary.started)),
+        started: Some(timestamp_from_go(&summary.started)),
         is_rerun: summary.is_rerun_or_repeat(),
         ..Run::default()
     };
-    for (target, read) in summary.targets.iter().zip(tests) {
-        let (status, (mut tests, mut roster)) = match read {
+    for (target, read_result) in summary.targets.iter().zip(tests) {
+        let (status, (mut tests, mut roster)) = match read_result {
             Ok(tests) => (reported_status(summary, target), tests),
             Err(error) => {
                 let (id, target) = (summary.run.clone(), target.name.clone());
                 run.errors.push(ReadError::Target { run: id, target, source: Box::new(error) });
-                (ReportedRunStatus::Incomplete(Reason::Unreadable), Default::default())
+                (ReportedRunStatus::Incomplete(IncompleteReason::Unreadable), Default::default())
             }
         };
         mark_interrupted(
@@ -82,9 +85,12 @@ pub fn run_with_rosters(
         run.targets.push(TargetRun {
             name: target.name.clone(),
             labels: target.labels.clone(),
-            started: Some(timestamp(&started)),
+            started: Some(timestamp_from_go(&started)),
             took: nanos.map(std::time::Duration::from_nanos),
-            end: End::of(status, tests.iter().map(|test| (&test.outcome, test.role == Role::Test))),
+            end: TargetRunStatus::from_outcomes(
+                status,
+                tests.iter().map(|test| (&test.outcome, test.role == TestRole::Test)),
+            ),
             tests,
             version: target.suite.as_ref().and_then(|suite| suite.version.clone()),
             facts: environment_facts(summary, target),
@@ -99,7 +105,7 @@ pub fn run_with_rosters(
 }
 
 fn reported_status(run: &RunJson, target: &TargetJson) -> ReportedRunStatus {
-    let incomplete = |reason| ReportedRunStatus::Incomplete(Reason::NotAllRan(reason));
+    let incomplete = |reason| ReportedRunStatus::Incomplete(IncompleteReason::NotAllRan(reason));
     match target.verdict {
         None if run.ended.is_none() => ReportedRunStatus::Running,
         None => incomplete("it has no verdict".to_owned()),
@@ -109,6 +115,7 @@ fn reported_status(run: &RunJson, target: &TargetJson) -> ReportedRunStatus {
     }
 }
 
+/// The parts of a target's setup whose change between runs could explain a new failure, as label and value.
 fn environment_facts(run: &RunJson, target: &TargetJson) -> BTreeMap<String, String> {
     let mut facts =
         vec![("clusters", target.clusters.join(", ")), ("multibeam", run.multibeam.clone())];

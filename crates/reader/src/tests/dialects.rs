@@ -1,7 +1,7 @@
 //! Tests for the JUnit dialects of different tools, and for the final status of runs.
 
 use super::{NOW, read, tests, tree};
-use crate::end::{End, Reason};
+use crate::end::{IncompleteReason, TargetRunStatus};
 use crate::error::Warning;
 use crate::limits;
 
@@ -10,7 +10,7 @@ fn suite(cases: &str) -> String {
 }
 
 #[track_caller]
-fn check(xml: &str, expected: &[&str], end: End) {
+fn check(xml: &str, expected: &[&str], end: TargetRunStatus) {
     let run = read(&[("junit.xml", xml)]).require_readable().unwrap();
     assert_eq!(tests(&run.targets[0]), expected);
     assert_eq!((&run.targets[0].end, run.warnings.len()), (&end, 0));
@@ -21,36 +21,39 @@ fn cases_count_wherever_they_are() {
     let xml = "<testsuites><testcase name='a'><failure message='no'/></testcase>\
         <testsuite name='s'><testsuite name='t'><testcase name='b'/></testsuite><testcase name='c'/></testsuite>\
         </testsuites><?xml version='1.0'?><testsuite name='u'><testcase name='d'/></testsuite>";
-    check(xml, &["a: no", "s.c P", "t.b P", "u.d P"], End::Failed);
+    check(xml, &["a: no", "s.c P", "t.b P", "u.d P"], TargetRunStatus::Failed);
 }
 
 #[test]
 fn a_failure_counts_beside_a_skip() {
     let cases = "<testcase name='a'><skipped/><error message='teardown'/></testcase>\
         <testcase name='b'><failure message='first'/><error message='second'/><skipped/></testcase>";
-    check(&suite(cases), &["s.a: teardown", "s.b: first"], End::Failed);
+    check(&suite(cases), &["s.a: teardown", "s.b: first"], TargetRunStatus::Failed);
 }
 
 #[test]
 fn status_attributes_mark_skipped_and_failed_cases() {
     let cases = "<testcase name='a' status='notrun' result='suppressed'/><testcase name='b' status='disabled'/>\
         <testcase name='c' status='run' result='skipped'/><testcase name='d' status='run' result='completed'/>";
-    check(&suite(cases), &["s.a S", "s.b S", "s.c S", "s.d P"], End::NoFailure);
-    check(&suite("<testcase name='a' status='fail'/>"), &["s.a: "], End::Failed);
+    check(&suite(cases), &["s.a S", "s.b S", "s.c S", "s.d P"], TargetRunStatus::NoFailure);
+    check(&suite("<testcase name='a' status='fail'/>"), &["s.a: "], TargetRunStatus::Failed);
 }
 
 #[test]
 fn an_unrecognised_result_is_not_a_pass() {
     for case in ["<testcase name='b' status='odd'/>", "<testcase name='b'><failed/></testcase>"] {
         let run = read(&[("junit.xml", &suite(&format!("<testcase name='a'/>\n{case}")))]);
-        assert_eq!(run.targets[0].end, End::Incomplete(Reason::NotUnderstood));
+        assert_eq!(
+            run.targets[0].end,
+            TargetRunStatus::Incomplete(IncompleteReason::NotUnderstood)
+        );
         assert!(matches!(run.warnings[..], [Warning::Case { line: 2, .. }]), "{run:?}");
     }
     let run = read(&[(
         "a.json",
         r#"[{"SuiteSucceeded":true,"SpecReports":[{"LeafNodeType":"IT","State":"passed"}]}]"#,
     )]);
-    assert_eq!(run.targets[0].end, End::Incomplete(Reason::NotUnderstood));
+    assert_eq!(run.targets[0].end, TargetRunStatus::Incomplete(IncompleteReason::NotUnderstood));
     assert!(matches!(run.warnings[..], [Warning::Spec { .. }]), "{run:?}");
     let run = read(&[("junit.xml", "<testsuite timestamp='01/02/2025 03:04:05'/>")]);
     assert!(matches!((run.started, &run.warnings[..]), (None, [Warning::Time { .. }])), "{run:?}");
@@ -60,14 +63,14 @@ fn an_unrecognised_result_is_not_a_pass() {
 fn a_pass_is_a_retry_only_in_the_same_suite() {
     let (fails, passes) =
         ("<testcase name='a'><failure message='no'/></testcase>", "<testcase name='a'/>");
-    check(&suite(&[fails, passes].concat()), &["s.a R"], End::NoFailure);
+    check(&suite(&[fails, passes].concat()), &["s.a R"], TargetRunStatus::NoFailure);
     let two = format!("<testsuites>{}{}</testsuites>", suite(fails), suite(passes));
-    check(&two, &["s.a: no"], End::Failed);
+    check(&two, &["s.a: no"], TargetRunStatus::Failed);
     let ginkgo = "<properties><property name='SuiteSucceeded' value='false'/></properties>";
-    check(&suite(&[ginkgo, fails, passes].concat()), &["s.a: no"], End::Failed);
+    check(&suite(&[ginkgo, fails, passes].concat()), &["s.a: no"], TargetRunStatus::Failed);
     let surefire = "<testcase name='a'><flakyFailure><stackTrace/></flakyFailure><flakyError/></testcase>\
         <testcase name='b'><failure message='no'/><rerunFailure/></testcase>";
-    check(&suite(surefire), &["s.a R", "s.b: no"], End::Failed);
+    check(&suite(surefire), &["s.a R", "s.b: no"], TargetRunStatus::Failed);
     let run = read(&[("junit.xml", &suite(surefire))]);
     assert_eq!(Vec::from_iter(run.targets[0].tests.iter().map(|test| test.attempts)), [3, 2]);
 }
@@ -80,12 +83,12 @@ fn a_generic_message_is_replaced_by_the_failure_text() {
     check(
         &suite(cases),
         &["s.TestA: a_test.go:14: got 12", "s.b: no route", "s.c: Failed"],
-        End::Failed,
+        TargetRunStatus::Failed,
     );
 }
 
 #[test]
-fn a_parent_only_repeats_the_failure_below_it() {
+fn a_parent_is_not_counted_if_its_subtest_failed() {
     let failed = |names: &[&str]| -> String {
         names
             .iter()
@@ -94,26 +97,27 @@ fn a_parent_only_repeats_the_failure_below_it() {
     };
     let cases = failed(&["TestA", "TestA/b", "TestA/b/c", "TestAB", "GET /a", "GET /a/b"]);
     let expected = ["s.GET /a: no", "s.GET /a/b: no", "s.TestA/b/c: no", "s.TestAB: no"];
-    check(&suite(&cases), &expected, End::Failed);
+    check(&suite(&cases), &expected, TargetRunStatus::Failed);
     check(
         &suite(&(failed(&["TestA"]) + "<testcase name='TestA/b'/>")),
         &["s.TestA: no", "s.TestA/b P"],
-        End::Failed,
+        TargetRunStatus::Failed,
     );
     let steps = format!("<testsuite name='step graph'>{}</testsuite>", failed(&["Run test phase"]));
-    check(&steps, &["Run test phase: no"], End::Failed);
-    check(&(steps + &suite(&failed(&["a"]))), &["s.a: no"], End::Failed);
+    check(&steps, &["Run test phase: no"], TargetRunStatus::Failed);
+    check(&(steps + &suite(&failed(&["a"]))), &["s.a: no"], TargetRunStatus::Failed);
 }
 
 #[test]
 fn a_run_that_fails_without_a_failed_test_or_runs_nothing_is_incomplete() {
-    let outside =
-        |why: Option<&str>| End::Incomplete(Reason::OutsideOfTests(why.map(str::to_owned)));
-    check("<testsuites/>", &[], End::Incomplete(Reason::NothingRan));
+    let outside = |why: Option<&str>| {
+        TargetRunStatus::Incomplete(IncompleteReason::OutsideOfTests(why.map(str::to_owned)))
+    };
+    check("<testsuites/>", &[], TargetRunStatus::Incomplete(IncompleteReason::NothingRan));
     check(
         &suite("<testcase name='a'><skipped/></testcase>"),
         &["s.a S"],
-        End::Incomplete(Reason::NothingRan),
+        TargetRunStatus::Incomplete(IncompleteReason::NothingRan),
     );
     check("<testsuite errors='1'><testcase name='a'/></testsuite>", &["a P"], outside(None));
     check(
@@ -129,8 +133,8 @@ fn a_run_that_fails_without_a_failed_test_or_runs_nothing_is_incomplete() {
         end("finished.json", r#"{"timestamp":"1735787045.5","passed":false}"#),
         outside(None)
     );
-    assert_eq!(end("finished.json", r#"{"result":"SUCCESS"}"#), End::Passed);
-    assert_eq!(end("started.json", r#"{"timestamp":1}"#), End::Running);
+    assert_eq!(end("finished.json", r#"{"result":"SUCCESS"}"#), TargetRunStatus::Passed);
+    assert_eq!(end("started.json", r#"{"timestamp":1}"#), TargetRunStatus::Running);
     assert_eq!(
         end("e2e.log", "FAIL! -- 1 Passed | 0 Failed | 0 Pending | 0 Skipped\n"),
         outside(None)
@@ -148,11 +152,11 @@ fn a_report_and_the_junit_file_beside_it_have_the_same_specs() {
 
 #[test]
 fn files_may_be_in_utf_16() {
-    let home = tree(&[]);
+    let directory = tree(&[]);
     let text = "\u{feff}<?xml version='1.0' encoding='UTF-16'?><testsuite><testcase name='ä'/></testsuite>";
     let bytes = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
-    std::fs::write(home.path().join("out.xml"), bytes).unwrap();
-    assert_eq!(tests(&crate::location::read(home.path(), NOW).unwrap().targets[0]), ["ä P"]);
+    std::fs::write(directory.path().join("out.xml"), bytes).unwrap();
+    assert_eq!(tests(&crate::location::read(directory.path(), NOW).unwrap().targets[0]), ["ä P"]);
 }
 
 #[test]
@@ -168,18 +172,18 @@ fn a_repository_may_have_thousands_of_packages() {
 
 #[test]
 fn summaries_have_limits() {
-    for (name, most) in [
+    for (name, max_bytes) in [
         ("run.json", limits::MAX_SUMMARY_BYTES),
         ("started.json", limits::MAX_BUILD_FILE_BYTES),
         ("finished.json", limits::MAX_BUILD_FILE_BYTES),
     ] {
-        let home = tree(&[]);
-        std::fs::File::create(home.path().join(name)).unwrap().set_len(8 << 30).unwrap();
-        let error = crate::location::read(home.path(), NOW)
+        let directory = tree(&[]);
+        std::fs::File::create(directory.path().join(name)).unwrap().set_len(8 << 30).unwrap();
+        let error = crate::location::read(directory.path(), NOW)
             .and_then(|run| run.require_readable())
             .unwrap_err();
         let cause = std::error::Error::source(&error).unwrap().to_string();
-        assert_eq!(cause, format!("expected at most {most} bytes"), "{name}");
+        assert_eq!(cause, format!("expected at most {max_bytes} bytes"), "{name}");
     }
 }
 
@@ -200,7 +204,11 @@ fn results_in_other_formats_make_a_run_incomplete_and_other_files_do_not() {
         ("a.tap", "not ok 1"),
         ("junit_02.xml.gz", ""),
     ] {
-        assert_eq!(end(name, content), (End::Incomplete(Reason::OtherFormat), 1), "{name}");
+        assert_eq!(
+            end(name, content),
+            (TargetRunStatus::Incomplete(IncompleteReason::OtherFormat), 1),
+            "{name}"
+        );
     }
     for (name, content) in [
         ("pom.xml", "<project/>"),
@@ -210,9 +218,9 @@ fn results_in_other_formats_make_a_run_incomplete_and_other_files_do_not() {
         ("arm.xml", "<robot name='arm'/>"),
         ("test.log", "not ok"),
     ] {
-        assert_eq!(end(name, content), (End::NoFailure, 0), "{name}");
+        assert_eq!(end(name, content), (TargetRunStatus::NoFailure, 0), "{name}");
     }
-    assert_eq!(end("plugins/logs/errors/node/error.json", "{}"), (End::NoFailure, 1));
+    assert_eq!(end("plugins/logs/errors/node/error.json", "{}"), (TargetRunStatus::NoFailure, 1));
 }
 
 #[test]
@@ -220,7 +228,7 @@ fn the_test_in_which_pytest_was_stopped_has_not_passed() {
     let xml = "<testsuite name='pytest'><testcase classname='t' name='a'/><testcase time='0.000'/></testsuite>";
     let target = &read(&[("junit.xml", xml)]).targets[0];
     assert_eq!(tests(target), ["t.a P"]);
-    assert_eq!(target.end, End::Incomplete(Reason::CutOff));
+    assert_eq!(target.end, TargetRunStatus::Incomplete(IncompleteReason::CutOff));
 }
 
 #[test]
@@ -234,5 +242,5 @@ fn a_repeated_jest_title_is_not_a_retry() {
 fn the_suite_nodes_of_ginkgo_1_are_no_tests() {
     let xml =
         "<testsuite name='E2E'><testcase name='BeforeSuite'><failure/></testcase></testsuite>";
-    assert_eq!(read(&[("junit.xml", xml)]).targets[0].tests[0].role, crate::model::Role::Setup);
+    assert_eq!(read(&[("junit.xml", xml)]).targets[0].tests[0].role, crate::model::TestRole::Setup);
 }

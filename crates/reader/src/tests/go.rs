@@ -1,7 +1,7 @@
-//! The events of `go test -json`.
+//! Tests reading the events of `go test -json`.
 
 use super::{read, tests};
-use crate::end::{End, Reason};
+use crate::end::{IncompleteReason, TargetRunStatus};
 use crate::error::Warning;
 use crate::model::Run;
 
@@ -44,27 +44,33 @@ fn tests_have_their_outcome_output_parent_and_time() {
         (target.tests[1].parent(), target.tests[2].took.unwrap().as_millis()),
         (Some("p.TestA"), 1500)
     );
-    assert_eq!((&target.end, run.started.unwrap().0), (&End::Failed, 1_735_787_045_100_000_000));
+    assert_eq!(
+        (&target.end, run.started.unwrap().0),
+        (&TargetRunStatus::Failed, 1_735_787_045_100_000_000)
+    );
 }
 
 #[test]
 fn a_package_that_fails_never_passes() {
-    let of = |lines| tests(&events(lines).targets[0]);
+    let tests_in = |lines| tests(&events(lines).targets[0]);
     assert_eq!(
-        of(&["run TestA", "pass TestA", "output - leak", "fail"]),
+        tests_in(&["run TestA", "pass TestA", "output - leak", "fail"]),
         ["p.TestA P", "p.TestMain: leak"]
     );
     let lost = ["run TestA", "run TestA/b", "pass TestA", "run TestB", "fail TestB", "fail"];
-    assert_eq!(of(&lost), ["p.TestA P", "p.TestA/b P", "p.TestB: "]);
+    assert_eq!(tests_in(&lost), ["p.TestA P", "p.TestA/b P", "p.TestB: "]);
     let timeout =
         ["run TestA", "pause TestA", "run TestB", "output - panic: test timed out", "fail"];
-    assert_eq!(of(&timeout), ["p.TestA I", "p.TestB: panic: test timed out"]);
+    assert_eq!(tests_in(&timeout), ["p.TestA I", "p.TestB: panic: test timed out"]);
     let build = [
         r#"!{"ImportPath":"q [q.test]","Action":"build-output","Output":"undefined: x\n"}"#,
         r#"!{"Action":"fail","Package":"q","FailedBuild":"q [q.test]"}"#,
         "!FAIL\tr [build failed]",
     ];
-    assert_eq!(of(&build), ["q.TestMain: undefined: x", "r.TestMain: FAIL\tr [build failed]"]);
+    assert_eq!(
+        tests_in(&build),
+        ["q.TestMain: undefined: x", "r.TestMain: FAIL\tr [build failed]"]
+    );
 }
 
 #[test]
@@ -80,7 +86,7 @@ fn a_second_run_of_a_failed_test_is_a_retry() {
     ]);
     assert_eq!(
         (tests(&run.targets[0]), &run.targets[0].end),
-        (vec!["p.TestA R".to_owned()], &End::NoFailure)
+        (vec!["p.TestA R".to_owned()], &TargetRunStatus::NoFailure)
     );
     assert!(matches!(run.warnings[..], [Warning::Lines { line: 1, .. }]), "{run:?}");
 }
@@ -88,15 +94,18 @@ fn a_second_run_of_a_failed_test_is_a_retry() {
 #[test]
 fn output_that_is_cut_off_is_incomplete() {
     let end = |lines| events(lines).targets.remove(0).end;
-    assert_eq!(end(&["run TestA", "pass TestA"]), End::Incomplete(Reason::CutOff));
+    assert_eq!(
+        end(&["run TestA", "pass TestA"]),
+        TargetRunStatus::Incomplete(IncompleteReason::CutOff)
+    );
     assert_eq!(
         end(&["run TestA", "pass TestA", "pass", "!{\"Time\":\"20"]),
-        End::Incomplete(Reason::Unreadable)
+        TargetRunStatus::Incomplete(IncompleteReason::Unreadable)
     );
 }
 
 #[test]
-fn a_subtest_has_its_panic_and_downloads_hide_no_events() {
+fn a_panic_belongs_to_its_subtest_and_download_lines_are_skipped() {
     let events = r#"{"Action":"run","Package":"p","Test":"TestA"}
 {"Action":"run","Package":"p","Test":"TestA/s"}
 {"Action":"fail","Package":"p","Test":"TestA/s"}
@@ -113,7 +122,7 @@ fn a_pass_is_a_retry_only_in_a_new_run_of_the_package() {
     let failure = ["start", "run TestA", "output TestA no", "fail TestA"];
     let counted = events(&[&failure[..], &["run TestA", "pass TestA", "fail"]].concat());
     assert_eq!(tests(&counted.targets[0]), ["p.TestA: no"]);
-    assert_eq!(counted.targets[0].end, End::Failed);
+    assert_eq!(counted.targets[0].end, TargetRunStatus::Failed);
     let again = ["fail", "start", "run TestA", "pass TestA", "pass"];
-    assert_eq!(events(&[&failure[..], &again].concat()).targets[0].end, End::NoFailure);
+    assert_eq!(events(&[&failure[..], &again].concat()).targets[0].end, TargetRunStatus::NoFailure);
 }

@@ -5,22 +5,22 @@ use std::io::Write as _;
 use std::path::Path;
 
 use super::{NOW, tree};
-use crate::archive::archive_files;
-use crate::end::End;
+use crate::archive::visit_archive_files;
+use crate::end::TargetRunStatus;
 use crate::error::Warning;
-use crate::search::find;
+use crate::search::discover_runs;
 
 const JUNIT: &str = "<testsuite><testcase name='a'/></testsuite>";
 
 /// The runs in a tree with these JUnit files, each as `TARGET RUN FILES`, and the warnings.
 fn runs(paths: &[&str]) -> (Vec<String>, Vec<Warning>) {
     let home = tree(&Vec::from_iter(paths.iter().map(|path| (*path, JUNIT))));
-    let discovered = find(home.path()).unwrap();
-    let places = discovered
+    let discovered = discover_runs(home.path()).unwrap();
+    let run_lines = discovered
         .places
         .iter()
-        .map(|place| format!("{} {} {}", place.target, place.run, place.files.len()));
-    (places.collect(), discovered.warnings)
+        .map(|location| format!("{} {} {}", location.target, location.run, location.files.len()));
+    (run_lines.collect(), discovered.warnings)
 }
 
 #[test]
@@ -64,20 +64,20 @@ fn skipped_or_ambiguous_input_gets_a_warning() {
         ("job/2/build-log.txt", ""),
     ]);
     std::os::unix::fs::symlink("1", home.path().join("job/3")).unwrap();
-    let discovered = find(home.path()).unwrap();
+    let discovered = discover_runs(home.path()).unwrap();
     assert!(
         matches!(discovered.warnings[..], [Warning::Link { .. }, Warning::Empty { .. }]),
         "{discovered:?}"
     );
-    let [first, second] = [0, 1].map(|at| discovered.places[at].read(NOW).unwrap());
+    let [first, second] = [0, 1].map(|index| discovered.places[index].read(NOW).unwrap());
     assert!(
         matches!(&first.warnings[..], [Warning::Format { found: discovered, .. }] if discovered == "<test-run>")
     );
-    assert_eq!(second.targets[0].end, End::Running);
+    assert_eq!(second.targets[0].end, TargetRunStatus::Running);
 }
 
 #[test]
-fn files_that_are_named_like_runs_are_runs_unless_they_lie_in_one() {
+fn files_named_like_runs_are_runs_unless_they_are_inside_a_run() {
     let (discovered, _) =
         runs(&["a/run-9.xml", "a/run-10.xml", "b/7/out/run-1.xml", "b/7/out/run-2.xml"]);
     assert_eq!(discovered, ["a run-10 1", "a run-9 1", "b 7 2"]);
@@ -85,34 +85,36 @@ fn files_that_are_named_like_runs_are_runs_unless_they_lie_in_one() {
     assert_eq!((runs(&days).0.len(), runs(&days[..2]).0.len()), (3, 1));
 }
 
-fn zip(to: &Path, name: &str, content: &[u8]) {
-    std::fs::create_dir_all(to.parent().unwrap()).unwrap();
-    let mut zip = zip::ZipWriter::new(File::create(to).unwrap());
+fn write_zip(path: &Path, name: &str, content: &[u8]) {
+    std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+    let mut zip = zip::ZipWriter::new(File::create(path).unwrap());
     zip.start_file(name, zip::write::SimpleFileOptions::default()).unwrap();
     zip.write_all(content).unwrap();
     zip.finish().unwrap();
 }
 
-/// Each run in a tree as `TARGET RUN END`.
-fn ends(root: &Path) -> Vec<String> {
-    let ends = find(root).unwrap().places.into_iter().map(|place| {
-        let run = place.read(NOW).unwrap_or_else(|error| place.unreadable(error, NOW));
+/// Describes each run in a tree as `TARGET RUN STATUS`.
+fn run_statuses(root: &Path) -> Vec<String> {
+    let statuses = discover_runs(root).unwrap().places.into_iter().map(|location| {
+        let run = location
+            .read(NOW)
+            .unwrap_or_else(|error| location.placeholder_for_unreadable(error, NOW));
         format!("{} {} {:?}", run.targets[0].name, run.name, run.targets[0].end)
     });
-    ends.collect()
+    statuses.collect()
 }
 
 #[test]
 fn the_newest_run_may_be_a_zip_file() {
     let home = tree(&[("job/1/junit.xml", JUNIT), ("job/3.zip", "PK\x03\x04, but cut off")]);
     let failure = b"<testsuite><testcase name='a'><failure/></testcase></testsuite>";
-    zip(&home.path().join("job/2.zip"), "./artifacts\\./junit.xml", failure);
-    zip(&home.path().join("job/4.zip"), "../junit.xml", JUNIT.as_bytes());
-    zip(&home.path().join("job/5/artifacts.zip"), "results.xml", failure);
+    write_zip(&home.path().join("job/2.zip"), "./artifacts\\./junit.xml", failure);
+    write_zip(&home.path().join("job/4.zip"), "../junit.xml", JUNIT.as_bytes());
+    write_zip(&home.path().join("job/5/artifacts.zip"), "results.xml", failure);
     let damaged = "Incomplete(Unreadable)";
     let expected = ["NoFailure", "Failed", damaged, damaged, "Failed"];
     let expected = Vec::from_iter((1..).zip(expected).map(|(run, end)| format!("job {run} {end}")));
-    assert_eq!(ends(home.path()), expected);
+    assert_eq!(run_statuses(home.path()), expected);
 }
 
 #[test]
@@ -124,31 +126,31 @@ fn unrelated_archives_are_not_runs_and_do_not_hide_runs() {
     ]);
     let trace = "job/7/report/data/3f786850e387550fdab836ed7e6dc881de23001b.zip";
     for path in ["job/7/artifacts/screenshots.zip", trace] {
-        zip(&home.path().join(path), "resources/a.json", b"{}");
+        write_zip(&home.path().join(path), "resources/a.json", b"{}");
     }
-    zip(&home.path().join("job/7.zip"), "artifacts/TEST-a.xml", JUNIT.as_bytes());
-    assert_eq!(ends(home.path()), ["job 7 NoFailure"]);
+    write_zip(&home.path().join("job/7.zip"), "artifacts/TEST-a.xml", JUNIT.as_bytes());
+    assert_eq!(run_statuses(home.path()), ["job 7 NoFailure"]);
 }
 
 #[test]
 fn zip_files_with_wrong_sizes_and_zip_bombs_are_rejected() {
     let home = tree(&[]);
     let path = home.path().join("a.zip");
-    zip(&path, "junit.xml", JUNIT.as_bytes());
+    write_zip(&path, "junit.xml", JUNIT.as_bytes());
     let mut bytes = std::fs::read(&path).unwrap();
-    // Where the central directory has the size of the file.
-    let at = bytes.windows(4).position(|magic| magic == b"PK\x01\x02").unwrap() + 24;
-    for (size, is_limit) in [(5_u32, false), (1 << 31, true)] {
-        bytes[at..at + 4].copy_from_slice(&size.to_le_bytes());
+    // The offset of the file's size in the central directory.
+    let size_offset = bytes.windows(4).position(|magic| magic == b"PK\x01\x02").unwrap() + 24;
+    for (size, exceeds_limit) in [(5_u32, false), (1 << 31, true)] {
+        bytes[size_offset..size_offset + 4].copy_from_slice(&size.to_le_bytes());
         std::fs::write(&path, &bytes).unwrap();
         let mut failed = false;
-        let read = archive_files(File::open(&path).unwrap(), "it", &mut |_, content| {
+        let read = visit_archive_files(File::open(&path).unwrap(), "it", &mut |_, content| {
             failed = content.read_to_end(&mut Vec::new()).is_err();
         });
         assert!(failed || read.is_err(), "{size}");
         assert_eq!(
             read.is_err_and(|error| error.to_string().contains("after decompression")),
-            is_limit
+            exceeds_limit
         );
     }
 }
@@ -157,9 +159,9 @@ fn zip_files_with_wrong_sizes_and_zip_bombs_are_rejected() {
 fn unsupported_json_reports_get_a_warning() {
     let warnings = |json: &str| {
         let home = tree(&[("job/1/junit.xml", JUNIT), ("job/1/json/more.json", json)]);
-        assert_eq!(ends(home.path()), ["job 1 NoFailure"]);
-        let of_run = crate::location::read(&home.path().join("job/1"), NOW).unwrap().warnings;
-        [find(home.path()).unwrap().warnings.len(), of_run.len()]
+        assert_eq!(run_statuses(home.path()), ["job 1 NoFailure"]);
+        let run_warnings = crate::location::read(&home.path().join("job/1"), NOW).unwrap().warnings;
+        [discover_runs(home.path()).unwrap().warnings.len(), run_warnings.len()]
     };
     for json in [
         r#"{"numFailedTests":1,"numPassedTests":0,"numTotalTestSuites":1}"#,
@@ -185,19 +187,21 @@ fn unread_parts_of_a_zip_file_are_checked_too() {
         zip.write_all(b"content").unwrap();
     }
     zip.finish().unwrap();
-    let whole = std::fs::read(&path).unwrap();
-    let is_read = |bytes: &[u8]| {
+    let intact = std::fs::read(&path).unwrap();
+    let is_readable = |bytes: &[u8]| {
         std::fs::write(&path, bytes).unwrap();
-        archive_files(File::open(&path).unwrap(), "it", &mut |_, _| {}).is_ok()
+        visit_archive_files(File::open(&path).unwrap(), "it", &mut |_, _| {}).is_ok()
     };
-    assert!(is_read(&whole));
-    let last =
-        |text: &[u8]| whole.windows(text.len()).rposition(|discovered| discovered == text).unwrap();
-    // The content, a name in the index, and both numbers of files.
-    let end = last(b"PK\x05\x06");
-    for places in [vec![last(b"content")], vec![last(b"second")], vec![end + 8, end + 10]] {
-        let mut damaged = whole.clone();
-        places.iter().for_each(|at| damaged[*at] -= 1);
-        assert!(!is_read(&damaged), "{places:?}");
+    assert!(is_readable(&intact));
+    let last_offset =
+        |text: &[u8]| intact.windows(text.len()).rposition(|window| window == text).unwrap();
+    // Corrupt the content, a name in the central directory, or both entry counts.
+    let end = last_offset(b"PK\x05\x06");
+    for offsets in
+        [vec![last_offset(b"content")], vec![last_offset(b"second")], vec![end + 8, end + 10]]
+    {
+        let mut damaged = intact.clone();
+        offsets.iter().for_each(|offset| damaged[*offset] -= 1);
+        assert!(!is_readable(&damaged), "{offsets:?}");
     }
 }

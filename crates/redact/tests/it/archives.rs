@@ -9,9 +9,9 @@ use multibeam_redact::RedactionError;
 use crate::clean;
 
 fn gzip(content: &[u8]) -> Vec<u8> {
-    let mut packed = GzEncoder::new(Vec::new(), Compression::best());
-    packed.write_all(content).expect("memory takes it");
-    packed.finish().expect("memory takes it")
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
+    encoder.write_all(content).expect("memory takes it");
+    encoder.finish().expect("memory takes it")
 }
 
 fn tar(name: &str, content: &[u8]) -> Vec<u8> {
@@ -38,16 +38,19 @@ fn an_archive_is_left_out_only_if_it_has_a_secret() {
     ] {
         let text = text.repeat(20).into_bytes();
         let (tar, zip) = (tar(name, &text), zip(name, &text));
-        let all =
+        let compressed =
             [gzip(&tar), zstd::encode_all(&*tar, 1).unwrap(), [gzip(b"a"), gzip(&text)].concat()];
-        let nested = self::zip("inner.tgz", &all[0]);
-        let [tgz, zstd, members] = all;
+        let nested = self::zip("inner.tgz", &compressed[0]);
+        let [tgz, zstd, multi_member_gzip] = compressed;
         let with_names = [tar, zip, tgz, zstd, nested].into_iter();
-        for archive in with_names.chain((name == "a.log").then_some(members)) {
+        for archive in with_names.chain((name == "a.log").then_some(multi_member_gzip)) {
             match clean(&["postgres", "hunter22"], "a.txt", &archive) {
                 Ok(copy) => assert!(!has_secret && copy == archive, "{name}"),
-                Err(why) => {
-                    assert!(has_secret && matches!(why, RedactionError::Binary), "{name}: {why}")
+                Err(error) => {
+                    assert!(
+                        has_secret && matches!(error, RedactionError::Binary),
+                        "{name}: {error}"
+                    )
                 }
             }
         }
@@ -57,8 +60,8 @@ fn an_archive_is_left_out_only_if_it_has_a_secret() {
 #[test]
 fn an_unsearchable_archive_is_omitted() {
     let deep = (0..7).fold(b"a".to_vec(), |inner, _| gzip(&inner));
-    let cut = zip("a", b"harmless")[..40].to_vec();
-    for archive in [deep, cut, b"\xfd7zXZ\0abc".to_vec(), tar("a.bz2", b"BZh91AY&SY")] {
+    let truncated = zip("a", b"harmless")[..40].to_vec();
+    for archive in [deep, truncated, b"\xfd7zXZ\0abc".to_vec(), tar("a.bz2", b"BZh91AY&SY")] {
         assert!(matches!(
             clean(&["hunter22"], "a", &archive),
             Err(RedactionError::Unsearchable(_))
@@ -67,9 +70,9 @@ fn an_unsearchable_archive_is_omitted() {
 }
 
 #[test]
-fn a_stream_that_was_cut_is_searched_as_far_as_it_goes() {
+fn a_truncated_stream_is_searched_up_to_its_end() {
     let whole = gzip(&b"hunter22 ".repeat(100));
-    let cut = &whole[..whole.len() - 6];
-    assert!(matches!(clean(&["hunter22"], "a.gz", cut), Err(RedactionError::Binary)));
-    assert_eq!(clean(&["hunter23"], "a.gz", cut).unwrap(), cut);
+    let truncated = &whole[..whole.len() - 6];
+    assert!(matches!(clean(&["hunter22"], "a.gz", truncated), Err(RedactionError::Binary)));
+    assert_eq!(clean(&["hunter23"], "a.gz", truncated).unwrap(), truncated);
 }

@@ -1,6 +1,6 @@
 //! Tests that redacted JSON, YAML, and XML still parse, and keep their keys, names, states, and times.
 
-use multibeam_redact::Cleaner;
+use multibeam_redact::SecretCleaner;
 use serde_json::{Value, json};
 
 use crate::{clean, redactor};
@@ -39,7 +39,8 @@ fn a_marker_before_a_quote_is_not_taken_for_the_rest_of_a_secret() {
 #[test]
 fn an_overwritten_number_is_still_a_number() {
     let redactor = redactor(&["12345678"]);
-    let cleaned = Cleaner::new(&redactor).overwriting().json(br#"{"pin":12345678}"#).unwrap();
+    let cleaned =
+        SecretCleaner::new(&redactor).overwriting().redact_json(br#"{"pin":12345678}"#).unwrap();
     assert_eq!(&*cleaned, br#"{"pin":99999999}"#);
 }
 

@@ -1,23 +1,24 @@
 //! Tests that redaction changes only the free text of Ginkgo reports.
 
-use multibeam_redact::Cleaner;
+use multibeam_redact::SecretCleaner;
 use serde_json::{Value, json};
 
 use crate::redactor;
 
 fn cleaned(secrets: &[&str], report: &Value) -> Value {
     let (redactor, json) = (redactor(secrets), report.to_string());
-    serde_json::from_slice(&Cleaner::new(&redactor).report(json.as_bytes())).expect("it is JSON")
+    serde_json::from_slice(&SecretCleaner::new(&redactor).redact_ginkgo_report(json.as_bytes()))
+        .expect("it is JSON")
 }
 
 #[test]
 fn names_states_times_and_keys_stay() {
     let secrets = ["2026-12-27", "panicked", "StartTime", "[sig-a] 1 works", "/src/a_test.go"];
-    let report = |said: &str| {
+    let report = |text: &str| {
         json!({"LeafNodeText": "[sig-a] 1 works", "State": "panicked", "StartTime": "2026-12-27T10:00:00Z",
-            "LeafNodeLocation": {"FileName": "/src/a_test.go"}, "CapturedStdOutErr": said,
-            "Failure": {"Message": said, "ForwardedPanic": said, "ProgressReport": {"AdditionalReports": [said]}},
-            "ReportEntries": [{"Name": said, "Value": {"AsJSON": json!({"StartTime": 1, "a": said}).to_string()}}]})
+            "LeafNodeLocation": {"FileName": "/src/a_test.go"}, "CapturedStdOutErr": text,
+            "Failure": {"Message": text, "ForwardedPanic": text, "ProgressReport": {"AdditionalReports": [text]}},
+            "ReportEntries": [{"Name": text, "Value": {"AsJSON": json!({"StartTime": 1, "a": text}).to_string()}}]})
     };
     for secret in secrets {
         assert_eq!(cleaned(&secrets, &report(secret)), report("[redacted]"));
@@ -31,11 +32,11 @@ fn only_strings_change_however_they_are_escaped() {
         "SpecEvents":[{"SpecEventType":"Node","Message":"12345678"},{"SpecEventType":"By","Message":"12345678"}]}"#;
     let expected = br#"{"RunTime":12345678,"Message":"< [redacted]","AdditionalReports":["[redacted]","\u003c"],
         "SpecEvents":[{"SpecEventType":"Node","Message":"12345678"},{"SpecEventType":"By","Message":"[redacted]"}]}"#;
-    assert_eq!(&*Cleaner::new(&redactor).report(sent), expected);
+    assert_eq!(&*SecretCleaner::new(&redactor).redact_ginkgo_report(sent), expected);
 }
 
 #[test]
-fn steps_keep_their_places_in_the_output() {
+fn step_offsets_are_adjusted_to_the_redacted_output() {
     let spec = |secret: &str| {
         let (first, second) = (format!("ä {secret}\n"), format!("{secret} b\n"));
         let steps = [0, 3, first.len(), first.len() + second.len()]
@@ -44,7 +45,7 @@ fn steps_keep_their_places_in_the_output() {
     };
     let secrets = ["hunter22", "a-far-longer-secret"];
     assert_eq!(cleaned(&secrets, &spec(secrets[0])), spec("[redacted]"));
-    let suite = |one, other| json!({"SpecReports": [spec(one), spec("harmless"), spec(other)]});
+    let suite = |first_secret, second_secret| json!({"SpecReports": [spec(first_secret), spec("harmless"), spec(second_secret)]});
     assert_eq!(
         cleaned(&secrets, &suite(secrets[0], secrets[1])),
         suite("[redacted]", "[redacted]")

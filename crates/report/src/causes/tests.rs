@@ -2,14 +2,14 @@
 //! cluster with one injected fault. It holds the prefixes of the correct cause titles, and abridged evidence.
 
 use multibeam_evidence::cause::FailureObservations;
-use multibeam_evidence::record::{Evidence, RequirementEvidence, Spec};
+use multibeam_evidence::record::{Evidence, FailedSpecEvidence, RequirementEvidence};
 use serde_json::{Value, from_value};
 
-use super::{Cause, Kind, RecognizedCause, find_proven_cause, known_cause};
+use super::{Cause, FailureCategory, RecognizedCause, find_proven_cause, known_cause};
 use crate::log::Log;
 use crate::reading::Failure;
 
-/// The faults, by the names of their files.
+/// Loads each fault fixture, with its file name.
 fn faults() -> Vec<(String, Value)> {
     let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/faults")).unwrap();
     let read = |file: std::fs::DirEntry| {
@@ -21,11 +21,11 @@ fn faults() -> Vec<(String, Value)> {
     files.map(|file| read(file.unwrap())).collect()
 }
 
-/// The title of the cause of a failure, if its cluster was like this.
-fn title(failed: &Value, cluster: &Value) -> Option<String> {
-    let [own, shared]: [RequirementEvidence; 2] =
+/// Returns the title of the cause that is detected for a failure, given the evidence in `cluster`.
+fn cause_title(failed: &Value, cluster: &Value) -> Option<String> {
+    let [spec_requirements, cluster_requirements]: [RequirementEvidence; 2] =
         [failed, cluster].map(|part| from_value(part.clone()).unwrap());
-    let (spec, cluster): (Spec, Evidence) =
+    let (spec, cluster): (FailedSpecEvidence, Evidence) =
         (from_value(failed["spec"].clone()).unwrap(), from_value(cluster.clone()).unwrap());
     let text = |key: &str| failed[key].as_str().unwrap().to_owned();
     let failure = Failure {
@@ -35,14 +35,14 @@ fn title(failed: &Value, cluster: &Value) -> Option<String> {
         log: Log { before: text("log"), ..Log::default() },
         ..Failure::default()
     };
-    let seen = FailureObservations {
+    let observations = FailureObservations {
         spec: &spec,
         cluster: &cluster,
-        unmet: &own.unmet,
-        checkups: &shared.checkups,
-        suspicions: None,
+        unmet: &spec_requirements.unmet,
+        requirement_checks: &cluster_requirements.requirement_checks,
+        suspected_faults: None,
     };
-    find_proven_cause(&failure, Some(seen), true).map(|cause| cause.title)
+    find_proven_cause(&failure, Some(observations), true).map(|cause| cause.title)
 }
 
 #[test]
@@ -59,7 +59,7 @@ fn nine_of_ten_failures_have_the_true_cause_and_none_a_false_one() {
         for failed in fault["failures"].as_array().unwrap() {
             // Such a spec also fails without the fault.
             let is_unrelated = failed["unrelated"] == true;
-            match title(failed, &fault["cluster"]) {
+            match cause_title(failed, &fault["cluster"]) {
                 Some(title) => {
                     assert!(
                         is_true(&title) && !is_unrelated,
@@ -81,16 +81,16 @@ fn nine_of_ten_failures_have_the_true_cause_and_none_a_false_one() {
 }
 
 #[test]
-fn a_wrong_value_has_no_cause_whatever_is_broken_meanwhile() {
+fn a_value_mismatch_is_not_blamed_on_a_concurrent_fault() {
     for (file, mut fault) in faults() {
         let cluster = fault["cluster"].take();
         for failed in fault["failures"].as_array_mut().unwrap() {
             failed["message"] = "Expected\n    <int>: 19\nto equal\n    <int>: 20".into();
-            // A wrong value is the very effect of many unmet needs, but only in the specs that have them.
+            // Many unmet requirements do cause a wrong value, but only in specs that have those requirements.
             if failed["unmet"].is_array() {
                 failed["spec"]["name"] = "[sig-apps] another spec".into();
             }
-            assert_eq!(title(failed, &cluster), None, "{file}: {}", failed["spec"]["name"]);
+            assert_eq!(cause_title(failed, &cluster), None, "{file}: {}", failed["spec"]["name"]);
         }
     }
 }
@@ -105,12 +105,12 @@ fn a_fault_that_was_fixed_before_a_spec_started_is_not_its_cause() {
         .find(|failure| failure["unrelated"] != true)
         .unwrap()
         .clone();
-    assert!(title(&failed, &fault["cluster"]).is_some());
+    assert!(cause_title(&failed, &fault["cluster"]).is_some());
     let mut broken = fault["cluster"]["probes"][0].take();
     broken["at"] = (failed["spec"]["from"].as_i64().unwrap() / 1_000_000 - 1).into();
     let healthy = serde_json::json!({"at": failed["at"].as_i64().unwrap() / 1_000_000 + 1, "faults": [], "doubts": []});
     fault["cluster"]["probes"] = vec![broken, healthy].into();
-    assert_eq!(title(&failed, &fault["cluster"]), None);
+    assert_eq!(cause_title(&failed, &fault["cluster"]), None);
 }
 
 #[test]
@@ -124,7 +124,12 @@ fn the_legacy_sign_field_of_a_cause_is_still_readable() {
             proof: Vec::new(),
             nodes: [].into(),
         });
-        let cause = Cause { kind: Kind::Failed, known, is_one_message: true, members: Vec::new() };
+        let cause = Cause {
+            kind: FailureCategory::Failed,
+            known,
+            is_one_message: true,
+            members: Vec::new(),
+        };
         cause.sign.map(|sign| sign.title)
     };
     assert_eq!(sign("etcdserver: leader changed"), Some("etcd did not answer"));

@@ -15,12 +15,12 @@ const MIN_DETAILS_BYTES: usize = 32 * MIN_SHARE_BYTES;
 
 /// The bytes available to failures that are not rendered yet.
 #[derive(Debug)]
-pub(super) struct Budget {
+pub(super) struct SizeBudget {
     remaining_bytes: usize,
     remaining_failures: usize,
 }
 
-impl Budget {
+impl SizeBudget {
     /// The budget for a number of `failures`, in a report whose other sections take `other_bytes`.
     pub(super) fn new(failures: usize, other_bytes: usize) -> Self {
         let remaining_bytes = MAX_REPORT_BYTES
@@ -53,7 +53,7 @@ mod tests {
 
     #[test]
     fn an_unused_share_goes_to_later_failures() {
-        let mut budget = Budget::new(2, 0);
+        let mut budget = SizeBudget::new(2, 0);
         assert_eq!(budget.next_share(), Some(MAX_DETAILS_BYTES / 2));
         budget.spend(1000);
         assert_eq!(budget.next_share(), Some(MAX_DETAILS_BYTES - 1000));
@@ -61,7 +61,7 @@ mod tests {
 
     #[test]
     fn the_first_of_too_many_failures_have_details() {
-        let mut budget = Budget::new(MAX_DETAILS_BYTES, 0);
+        let mut budget = SizeBudget::new(MAX_DETAILS_BYTES, 0);
         assert_eq!(budget.next_share(), Some(MIN_SHARE_BYTES));
         budget.spend(MAX_DETAILS_BYTES);
         assert_eq!(budget.next_share(), None);

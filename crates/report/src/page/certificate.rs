@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_pages::{Column, Markup, State, badge, html, table, verdict, visible};
+use multibeam_pages::{
+    Column, Markup, State, badge, escape_unprintable, html, table, verdict_banner,
+};
 use multibeam_results::TargetJson;
 
-use super::Links;
-use super::formatting::{count, list, render_message};
-use crate::input::{Answer, Certificate, Problem, Run, Target};
+use super::FailureLinks;
+use super::formatting::{count, join_with_and, render_message};
+use crate::input::{Certificate, ConformanceAnswer, Problem, Run, Target};
 
 const RUN_NOT_ENDED_MESSAGE: &str = "Not yet. The run has not ended.";
 const UNDECIDABLE_MESSAGE: &str = "These results are not enough to decide.";
@@ -22,7 +24,7 @@ struct TargetCertification<'a> {
     name: &'a str,
     certificate: &'a Certificate,
     /// `None` while the target is still running and nothing has failed.
-    answer: Option<Answer>,
+    answer: Option<ConformanceAnswer>,
     problems: Vec<&'a Problem>,
     /// Why passing results may still not be accepted.
     caveat: Option<String>,
@@ -32,7 +34,7 @@ struct TargetCertification<'a> {
 pub(super) fn is_certification_run(run: &Run) -> bool {
     let summary = &run.summary;
     let is_requested =
-        run.commands.is_some() && summary.asks_for_certificate() && summary.rerun_of.is_none();
+        run.commands.is_some() && summary.requests_certification() && summary.rerun_of.is_none();
     is_requested || run.targets.iter().any(ran_most_required_tests)
 }
 
@@ -45,24 +47,24 @@ fn ran_most_required_tests(target: &Target) -> bool {
 }
 
 /// A short form of the section, for a run that is not meant for certification.
-pub(super) fn short_section(run: &Run, links: &Links<'_>) -> Markup {
+pub(super) fn short_section(run: &Run, links: &FailureLinks<'_>) -> Markup {
     if run.targets.iter().all(|target| target.certificate.is_none()) {
         return section(run, &[], links);
     }
     let certificates = run.targets.iter().flat_map(|target| &target.certificate);
     let problems = certificates.flat_map(|certificate| &certificate.problems);
-    let has_failed = |problem: &&Problem| {
+    let names_failed_spec = |problem: &&Problem| {
         problem.findings.iter().any(|finding| links.contains_key(finding.as_str()))
     };
     html! {
         p { "This run includes only some of the required tests. " code { "multibeam verify" } " lists what is missing." }
-        @for problem in problems.filter(has_failed) { (render_problem(None, problem, false, links)) }
+        @for problem in problems.filter(names_failed_spec) { (render_problem(None, problem, false, links)) }
         (recorded_obstacles_and_notes(run))
     }
 }
 
 /// Renders the full section. `lists` names, for each target, the source of its list of required tests.
-pub(super) fn section(run: &Run, lists: &[String], links: &Links<'_>) -> Markup {
+pub(super) fn section(run: &Run, lists: &[String], links: &FailureLinks<'_>) -> Markup {
     if run.targets.iter().all(|target| target.certificate.is_none()) {
         return html! { (unverified_answer(run)) (recorded_obstacles_and_notes(run)) };
     }
@@ -78,9 +80,9 @@ pub(super) fn section(run: &Run, lists: &[String], links: &Links<'_>) -> Markup 
     let rows = html! {
         @for TargetCertification { name, certificate, answer, caveat, .. } in &targets {
             tr {
-                th.short scope="row" { (visible(name)) }
+                th.short scope="row" { (escape_unprintable(name)) }
                 td { @if caveat.is_some() { (badge(State::Flaky, "no precedent")) } @else { (self::answer_badge(*answer)) } }
-                td { (visible(&certificate.release)) }
+                td { (escape_unprintable(&certificate.release)) }
                 td.number {
                     @match certificate.passed {
                         Some(0) if certificate.required == 0 => "none",
@@ -104,10 +106,10 @@ pub(super) fn section(run: &Run, lists: &[String], links: &Links<'_>) -> Markup 
         Column::Number("Required tests passed"),
     ];
     html! {
-        (verdict(answer, &headline))
+        (verdict_banner(answer, &headline))
         (table("Certification status by target", &columns, &rows))
         @for (list, names) in &by_list {
-            p { "The required tests" @if by_list.len() > 1 { " of " (visible(&self::list(names))) } " are from " (visible(list)) "." }
+            p { "The required tests" @if by_list.len() > 1 { " of " (escape_unprintable(&self::join_with_and(names))) } " are from " (escape_unprintable(list)) "." }
         }
         @for caveat in targets.iter().flat_map(|target| &target.caveat) { p { (render_message(caveat)) } }
         @for TargetCertification { name, problems, .. } in &targets {
@@ -119,7 +121,8 @@ pub(super) fn section(run: &Run, lists: &[String], links: &Links<'_>) -> Markup 
     }
 }
 
-/// An unfinished target's files list its waiting specs as skipped, so only its failures are final.
+/// Determines a target's certification status. While the target is still running, only problems about failed specs are
+/// shown, because its result files list the specs that have yet to run as skipped.
 fn target_certification<'a>(
     summary: &'a TargetJson,
     target: &Target,
@@ -136,26 +139,27 @@ fn target_certification<'a>(
         name: &summary.name,
         certificate,
         answer,
-        caveat: summary.multi_cluster_warning().filter(|_| answer == Some(Answer::Yes)),
+        caveat: summary.multi_cluster_warning().filter(|_| answer == Some(ConformanceAnswer::Yes)),
         problems: certificate.problems.iter().filter(is_final).collect(),
     }
 }
 
-/// The answer if nothing was verified: no conformance test ran, or there is only a JSON report.
+/// The answer to "Can this be certified?" if no target was verified, because no conformance test ran or there is only a
+/// JSON report.
 fn unverified_answer(run: &Run) -> Markup {
     let specs = run.targets.iter().flat_map(|target| &target.reported.outcomes.specs);
     let tests = specs.filter(|(name, _)| name.contains(CONFORMANCE_TAG));
-    let ran: Vec<bool> = tests.filter_map(|(_, outcome)| outcome.failed()).collect();
-    let failed = ran.iter().filter(|failed| **failed).count();
+    let failure_flags: Vec<bool> = tests.filter_map(|(_, outcome)| outcome.failed()).collect();
+    let failed = failure_flags.iter().filter(|failed| **failed).count();
     html! {
         @if failed > 0 {
-            (verdict(State::Failed, &format!("No. {} failed.", count(failed, "conformance test"))))
+            (verdict_banner(State::Failed, &format!("No. {} failed.", count(failed, "conformance test"))))
         } @else if run.summary.verdict.is_none() {
-            (verdict(State::Running, RUN_NOT_ENDED_MESSAGE))
-        } @else if ran.is_empty() {
+            (verdict_banner(State::Running, RUN_NOT_ENDED_MESSAGE))
+        } @else if failure_flags.is_empty() {
             p { "No conformance test ran, so there is nothing to certify." }
         } @else {
-            (verdict(State::Missing, UNDECIDABLE_MESSAGE))
+            (verdict_banner(State::Missing, UNDECIDABLE_MESSAGE))
             p { "Certification needs e2e.log and junit_01.xml." }
         }
     }
@@ -164,7 +168,7 @@ fn unverified_answer(run: &Run) -> Markup {
 /// The result for a target in which no conformance test ran.
 fn empty_certificate() -> Certificate {
     Certificate {
-        answer: Answer::No,
+        answer: ConformanceAnswer::No,
         release: String::new(),
         required: 0,
         passed: Some(0),
@@ -173,14 +177,16 @@ fn empty_certificate() -> Certificate {
     }
 }
 
-/// The state and headline for the whole run.
+/// The banner state and headline that answer "Can this be certified?" for the whole run. `State::Flaky` is used for a
+/// qualified yes.
 fn overall_answer(run: &Run, targets: &[TargetCertification<'_>]) -> (State, String) {
-    let targets_with = |answer: Option<Answer>| -> Vec<String> {
+    let targets_with = |answer: Option<ConformanceAnswer>| -> Vec<String> {
         let matching = targets.iter().filter(|target| target.answer == answer);
         matching.map(|target| target.name.to_owned()).collect()
     };
     let [yes, unknown, no] =
-        [Answer::Yes, Answer::Unknown, Answer::No].map(|answer| targets_with(Some(answer)));
+        [ConformanceAnswer::Yes, ConformanceAnswer::Unknown, ConformanceAnswer::No]
+            .map(|answer| targets_with(Some(answer)));
     let unfinished = targets_with(None);
     if yes.len() == targets.len() {
         let is_prevented = run.summary.has_run_level_blocker() && run.commands.is_some();
@@ -213,17 +219,17 @@ fn overall_answer(run: &Run, targets: &[TargetCertification<'_>]) -> (State, Str
         ("Not yet for", unfinished),
     ] {
         if !names.is_empty() {
-            parts.push(format!("{prefix} {}", list(&names)));
+            parts.push(format!("{prefix} {}", join_with_and(&names)));
         }
     }
     (State::Failed, parts.join(". ") + ".")
 }
 
-fn answer_badge(answer: Option<Answer>) -> Markup {
+fn answer_badge(answer: Option<ConformanceAnswer>) -> Markup {
     match answer {
-        Some(Answer::Yes) => badge(State::Passed, "yes"),
-        Some(Answer::Unknown) => badge(State::Missing, "unknown"),
-        Some(Answer::No) => badge(State::Failed, "no"),
+        Some(ConformanceAnswer::Yes) => badge(State::Passed, "yes"),
+        Some(ConformanceAnswer::Unknown) => badge(State::Missing, "unknown"),
+        Some(ConformanceAnswer::No) => badge(State::Failed, "no"),
         None => badge(State::Running, "not yet"),
     }
 }
@@ -233,13 +239,13 @@ fn render_problem(
     target: Option<&str>,
     problem: &Problem,
     is_first: bool,
-    links: &Links<'_>,
+    links: &FailureLinks<'_>,
 ) -> Markup {
     let finding_count = problem.findings.len();
     html! {
         details open[is_first && problem.counts && finding_count <= 10] {
             summary {
-                @if let Some(target) = target { (visible(target)) ": " }
+                @if let Some(target) = target { (escape_unprintable(target)) ": " }
                 (render_message(&problem.title)) " (" (finding_count) ")"
                 @if !problem.counts { span.muted { " does not prevent certification" } }
             }
@@ -257,11 +263,11 @@ fn render_problem(
 }
 
 /// A finding, linked to its details if it names a failed spec.
-fn linked_finding(finding: &str, links: &Links<'_>) -> Markup {
+fn linked_finding(finding: &str, links: &FailureLinks<'_>) -> Markup {
     match links.get(finding) {
-        Some(link) => html! { a href=(link) { (visible(finding)) } },
+        Some(link) => html! { a href=(link) { (escape_unprintable(finding)) } },
         // Backticks in a test name are not markup.
-        None if finding.contains(CONFORMANCE_TAG) => html! { (visible(finding)) },
+        None if finding.contains(CONFORMANCE_TAG) => html! { (escape_unprintable(finding)) },
         None => render_message(finding),
     }
 }

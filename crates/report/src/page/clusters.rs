@@ -1,6 +1,6 @@
 //! The section of the HTML report that breaks down results by cluster.
 
-use multibeam_pages::{Column, Markup, html, table, visible};
+use multibeam_pages::{Column, Markup, escape_unprintable, html, table};
 
 use crate::clusters::ClusterBreakdown;
 
@@ -9,7 +9,7 @@ pub(super) fn concentrated_failures(targets: &[ClusterBreakdown]) -> Markup {
     html! {
         @for target in targets {
             @for finding in target.describe_concentrated_failures() {
-                p { strong { (visible(&target.target)) ": " } (visible(&finding)) "." }
+                p { strong { (escape_unprintable(&target.target)) ": " } (escape_unprintable(&finding)) "." }
             }
         }
     }
@@ -23,10 +23,10 @@ pub(super) fn section(targets: &[ClusterBreakdown]) -> Markup {
         @for target in targets {
             @for row in &target.clusters {
                 tr {
-                    th.short scope="row" { (visible(&row.name)) }
-                    td { (visible(&target.target)) }
+                    th.short scope="row" { (escape_unprintable(&row.name)) }
+                    td { (escape_unprintable(&target.target)) }
                     @for number in [row.passed, row.failed, row.skipped, row.lost] { td.number { (number) } }
-                    td { (visible(&row.state)) }
+                    td { (escape_unprintable(&row.state)) }
                 }
             }
         }

@@ -6,18 +6,21 @@ mod evidence;
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::input::Outcome;
-use multibeam_compare::message::cut;
-use multibeam_compare::{Comparison, FailingSpec, Group, compare};
-use multibeam_pages::{Markup, PreEscaped, State, badge, card, code, facts, filter, html, visible};
+use multibeam_compare::message::truncate_to_bytes;
+use multibeam_compare::{Comparison, FailingSpec, FailureGroup, compare};
+use multibeam_pages::{
+    Markup, PreEscaped, State, badge, card, code_block, definition_list, escape_unprintable,
+    filter_input, html,
+};
 use multibeam_results::summary::Summary;
 
-use super::budget::Budget;
-use super::formatting::{count, format_time, list, render_message};
+use super::budget::SizeBudget;
+use super::formatting::{count, format_time, join_with_and, render_message};
 use super::{failure_id, has_not_passed};
-use crate::causes::{Cause, Kind};
+use crate::causes::{Cause, FailureCategory};
 use crate::input::Run;
 use crate::moments::find_outages;
-use crate::timeline::sessions;
+use crate::timeline::session_timelines;
 
 /// How many causes get their own card. The rest share one.
 const MAX_CAUSES: usize = 100;
@@ -53,23 +56,23 @@ pub(super) fn section(
     let comparisons = comparisons_by_name(comparison.as_ref());
     let all_members = || causes.iter().flat_map(|cause| &cause.members);
     let name_bytes: usize = all_members().map(|member| member.name.len() + NAME_MARKUP_BYTES).sum();
-    let mut budget = Budget::new(
+    let mut budget = SizeBudget::new(
         all_members().map(|member| member.failures.len()).sum(),
         other_bytes + name_bytes,
     );
     let mut failure_number = 0;
     let mut render_members =
-        |cause: &Cause<'_>, budget: &mut Budget, shown_message: Option<&str>| {
+        |cause: &Cause<'_>, budget: &mut SizeBudget, shown_message: Option<&str>| {
             let all_members = cause.members.iter().map(|member| {
                 failure_number += 1;
-                let failing = comparisons.get(member.name).copied();
-                let is_open = failure_count <= MAX_EXPANDED_FAILURES;
+                let spec_comparison = comparisons.get(member.name).copied();
+                let is_expanded = failure_count <= MAX_EXPANDED_FAILURES;
                 details::render_failed_spec(
                     run,
                     shown_message,
                     member,
-                    failing,
-                    (&failure_id(failure_number), is_open),
+                    spec_comparison,
+                    (&failure_id(failure_number), is_expanded),
                     budget,
                 )
                 .0
@@ -78,8 +81,9 @@ pub(super) fn section(
         };
     let mut cards = Vec::new();
     for (cause, number) in causes.iter().zip(1..).take(MAX_CAUSES) {
-        let is_shared = cause.is_one_message && cause.members.len() > 1 && budget.has_capacity();
-        let shown_message = is_shared.then_some(cause.first().message.as_str());
+        let has_common_message =
+            cause.is_one_message && cause.members.len() > 1 && budget.has_capacity();
+        let shown_message = has_common_message.then_some(cause.first().message.as_str());
         let description = describe_cause(run, cause, shown_message);
         budget.spend(description.0.len());
         let content = html! { (description) div.failures { (render_members(cause, &mut budget, shown_message)) } };
@@ -100,7 +104,7 @@ pub(super) fn section(
     html! {
         (overview(summary, causes))
         (outages(run, causes))
-        (filter("find", "Show only failures with", ".failure"))
+        (filter_input("find", "Show only failures with", ".failure"))
         @for card in &cards { div data-group="" { (card) } }
         (flaky_tests(run))
         @if !budget.has_capacity() {
@@ -117,7 +121,7 @@ pub(super) fn known_cause_links(summary: &Summary<'_>, causes: &[Cause<'_>]) -> 
     html! {
         @if !known_causes.is_empty() {
             ul.problems aria-label="Known causes" {
-                @for (cause, number) in known_causes { li { a href={ "#cause-" (number) } { (visible(&heading(summary, cause))) } } }
+                @for (cause, number) in known_causes { li { a href={ "#cause-" (number) } { (escape_unprintable(&heading(summary, cause))) } } }
             }
         }
     }
@@ -133,7 +137,7 @@ fn flaky_tests(run: &Run) -> Markup {
         @if !names.is_empty() {
             p { (count(names.len(), "flaky test")) " passed after a failed attempt:" }
             ul {
-                @for name in names.iter().take(MAX_FLAKY_TESTS) { li { (visible(cut(name, 500))) } }
+                @for name in names.iter().take(MAX_FLAKY_TESTS) { li { (escape_unprintable(truncate_to_bytes(name, 500))) } }
                 @if names.len() > MAX_FLAKY_TESTS { li { "and " (names.len() - MAX_FLAKY_TESTS) " more" } }
             }
         }
@@ -151,7 +155,7 @@ fn overview(summary: &Summary<'_>, causes: &[Cause<'_>]) -> Markup {
     };
     let known_causes = Vec::from_iter(causes.iter().filter(|cause| cause.known.is_some()));
     let (failed, explained) = (
-        count_of_kind(Kind::Failed),
+        count_of_kind(FailureCategory::Failed),
         known_causes.iter().map(|cause| cause.members.len()).sum::<usize>(),
     );
     let (failures, known_causes) =
@@ -166,9 +170,9 @@ fn overview(summary: &Summary<'_>, causes: &[Cause<'_>]) -> Markup {
     };
     let interrupted = format!("interrupted by {}", summary.interruption_cause());
     let wording = [
-        (Kind::OverTime, "took too long"),
-        (Kind::Lost, "lost with a process, worker, or cluster"),
-        (Kind::Cancelled, &interrupted),
+        (FailureCategory::OverTime, "took too long"),
+        (FailureCategory::Lost, "lost with a process, worker, or cluster"),
+        (FailureCategory::Cancelled, &interrupted),
     ];
     html! {
         p {
@@ -181,15 +185,16 @@ fn overview(summary: &Summary<'_>, causes: &[Cause<'_>]) -> Markup {
     }
 }
 
-fn kind_state(kind: Kind) -> State {
+fn kind_state(kind: FailureCategory) -> State {
     match kind {
-        Kind::Failed => State::Failed,
-        Kind::OverTime | Kind::Cancelled => State::Interrupted,
-        Kind::Lost => State::Lost,
+        FailureCategory::Failed => State::Failed,
+        FailureCategory::OverTime | FailureCategory::Cancelled => State::Interrupted,
+        FailureCategory::Lost => State::Lost,
     }
 }
 
-/// Lists suspected outages: periods in which nearly every spec on a cluster failed, with at least two causes.
+/// Lists suspected outages: periods in which nearly every spec on a cluster failed. A period is listed only if its
+/// failures have at least two different causes.
 fn outages(run: &Run, causes: &[Cause<'_>]) -> Markup {
     let mut lines = Vec::new();
     for (index, target) in run.targets.iter().enumerate() {
@@ -201,7 +206,7 @@ fn outages(run: &Run, causes: &[Cause<'_>]) -> Markup {
                 .filter(|member| member.failures.iter().any(|failure| failure.0 == index));
             cause_of.extend(in_target.map(|member| (member.name, number)));
         }
-        for session in sessions(&run.summary.targets[index], &target.reported.ran) {
+        for session in session_timelines(&run.summary.targets[index], &target.reported.ran) {
             let ran = || session.lanes.iter().flat_map(|lane| lane.ran.iter().copied());
             for outage in find_outages(ran()) {
                 let during_outage = ran().filter(|ran| (outage.from..=outage.to).contains(&ran.to));
@@ -225,7 +230,7 @@ fn outages(run: &Run, causes: &[Cause<'_>]) -> Markup {
     html! {
         @if !lines.is_empty() {
             p { strong { "Check for a cluster outage at these times:" } }
-            ul { @for line in &lines { li { (visible(line)) } } }
+            ul { @for line in &lines { li { (escape_unprintable(line)) } } }
         }
     }
 }
@@ -234,7 +239,9 @@ fn outages(run: &Run, causes: &[Cause<'_>]) -> Markup {
 fn heading(summary: &Summary<'_>, cause: &Cause<'_>) -> String {
     let member_count = cause.members.len();
     let title = match (cause.kind, &cause.known) {
-        (Kind::Cancelled, _) => format!("Interrupted by {}", summary.interruption_cause()),
+        (FailureCategory::Cancelled, _) => {
+            format!("Interrupted by {}", summary.interruption_cause())
+        }
         (_, Some(known_cause)) if known_cause.proof.is_empty() => known_cause.title.clone(),
         (_, Some(known_cause)) => {
             return format!("{} ({})", known_cause.title, count(member_count, "spec"));
@@ -242,7 +249,7 @@ fn heading(summary: &Summary<'_>, cause: &Cause<'_>) -> String {
         (kind, None) => {
             let first = first_line(&cause.first().message);
             match kind {
-                Kind::OverTime if first.is_empty() => "Took too long".to_owned(),
+                FailureCategory::OverTime if first.is_empty() => "Took too long".to_owned(),
                 _ if first.is_empty() => "Failed without a message".to_owned(),
                 _ => first,
             }
@@ -286,29 +293,32 @@ fn describe_cause(run: &Run, cause: &Cause<'_>, message: Option<&str>) -> Markup
     let has_several_targets = run.targets.len() > 1;
     html! {
         @if let Some(known_cause) = &cause.known {
-            (facts(&[
-                ("Proof", html! { @for line in &known_cause.proof { div { (visible(line)) } } }),
-                ("Nodes", html! { (visible(&list(&Vec::from_iter(known_cause.nodes.iter().take(20))))) }),
+            (definition_list(&[
+                ("Proof", html! { @for line in &known_cause.proof { div { (escape_unprintable(line)) } } }),
+                ("Nodes", html! { (escape_unprintable(&join_with_and(&Vec::from_iter(known_cause.nodes.iter().take(20))))) }),
                 ("What to do", render_message(&known_cause.advice)),
             ]))
-        } @else if cause.kind == Kind::Failed {
+        } @else if cause.kind == FailureCategory::Failed {
             p.muted {
                 "Cause unknown; grouped by failure message."
                 @if let Some(failed_step) = cause.first().describe_failed_step() {
                     @if cause.members.len() > 1 { " The first spec" } @else { " The spec" }
-                    " spent " (visible(&failed_step)) "."
+                    " spent " (escape_unprintable(&failed_step)) "."
                 }
             }
         }
-        @if has_several_targets { p.muted { "In " (visible(&list(&names))) } }
-        @if let Some(message) = message.filter(|_| cause.kind != Kind::Cancelled) {
-            (code("Example message", message))
+        @if has_several_targets { p.muted { "In " (escape_unprintable(&join_with_and(&names))) } }
+        @if let Some(message) = message.filter(|_| cause.kind != FailureCategory::Cancelled) {
+            (code_block("Example message", message))
         }
     }
 }
 
-/// Indexes the comparison with other targets and earlier runs by every name of each failing spec.
-fn comparisons_by_name(comparison: Option<&Comparison>) -> BTreeMap<&str, (&Group, &FailingSpec)> {
+/// Maps each name of a failing spec to its entry in `comparison`, which shows how the spec did in other targets and
+/// earlier runs.
+fn comparisons_by_name(
+    comparison: Option<&Comparison>,
+) -> BTreeMap<&str, (&FailureGroup, &FailingSpec)> {
     let mut index = BTreeMap::new();
     for group in comparison.iter().flat_map(|compared| &compared.groups) {
         for spec in &group.specs {

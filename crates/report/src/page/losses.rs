@@ -1,7 +1,7 @@
-//! The section of the HTML report on infrastructure problems: lost attempts, specs that were not run, and refused
-//! workers.
+//! The section of the HTML report on infrastructure problems: lost attempts (spec executions that ended without a
+//! result), specs that were not run, and refused workers.
 
-use multibeam_pages::{Column, Markup, State, badge, html, table, visible};
+use multibeam_pages::{Column, Markup, State, badge, escape_unprintable, html, table};
 use multibeam_results::TargetJson;
 use multibeam_results::summary::{Summary, TargetSummary};
 
@@ -22,7 +22,7 @@ pub(super) fn section(run: &Run, summary: &Summary<'_>) -> Markup {
         @for part in &parts { (part) }
         @for (target, results) in run.summary.targets.iter().zip(&run.targets) {
             @if let Some(lost) = &results.evidence.lost_files {
-                p { strong { (visible(&target.name)) ": " } (visible(&describe_lost_files(lost))) }
+                p { strong { (escape_unprintable(&target.name)) ": " } (escape_unprintable(&describe_lost_files(lost))) }
             }
         }
     }
@@ -34,7 +34,7 @@ fn target_losses(run: &Run, target: &TargetJson, summary: &TargetSummary) -> Mar
     html! {
         @if not_run > 0 || summary.cause.is_some() {
             p {
-                strong { (visible(&target.name)) ": " }
+                strong { (escape_unprintable(&target.name)) ": " }
                 @if not_run > 0 { (count(not_run, "spec")) " not run. " }
                 @if let Some(cause) = &summary.cause { "Why: " (render_message(&cause.to_string())) "." }
             }
@@ -42,8 +42,8 @@ fn target_losses(run: &Run, target: &TargetJson, summary: &TargetSummary) -> Mar
         @if !target.lost_attempts.is_empty() { (lost_attempts_table(run, target)) }
         @for refused in target.refused_workers.iter().filter(|refused| !summary.is_caused_by(&refused.reason)) {
             p {
-                strong { (visible(&target.name)) ": " }
-                "worker " (visible(&refused.worker)) " on " (visible(&refused.cluster)) " was refused: "
+                strong { (escape_unprintable(&target.name)) ": " }
+                "worker " (escape_unprintable(&refused.worker)) " on " (escape_unprintable(&refused.cluster)) " was refused: "
                 (render_message(&refused.reason))
             }
         }
@@ -55,15 +55,15 @@ fn lost_attempts_table(run: &Run, target: &TargetJson) -> Markup {
     let rows = html! {
         @for lost in target.lost_attempts.iter().take(MAX_LOSSES) {
             tr {
-                th scope="row" { @for spec in &lost.specs { (visible(spec)) " " } }
+                th scope="row" { @for spec in &lost.specs { (escape_unprintable(spec)) " " } }
                 td {
                     @if lost.last { (badge(State::Lost, "no attempt was left")) }
                     @else { (badge(State::Passed, "ran again")) }
                 }
                 td { @if let Some(loss) = run.timeline.lost_attempts.get(&lost.attempt) { (format_time(loss.to.0)) } }
-                td { (visible(lost.cluster.as_deref().unwrap_or_default())) " " (visible(&lost.process)) }
-                td { (visible(&lost.worker)) }
-                td { (visible(lost.cause.get(..lost.cause.floor_char_boundary(600)).unwrap_or_default())) }
+                td { (escape_unprintable(lost.cluster.as_deref().unwrap_or_default())) " " (escape_unprintable(&lost.process)) }
+                td { (escape_unprintable(&lost.worker)) }
+                td { (escape_unprintable(lost.cause.get(..lost.cause.floor_char_boundary(600)).unwrap_or_default())) }
             }
         }
     };

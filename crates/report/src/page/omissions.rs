@@ -1,16 +1,16 @@
 //! The section of the HTML report that lists specs that skipped themselves, and filters that match nothing.
 
 use multibeam_compare::show::gaps::skipped_specs_html;
-use multibeam_pages::{Markup, html, visible};
-use multibeam_reader::roster::Omissions;
+use multibeam_pages::{Markup, escape_unprintable, html};
+use multibeam_reader::roster::OmittedSpecs;
 
 use super::formatting::{count, render_message};
 use crate::input::Run;
 
-pub(super) fn section(run: &Run, omissions: &[Omissions]) -> Markup {
+pub(super) fn section(run: &Run, omissions: &[OmittedSpecs]) -> Markup {
     html! {
-        @for (target, Omissions { skipped, unmatched }) in run.summary.targets.iter().zip(omissions) {
-            @let name = html! { strong { (visible(&target.name)) ": " } };
+        @for (target, OmittedSpecs { skipped, unmatched_term_warnings: unmatched }) in run.summary.targets.iter().zip(omissions) {
+            @let name = html! { strong { (escape_unprintable(&target.name)) ": " } };
             @for sentence in unmatched { p { (name) (render_message(sentence)) "." } }
             @let specs: usize = skipped.iter().map(|group| group.specs.len()).sum();
             @if specs > 0 {

@@ -1,6 +1,6 @@
 //! The section of the HTML report that lists each plugin's results and the location of its files.
 
-use multibeam_pages::{Column, Markup, State, badge, html, table, visible};
+use multibeam_pages::{Column, Markup, State, badge, escape_unprintable, html, table};
 use multibeam_results::TargetJson;
 use multibeam_results::plugins::{PLUGINS, PluginJson};
 
@@ -15,8 +15,8 @@ pub(super) fn section(run: &Run, plugins: &[Vec<PluginJson>]) -> Markup {
     let row = |target: &TargetJson, plugin: &PluginJson| {
         html! {
             tr {
-                th.short scope="row" { (visible(&plugin.name)) }
-                td { (visible(&target.name)) }
+                th.short scope="row" { (escape_unprintable(&plugin.name)) }
+                td { (escape_unprintable(&target.name)) }
                 td {
                     @if let Some(verdict) = plugin.verdict { (badge(verdict_badge_state(Some(verdict)), &verdict.to_string())) }
                     @else { (badge(State::Missing, "unfinished")) }
@@ -24,7 +24,7 @@ pub(super) fn section(run: &Run, plugins: &[Vec<PluginJson>]) -> Markup {
                 td.number { (plugin.passed) }
                 td.number { (plugin.failed) }
                 td.number { (plugin.skipped) }
-                td { code { (visible(&format!("{}/{PLUGINS}/{}", target.dir, plugin.name))) } }
+                td { code { (escape_unprintable(&format!("{}/{PLUGINS}/{}", target.dir, plugin.name))) } }
             }
         }
     };

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use multibeam_pages::{Column, Markup, badge, html, short_duration, table, visible};
+use multibeam_pages::{Column, Markup, badge, escape_unprintable, html, short_duration, table};
 use multibeam_results::TargetJson;
-use multibeam_results::run_json::PlannedJson;
+use multibeam_results::run_json::ForecastJson;
 use multibeam_results::summary::Summary;
 use multibeam_text::internal::capitalize_first;
 
@@ -16,12 +16,12 @@ pub(super) fn section(run: &Run, summary: &Summary<'_>) -> Markup {
     let rows = html! {
         @for (index, (target_json, target)) in run.summary.targets.iter().zip(&run.targets).enumerate() {
             tr {
-                th.short scope="row" { (visible(&target_json.name)) }
+                th.short scope="row" { (escape_unprintable(&target_json.name)) }
                 td { (badge(verdict_badge_state(summary.status.targets[index].verdict), &summary.target_outcome_text(index))) }
-                @for column in &count_columns { td.number { (summary.targets[index].counts.get(column)) } }
-                td { (visible(&format_labels(target_json))) }
-                td { (visible(target.version.as_deref().unwrap_or_default())) }
-                td { (visible(&describe_suite(target_json))) }
+                @for column in &count_columns { td.number { (summary.targets[index].counts.count_for_column(column)) } }
+                td { (escape_unprintable(&format_labels(target_json))) }
+                td { (escape_unprintable(target.version.as_deref().unwrap_or_default())) }
+                td { (escape_unprintable(&describe_suite(target_json))) }
                 td { (actual_and_estimated_time(target_json.planned)) }
             }
         }
@@ -43,7 +43,7 @@ fn describe_suite(target: &TargetJson) -> String {
     format!("Ginkgo {}, {}", suite.ginkgo, suite.arguments.join(" "))
 }
 
-fn actual_and_estimated_time(planned: Option<PlannedJson>) -> String {
+fn actual_and_estimated_time(planned: Option<ForecastJson>) -> String {
     let Some(planned) = planned else { return String::new() };
     let time = |seconds| short_duration(Duration::try_from_secs_f64(seconds).unwrap_or_default());
     if planned.is_guess() {

@@ -7,8 +7,10 @@ use multibeam_model::timeline::Timeline;
 use serde_json::json;
 
 use super::page;
-use crate::foreign::{reported, summary};
-use crate::input::{Answer, Certificate, Commands, ConformanceListEntry, Problem, Run, Target};
+use crate::foreign::{results_from_outcomes, synthesize_run_json};
+use crate::input::{
+    Certificate, Commands, ConformanceAnswer, ConformanceListEntry, Problem, Run, Target,
+};
 use crate::log::{Event, Log, Step};
 use crate::reading::{ExecutionOutcome, ReportedResults, SpecExecution};
 
@@ -26,24 +28,27 @@ fn target(name: &str, failing: &[&str], passing: &[&str], message: &str) -> Targ
     }
     let all = failing.iter().map(|name| (name, ExecutionOutcome::Failed));
     let all = all.chain(passing.iter().map(|name| (name, ExecutionOutcome::Passed)));
-    let ran = all.zip(0..).map(|((name, how), at)| SpecExecution {
+    let executions = all.zip(0..).map(|((name, outcome), position)| SpecExecution {
         name: (*name).to_owned(),
-        position: at,
+        position,
         process: 1,
-        from: i64::try_from(at).unwrap() * SECOND,
-        to: i64::try_from(at).unwrap() * SECOND + SECOND,
-        how,
+        from: i64::try_from(position).unwrap() * SECOND,
+        to: i64::try_from(position).unwrap() * SECOND + SECOND,
+        how: outcome,
         is_node: false,
         is_serial: false,
     });
-    let ran = ran.collect();
-    Target { reported: ReportedResults { ran, ..reported(outcomes) }, ..Target::default() }
+    let executions = executions.collect();
+    Target {
+        reported: ReportedResults { ran: executions, ..results_from_outcomes(outcomes) },
+        ..Target::default()
+    }
 }
 
 fn run(targets: Vec<Target>) -> Run {
     let reported: Vec<ReportedResults> =
         targets.iter().map(|target| target.reported.clone()).collect();
-    let summary = summary("20260101-000000-aaaa", SECOND, &reported);
+    let summary = synthesize_run_json("20260101-000000-aaaa", SECOND, &reported);
     let commands = Commands { again: "again --spec".to_owned(), log: "logs --spec".to_owned() };
     Run {
         summary,
@@ -106,7 +111,7 @@ fn suite_output_is_escaped() {
     failure.events = vec![Event { message: event.clone(), object: event, ..Event::default() }];
     target.version = Some(HOSTILE.to_owned());
     target.certificate = Some(Certificate {
-        answer: Answer::No,
+        answer: ConformanceAnswer::No,
         release: HOSTILE.to_owned(),
         required: 1,
         passed: Some(0),
@@ -133,8 +138,8 @@ fn suite_output_is_escaped() {
     }]);
     run.summary.targets[0].lost_attempts = serde_json::from_value(lost).unwrap();
     let page = page(&run);
-    let other = ["<script>alert", "\u{202e}", "<img", "--></style>"];
-    for part in other {
+    let forbidden = ["<script>alert", "\u{202e}", "<img", "--></style>"];
+    for part in forbidden {
         assert!(!page.contains(part), "{part:?}");
     }
     assert!(page.contains("&lt;script&gt;alert(1)"));
@@ -153,12 +158,12 @@ fn many_causes_at_one_moment_are_an_outage_and_one_cause_is_not() {
     assert!(text.contains(hint) && text.contains("5 of the 5 specs"), "{text}");
 }
 
-/// All that is required is the test `a`.
-fn proven() -> Certificate {
+/// A passing certificate whose only required test is `a`.
+fn passing_certificate() -> Certificate {
     let listed =
         ConformanceListEntry { since: "v1.9".to_owned(), description: "It MUST work.".to_owned() };
     Certificate {
-        answer: Answer::Yes,
+        answer: ConformanceAnswer::Yes,
         release: "v1.36".to_owned(),
         required: 1,
         passed: Some(1),
@@ -169,7 +174,8 @@ fn proven() -> Certificate {
 
 #[test]
 fn a_run_that_passed_says_so() {
-    let target = Target { certificate: Some(proven()), ..target("t", &[], &["a"], "") };
+    let target =
+        Target { certificate: Some(passing_certificate()), ..target("t", &[], &["a"], "") };
     let text = text(&page(&run(vec![target])));
     assert!(text.contains("Yes. All required tests passed."), "{text}");
     assert!(text.contains("Nothing failed") && text.contains("1 of 1"), "{text}");
@@ -177,7 +183,10 @@ fn a_run_that_passed_says_so() {
 
 #[test]
 fn a_pass_on_several_clusters_has_a_certification_caveat() {
-    let mut run = run(vec![Target { certificate: Some(proven()), ..target("t", &[], &["a"], "") }]);
+    let mut run = run(vec![Target {
+        certificate: Some(passing_certificate()),
+        ..target("t", &[], &["a"], "")
+    }]);
     let sessions =
         serde_json::json!([{"session": 1, "cluster": "east"}, {"session": 2, "cluster": "west"}]);
     run.summary.targets[0].sessions = serde_json::from_value(sessions).unwrap();
@@ -186,8 +195,8 @@ fn a_pass_on_several_clusters_has_a_certification_caveat() {
     assert!(text.contains("t no precedent v1.36") && !text.contains("Yes."), "{text}");
 }
 
-/// The page of three targets with 7,500 specs each, of which so many fail.
-fn large(failures: usize) -> String {
+/// Renders the report for three targets with 7,500 specs each, of which `failures` fail.
+fn large_report(failures: usize) -> String {
     const SPECS: usize = 7_500;
     let names: Vec<String> = (0..SPECS)
         .map(|number| {
@@ -202,8 +211,8 @@ fn large(failures: usize) -> String {
             let log = "I0101 00:00:00.000000 1 util.go:1] waiting for <nil> \"pod\"\n".repeat(500);
             failure.log = Log { before: log.clone(), after: log, left_before: 1, left_after: 9 };
         }
-        for (ran, at) in target.reported.ran.iter_mut().zip(0..) {
-            ran.process = u32::try_from(at % 16).unwrap() + 1;
+        for (execution, index) in target.reported.ran.iter_mut().zip(0..) {
+            execution.process = u32::try_from(index % 16).unwrap() + 1;
         }
         target
     });
@@ -212,7 +221,7 @@ fn large(failures: usize) -> String {
 
 #[test]
 fn slow_if_everything_fails_the_page_is_small_and_the_first_failures_have_details() {
-    let page = large(7_500);
+    let page = large_report(7_500);
     assert!(page.len() < 5_000_000, "{}", page.len());
     assert!(page.contains("<details class=\"failure\" id=\"failure-1\""));
     assert!(page.contains("id=\"failure-7500\"") && page.contains("failure details were omitted"));
@@ -220,7 +229,7 @@ fn slow_if_everything_fails_the_page_is_small_and_the_first_failures_have_detail
 
 #[test]
 fn a_large_run_gives_a_small_page() {
-    let page = large(300);
+    let page = large_report(300);
     assert!(page.len() < 5_000_000, "{}", page.len());
     // Every failure has a part of its log.
     assert_eq!(page.matches("all of it is in").count() + page.matches("left out]").count(), 1800);
@@ -228,7 +237,8 @@ fn a_large_run_gives_a_small_page() {
 
 #[test]
 fn the_reason_why_a_run_is_not_certifiable_is_always_shown() {
-    let good = Target { certificate: Some(proven()), ..target("good", &[], &["a"], "") };
+    let good =
+        Target { certificate: Some(passing_certificate()), ..target("good", &[], &["a"], "") };
     let mut run = run(vec![good, target("down", &[], &[], "")]);
     run.summary.not_certifiable = vec!["down: incomplete".to_owned()];
     let both = text(&page(&run));
@@ -243,7 +253,7 @@ fn the_reason_why_a_run_is_not_certifiable_is_always_shown() {
 #[test]
 fn a_spec_has_its_description_and_own_message_and_a_suite_node_has_no_commands() {
     let mut target = target("t", &["a", "[BeforeSuite]"], &[], "late after 3s");
-    target.certificate = Some(proven());
+    target.certificate = Some(passing_certificate());
     target.reported.outcomes.suite_nodes.insert("[BeforeSuite]".to_owned());
     target.reported.failures[1].message = "late after 7s".to_owned();
     let text = text(&page(&run(vec![target])));
@@ -255,7 +265,7 @@ fn a_spec_has_its_description_and_own_message_and_a_suite_node_has_no_commands()
 }
 
 #[test]
-fn the_chart_has_the_plan_and_when_things_went_wrong() {
+fn the_chart_shows_the_plan_and_incident_times() {
     let mut run = run(vec![target("t", &[], &["a", "b", "c", "d"], "")]);
     run.summary.targets[0].started = Some(GoTime::from_unix_nanos(0));
     run.summary.targets[0].lost_attempts = serde_json::from_value(json!([{
@@ -313,10 +323,13 @@ fn a_timeout_says_what_it_waited_for_and_blames_no_step_of_another_node() {
 
 #[test]
 fn conformance_tests_count_without_a_junit_file() {
-    let of = |failing, passing| text(&page(&run(vec![target("t", failing, passing, "late")])));
-    assert!(of(&["a [Conformance]"], &[]).contains("No. 1 conformance test failed."));
-    assert!(of(&[], &["a [Conformance]"]).contains("These results are not enough to decide."));
-    assert!(of(&["a"], &[]).contains("No conformance test ran"));
+    let report_text =
+        |failing, passing| text(&page(&run(vec![target("t", failing, passing, "late")])));
+    assert!(report_text(&["a [Conformance]"], &[]).contains("No. 1 conformance test failed."));
+    assert!(
+        report_text(&[], &["a [Conformance]"]).contains("These results are not enough to decide.")
+    );
+    assert!(report_text(&["a"], &[]).contains("No conformance test ran"));
 }
 
 #[test]
@@ -327,10 +340,11 @@ fn specs_that_wait_are_neither_skipped_nor_lost() {
         counts: true,
         findings: vec![test.to_owned()],
     };
-    let of = |failing: &[&str]| {
+    let report_text = |failing: &[&str]| {
         let mut problems = vec![problem("Tests were skipped", "waits")];
         problems.extend(failing.iter().map(|test| problem("Tests failed", test)));
-        let certificate = Some(Certificate { answer: Answer::No, problems, ..proven() });
+        let certificate =
+            Some(Certificate { answer: ConformanceAnswer::No, problems, ..passing_certificate() });
         let mut run = run(vec![Target { certificate, ..target("t", failing, &["a"], "late") }]);
         (run.summary.verdict, run.summary.targets[0].verdict) = (None, None);
         run.summary.targets[0].specs.as_mut().unwrap().not_run = 1;
@@ -338,7 +352,7 @@ fn specs_that_wait_are_neither_skipped_nor_lost() {
         assert!(!text.contains("were skipped") && !text.contains("not run"), "{text}");
         text
     };
-    assert!(of(&[]).contains("certified? Not yet."));
-    let failed = of(&["b"]);
+    assert!(report_text(&[]).contains("certified? Not yet."));
+    let failed = report_text(&["b"]);
     assert!(failed.contains("certified? No.") && failed.contains("Tests failed (1)"), "{failed}");
 }

@@ -5,15 +5,15 @@ mod plan;
 
 use std::collections::BTreeSet;
 
-use multibeam_model::timeline::Loss;
-use multibeam_pages::{Column, Markup, html, table, visible};
+use multibeam_model::timeline::LostAttemptSpan;
+use multibeam_pages::{Column, Markup, escape_unprintable, html, table};
 use multibeam_results::TargetJson;
 
-use super::Links;
+use super::FailureLinks;
 use super::formatting::format_duration;
 use crate::input::Run;
 use crate::reading::{ExecutionOutcome, SpecExecution};
-use crate::timeline::{Phases, Session, critical_sessions, sessions};
+use crate::timeline::{PhaseDurations, SessionTimeline, critical_sessions, session_timelines};
 
 /// An idle gap longer than this means that the run was resumed, and starts a new chart.
 const MAX_IDLE_GAP_NANOS: i64 = 600_000_000_000;
@@ -24,22 +24,22 @@ const MAX_LISTED_SPECS: usize = 10;
 /// A session (one Ginkgo run on one cluster) and its target.
 struct TargetSession<'a> {
     target: &'a TargetJson,
-    session: Session<'a>,
+    session: SessionTimeline<'a>,
     /// Whether the session is on a target's critical path.
     is_critical: bool,
 }
 
 impl TargetSession<'_> {
     /// Whether both sessions belong to the same target and cluster.
-    fn is_same_lane(&self, other: &Self) -> bool {
+    fn has_same_target_and_cluster(&self, other: &Self) -> bool {
         self.target.name == other.target.name && self.session.cluster == other.session.cluster
     }
 }
 
-pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
+pub(super) fn section(run: &Run, links: &FailureLinks<'_>) -> Markup {
     let mut entries = Vec::new();
     for (summary, target) in run.summary.targets.iter().zip(&run.targets) {
-        let sessions = sessions(summary, &target.reported.ran);
+        let sessions = session_timelines(summary, &target.reported.ran);
         entries.extend(sessions.into_iter().map(|session| TargetSession {
             target: summary,
             session: with_losses(run, session),
@@ -74,10 +74,12 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
     }
 }
 
-/// Extends a session's time span to cover its lost attempts.
-fn with_losses<'a>(run: &Run, mut session: Session<'a>) -> Session<'a> {
+/// Extends a session's time span to cover its lost attempts (spec executions that ended without a report).
+fn with_losses<'a>(run: &Run, mut session: SessionTimeline<'a>) -> SessionTimeline<'a> {
     let lost = session.lanes.iter().flat_map(|lane| &lane.lost);
-    for Loss { from, to } in lost.filter_map(|lost| run.timeline.lost_attempts.get(&lost.attempt)) {
+    for LostAttemptSpan { from, to } in
+        lost.filter_map(|lost| run.timeline.lost_attempts.get(&lost.attempt))
+    {
         session.from = if session.to == 0 { from.0 } else { session.from.min(from.0) };
         session.to = session.to.max(to.0);
     }
@@ -85,10 +87,10 @@ fn with_losses<'a>(run: &Run, mut session: Session<'a>) -> Session<'a> {
 }
 
 /// The name of a spec or suite node, linked to its details if it failed.
-fn linked_name(execution: &SpecExecution, links: &Links<'_>) -> Markup {
+fn linked_name(execution: &SpecExecution, links: &FailureLinks<'_>) -> Markup {
     match links.get(&*execution.name).filter(|_| execution.how == ExecutionOutcome::Failed) {
-        Some(link) => html! { a href=(link) { (visible(&execution.name)) } },
-        None => html! { (visible(&execution.name)) },
+        Some(link) => html! { a href=(link) { (escape_unprintable(&execution.name)) } },
+        None => html! { (escape_unprintable(&execution.name)) },
     }
 }
 
@@ -116,8 +118,8 @@ fn split_at_idle_gaps<'a, 's>(entries: &'s [TargetSession<'a>]) -> Vec<Vec<&'s T
     parts.iter().map(|(_, starts)| sessions_starting_at(starts)).collect()
 }
 
-/// The cluster's name, prefixed with the target's unless it already contains it.
-fn lane_name(entry: &TargetSession<'_>) -> String {
+/// The cluster's name. The target's name is prepended, unless it is already part of the cluster's name.
+fn cluster_label(entry: &TargetSession<'_>) -> String {
     let (target, cluster) = (entry.target.name.as_str(), &entry.session.cluster);
     if cluster.contains(target) { cluster.clone() } else { format!("{target}, {cluster}") }
 }
@@ -126,17 +128,17 @@ fn lane_name(entry: &TargetSession<'_>) -> String {
 fn phases_table(entries: &[TargetSession<'_>]) -> Markup {
     let rows = html! {
         @for (index, entry) in entries.iter().enumerate() {
-            @let earlier = entries[..index].iter().filter(|other| other.is_same_lane(entry)).count();
-            @let Phases { start, parallel, busy, waited, serial, serial_specs, end, .. } = &entry.session.phases;
+            @let earlier_sessions = entries[..index].iter().filter(|other| other.has_same_target_and_cluster(entry)).count();
+            @let PhaseDurations { start, parallel, busy, waited: half_idle, serial, serial_specs, end, .. } = &entry.session.phases;
             tr {
                 th.short scope="row" {
-                    (visible(&lane_name(entry))) @if earlier > 0 { " (session " (earlier + 1) ")" }
+                    (escape_unprintable(&cluster_label(entry))) @if earlier_sessions > 0 { " (session " (earlier_sessions + 1) ")" }
                 }
                 td.number { (format_duration(entry.session.to - entry.session.from)) }
                 td.number { (format_duration(*start)) }
                 td.number { (format_duration(*parallel)) }
                 td.number { (format!("{:.0}%", busy.min(1.0) * 100.0)) }
-                td.number { (format_duration(*waited)) }
+                td.number { (format_duration(*half_idle)) }
                 td.number { (format_duration(*serial)) @if *serial_specs > 0 { " (" (serial_specs) ")" } }
                 td.number { (format_duration(*end)) }
             }
@@ -156,7 +158,7 @@ fn phases_table(entries: &[TargetSession<'_>]) -> Markup {
 }
 
 /// The longest specs on the targets' critical paths.
-fn critical_path_table(entries: &[TargetSession<'_>], links: &Links<'_>) -> Markup {
+fn critical_path_table(entries: &[TargetSession<'_>], links: &FailureLinks<'_>) -> Markup {
     let critical_sessions = entries.iter().filter(|entry| entry.is_critical);
     let mut specs: Vec<(&TargetSession<'_>, &SpecExecution)> = critical_sessions
         .flat_map(|entry| {
@@ -172,7 +174,7 @@ fn critical_path_table(entries: &[TargetSession<'_>], links: &Links<'_>) -> Mark
             tr {
                 th scope="row" { (linked_name(execution, links)) }
                 td.number { (format_duration(execution.to - execution.from)) }
-                td.short { (visible(&lane_name(entry))) }
+                td.short { (escape_unprintable(&cluster_label(entry))) }
             }
         }
     };

@@ -1,6 +1,6 @@
 //! The section of the HTML report on flaky specs and known failures.
 
-use multibeam_pages::{Column, Markup, html, table, visible};
+use multibeam_pages::{Column, Markup, escape_unprintable, html, table};
 use multibeam_results::Conclusion;
 use multibeam_results::triage::{TRIAGE_JSON, TriageRow};
 use multibeam_text::shorten;
@@ -27,7 +27,7 @@ pub(super) fn section(conclusion: &Conclusion) -> Markup {
             @if section.rows.len() > MAX_ROWS {
                 p { "And " (section.rows.len() - MAX_ROWS) " more, all in " code { (TRIAGE_JSON) } "." }
             }
-            @for remark in section.remarks.iter().take(MAX_ROWS) { p { (visible(remark)) } }
+            @for remark in section.remarks.iter().take(MAX_ROWS) { p { (escape_unprintable(remark)) } }
         }
     }
 }
@@ -35,10 +35,10 @@ pub(super) fn section(conclusion: &Conclusion) -> Markup {
 fn row(row: &TriageRow<'_>) -> Markup {
     html! {
         tr {
-            th.short scope="row" { (visible(&row.finding)) }
+            th.short scope="row" { (escape_unprintable(&row.finding)) }
             td {
-                (visible(&shorten(&row.subject, MAX_TEXT_CHARS)))
-                @if !row.reason.is_empty() { br; em { (visible(&shorten(row.reason, MAX_TEXT_CHARS))) } }
+                (escape_unprintable(&shorten(&row.subject, MAX_TEXT_CHARS)))
+                @if !row.reason.is_empty() { br; em { (escape_unprintable(&shorten(row.reason, MAX_TEXT_CHARS))) } }
                 @if !row.failures.is_empty() {
                     details {
                         summary { (count(row.failures.len(), "failure")) }
@@ -46,7 +46,7 @@ fn row(row: &TriageRow<'_>) -> Markup {
                             @for failure in row.failures.iter().take(MAX_LISTED_FAILURES) {
                                 li {
                                     "Round " (failure.round) ", log and evidence in "
-                                    code { (visible(&failure.dir)) } ": " (visible(&failure.message))
+                                    code { (escape_unprintable(&failure.dir)) } ": " (escape_unprintable(&failure.message))
                                 }
                             }
                             @if row.failures.len() > MAX_LISTED_FAILURES { li { "The others are in " code { (TRIAGE_JSON) } "." } }

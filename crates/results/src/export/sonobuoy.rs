@@ -1,5 +1,5 @@
 //! Exports the results of a target (one cluster configuration under test) as a tarball like those of
-//! `sonobuoy retrieve`. A [`Subject`] holds the target's metadata.
+//! `sonobuoy retrieve`.
 //!
 //! The layout is that of Sonobuoy v0.57 (`pkg/client/results` and `pkg/discovery` of
 //! vmware-tanzu/sonobuoy).
@@ -9,113 +9,121 @@ mod item;
 
 use std::io::{Read, Write};
 
-use multibeam_ginkgo::render::Dialect;
+use multibeam_ginkgo::render::ReportDialect;
 use multibeam_model::outcome::Verdict;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::archive::Archive;
+pub use crate::compat::export_sonobuoy_names::*;
 use crate::error::ExportError;
-use crate::export::subject::Subject;
-use crate::input::Input;
-pub use item::Item;
+use crate::export::metadata::ExportMetadata;
+use crate::input::ArchiveInput;
+pub use item::SonobuoyItem;
 
 /// The version of Sonobuoy whose layout the archive has.
-pub const LAYOUT: &str = "v0.57.5";
+pub const SONOBUOY_VERSION: &str = "v0.57.5";
 
 /// The file with the names of the plugins.
-pub const INFO: &str = "meta/info.json";
+pub const INFO_PATH: &str = "meta/info.json";
 
 /// The file with the health of nodes and pods.
-pub const HEALTH: &str = "meta/clusterhealth.json";
+pub const CLUSTER_HEALTH_PATH: &str = "meta/clusterhealth.json";
 
-/// The file with the [`Item`] of a plugin, in its directory.
-pub const RESULTS: &str = "sonobuoy_results.yaml";
+/// The file with the [`SonobuoyItem`] of a plugin, in its directory.
+pub const RESULTS_FILE: &str = "sonobuoy_results.yaml";
 
 /// The name of the plugin that stands for the suite.
-pub const E2E: &str = "e2e";
+pub const E2E_PLUGIN: &str = "e2e";
 
 /// A target's files.
 pub struct Files<'a> {
     /// `report.json`.
     pub report: &'a mut dyn Read,
     /// `e2e.log`.
-    pub log: Input<'a>,
+    pub log: ArchiveInput<'a>,
     /// `junit_01.xml`.
-    pub junit: Input<'a>,
+    pub junit: ArchiveInput<'a>,
 }
 
 /// Writes an archive with only the suite.
 ///
 /// # Errors
-/// As [`Tarball::suite`].
-pub fn write(subject: &Subject, files: Files<'_>, out: impl Write) -> Result<(), ExportError> {
-    let mut tarball = Tarball::begin(subject, &[E2E], false, out)?;
-    tarball.suite(files)?;
+/// As [`Tarball::add_suite`].
+pub fn write(
+    metadata: &ExportMetadata,
+    files: Files<'_>,
+    out: impl Write,
+) -> Result<(), ExportError> {
+    let mut tarball = Tarball::begin(metadata, &[E2E_PLUGIN], false, out)?;
+    tarball.add_suite(files)?;
     tarball.archive.end()
 }
 
 /// An archive that is being written.
 pub struct Tarball<'a, W: Write> {
-    subject: &'a Subject,
+    metadata: &'a ExportMetadata,
     /// The archive itself, for adding other files and for finishing it.
     pub archive: Archive<W>,
 }
 
 impl<'a, W: Write> Tarball<'a, W> {
-    /// Starts an archive for these plugins. With `has_health`, the caller adds [`HEALTH`]; otherwise an empty one is
-    /// written.
+    /// Starts an archive for these plugins. If `has_health` is set, the caller must add the cluster health file
+    /// ([`CLUSTER_HEALTH_PATH`]). Otherwise, this writes a health file without any nodes or pods.
     ///
     /// # Errors
     /// When the output cannot be written.
     pub fn begin(
-        subject: &'a Subject,
+        metadata: &'a ExportMetadata,
         plugins: &[&str],
         has_health: bool,
         out: W,
     ) -> Result<Self, ExportError> {
-        let mut archive = Archive::new(out, subject.ended.unwrap_or(subject.started));
+        let mut archive = Archive::new(out, metadata.ended.unwrap_or(metadata.started));
         if !has_health {
-            archive.json(HEALTH, &empty_cluster_health())?;
+            archive.add_json(CLUSTER_HEALTH_PATH, &empty_cluster_health())?;
         }
-        archive.json("meta/config.json", &config(subject, plugins))?;
-        archive.json(INFO, &json!({"plugins": plugins}))?;
-        Ok(Self { subject, archive })
+        archive.add_json("meta/config.json", &config(metadata, plugins))?;
+        archive.add_json(INFO_PATH, &json!({"plugins": plugins}))?;
+        Ok(Self { metadata, archive })
     }
 
-    /// Adds the plugin [`E2E`]. Only the names and failures of the specs are kept in memory, not the files.
+    /// Adds the plugin [`E2E_PLUGIN`]. Only the names and failures of the specs are kept in memory, not the files.
     ///
     /// # Errors
     /// When a file cannot be read, is not a report, or changes in the meantime, or the output cannot be written.
-    pub fn suite(&mut self, files: Files<'_>) -> Result<(), ExportError> {
-        let subject = self.subject;
-        let mut items = vec![cases::junit_file_item(files.report, Dialect::new(subject.ginkgo))?];
+    #[doc(hidden)]
+    pub fn add_suite(&mut self, files: Files<'_>) -> Result<(), ExportError> {
+        let metadata = self.metadata;
+        let mut items =
+            vec![cases::junit_file_item(files.report, ReportDialect::new(metadata.ginkgo))?];
         // Specs that did not run count as skipped. Add a failed item where needed, so that a failed or incomplete run
         // cannot appear to have passed.
-        match subject.verdict {
+        match metadata.verdict {
             Some(Verdict::Passed) => {}
             Some(Verdict::Failed) if items[0].has_failed() => {}
             Some(Verdict::Failed) => {
-                items.push(Item::new("a process of the suite has failed", "failed"))
+                items.push(SonobuoyItem::new("a process of the suite has failed", "failed"))
             }
-            _ => items.push(Item::new("the run is incomplete", "failed")),
+            _ => items.push(SonobuoyItem::new("the run is incomplete", "failed")),
         }
-        self.definition(
-            E2E,
+        self.add_plugin_definition(
+            E2E_PLUGIN,
             "Job",
             "junit",
-            json!({"name": E2E, "args": subject.arguments, "resources": {}}),
+            json!({"name": E2E_PLUGIN, "args": metadata.arguments, "resources": {}}),
         )?;
-        self.archive.file("plugins/e2e/results/global/e2e.log", files.log)?;
-        self.archive.file("plugins/e2e/results/global/junit_01.xml", files.junit)?;
-        self.results(E2E, items)
+        self.archive.add_file("plugins/e2e/results/global/e2e.log", files.log)?;
+        self.archive.add_file("plugins/e2e/results/global/junit_01.xml", files.junit)?;
+        self.add_plugin_results(E2E_PLUGIN, items)
     }
 
-    /// Adds the definition of a plugin. `spec` is its container.
+    /// Adds a plugin's `definition.json`. `spec` is the plugin's Kubernetes container spec.
     ///
     /// # Errors
     /// When the output cannot be written.
-    pub fn definition(
+    #[doc(hidden)]
+    pub fn add_plugin_definition(
         &mut self,
         plugin: &str,
         driver: &str,
@@ -132,18 +140,23 @@ impl<'a, W: Write> Tarball<'a, W> {
             "CleanedUp": true,
             "ImagePullPolicy": "",
             "ImagePullSecrets": "",
-            "CustomAnnotations": self.subject.labels,
+            "CustomAnnotations": self.metadata.labels,
         });
-        self.archive.json(&format!("plugins/{plugin}/definition.json"), &definition)
+        self.archive.add_json(&format!("plugins/{plugin}/definition.json"), &definition)
     }
 
     /// Adds the results of a plugin: an item for each file, or for each node.
     ///
     /// # Errors
     /// When the output cannot be written.
-    pub fn results(&mut self, plugin: &str, items: Vec<Item>) -> Result<(), ExportError> {
-        let summary = Item::with_children(plugin, items).with("type", "summary");
-        self.archive.json(&format!("plugins/{plugin}/{RESULTS}"), &summary)
+    #[doc(hidden)]
+    pub fn add_plugin_results(
+        &mut self,
+        plugin: &str,
+        items: Vec<SonobuoyItem>,
+    ) -> Result<(), ExportError> {
+        let summary = SonobuoyItem::with_children(plugin, items).with("type", "summary");
+        self.archive.add_json(&format!("plugins/{plugin}/{RESULTS_FILE}"), &summary)
     }
 }
 
@@ -155,11 +168,11 @@ fn empty_cluster_health() -> Value {
     })
 }
 
-fn config(subject: &Subject, plugins: &[&str]) -> Value {
+fn config(metadata: &ExportMetadata, plugins: &[&str]) -> Value {
     json!({
-        "Description": format!("Multibeam run {}, target {}", subject.run, subject.target),
-        "UUID": uuid(subject),
-        "Version": LAYOUT,
+        "Description": format!("Multibeam run {}, target {}", metadata.run, metadata.target),
+        "UUID": uuid(metadata),
+        "Version": SONOBUOY_VERSION,
         "Namespace": "",
         "Plugins": Vec::from_iter(plugins.iter().map(|name| json!({"name": name}))),
     })
@@ -167,8 +180,8 @@ fn config(subject: &Subject, plugins: &[&str]) -> Value {
 
 /// A UUID of version 8 (RFC 9562, custom data). The same target of a run always has the same UUID.
 #[must_use]
-pub fn uuid(subject: &Subject) -> String {
-    let name = format!("{}\0{}", subject.run, subject.target);
+pub fn uuid(metadata: &ExportMetadata) -> String {
+    let name = format!("{}\0{}", metadata.run, metadata.target);
     let mut bytes = [0; 16];
     bytes.copy_from_slice(&Sha256::digest(name.as_bytes())[..16]);
     bytes[6] = bytes[6] & 0x0f | 0x80;

@@ -1,6 +1,5 @@
-//! Exports the results of a target (one cluster configuration under test, described by a [`Subject`]) as a build
-//! directory for TestGrid and Prow's Spyglass: `started.json`, `finished.json`, `build-log.txt`, and
-//! `artifacts/junit_01.xml`.
+//! Exports the results of a target (one cluster configuration under test) as a build directory for TestGrid and Prow's
+//! Spyglass: `started.json`, `finished.json`, `build-log.txt`, and `artifacts/junit_01.xml`.
 //!
 //! The fields are those of TestGrid's `metadata/job.go` (GoogleCloudPlatform/testgrid), which Prow calls the
 //! source of truth. The metadata in `finished.json` can be shown in the column headers of a grid.
@@ -10,12 +9,14 @@ use std::collections::BTreeMap;
 use multibeam_model::outcome::Verdict;
 use serde::Serialize;
 
+pub use crate::compat::export_testgrid_names::*;
 use crate::error::ExportError;
-use crate::export::subject::Subject;
-use crate::layout::{JUNIT, LOG};
+use crate::export::metadata::ExportMetadata;
+use crate::layout::{E2E_LOG, JUNIT};
 
 /// Pairs of a result file's name and its path in the build directory.
-pub const PLACES: [(&str, &str); 2] = [(LOG, "build-log.txt"), (JUNIT, "artifacts/junit_01.xml")];
+pub const BUILD_FILE_PATHS: [(&str, &str); 2] =
+    [(E2E_LOG, "build-log.txt"), (JUNIT, "artifacts/junit_01.xml")];
 
 /// Metadata keys that have a meaning for TestGrid. Labels must not use them.
 pub(crate) const RESERVED_KEYS: [&str; 8] =
@@ -37,50 +38,50 @@ struct FinishedJson {
 
 /// The build number. It is the start time, because TestGrid needs higher numbers for later builds.
 #[must_use]
-pub fn build(subject: &Subject) -> String {
-    subject.started.to_string()
+pub fn build_number(export: &ExportMetadata) -> String {
+    export.started.to_string()
 }
 
-/// `started.json`.
+/// The content of `started.json`.
 ///
 /// # Errors
 /// Never in practice, because only a number is serialized.
-pub fn started(subject: &Subject) -> Result<Vec<u8>, ExportError> {
-    json(&StartedJson { timestamp: subject.started })
+pub fn started_json(export: &ExportMetadata) -> Result<Vec<u8>, ExportError> {
+    to_pretty_json(&StartedJson { timestamp: export.started })
 }
 
-/// `finished.json`.
+/// The content of `finished.json`.
 ///
 /// # Errors
 /// [`ExportError::NotEnded`] if the target is still running. Such a build does not have this file.
-pub fn finished(subject: &Subject) -> Result<Vec<u8>, ExportError> {
-    let (Some(timestamp), Some(verdict)) = (subject.ended, subject.verdict) else {
+pub fn finished_json(export: &ExportMetadata) -> Result<Vec<u8>, ExportError> {
+    let (Some(timestamp), Some(verdict)) = (export.ended, export.verdict) else {
         return Err(ExportError::NotEnded);
     };
     let passed = verdict == Verdict::Passed;
     let result = if passed {
         "SUCCESS"
-    } else if subject.cancelled {
+    } else if export.cancelled {
         "ABORTED"
     } else {
         "FAILURE"
     };
-    let labels = subject.labels.iter().map(|(key, value)| {
+    let labels = export.labels.iter().map(|(key, value)| {
         let is_reserved = RESERVED_KEYS.contains(&key.as_str());
         (if is_reserved { format!("label-{key}") } else { key.clone() }, value.clone())
     });
     let mut metadata: BTreeMap<String, String> = labels.collect();
-    metadata.insert("multibeam-run".to_owned(), subject.run.clone());
-    metadata.insert("multibeam-target".to_owned(), subject.target.clone());
+    metadata.insert("multibeam-run".to_owned(), export.run.clone());
+    metadata.insert("multibeam-target".to_owned(), export.target.clone());
     metadata.insert("multibeam-verdict".to_owned(), verdict.to_string());
-    if let Some(version) = &subject.suite_version {
+    if let Some(version) = &export.suite_version {
         metadata.insert("job-version".to_owned(), version.clone());
         metadata.insert("revision".to_owned(), version.clone());
     }
-    json(&FinishedJson { timestamp, passed, result, metadata })
+    to_pretty_json(&FinishedJson { timestamp, passed, result, metadata })
 }
 
-fn json(content: &impl Serialize) -> Result<Vec<u8>, ExportError> {
+fn to_pretty_json(content: &impl Serialize) -> Result<Vec<u8>, ExportError> {
     let mut bytes = serde_json::to_vec_pretty(content)?;
     bytes.push(b'\n');
     Ok(bytes)

@@ -20,7 +20,7 @@ pub struct SpecResultCounts {
     pub failed: u32,
     /// Interrupted by a stop or a cancel.
     pub interrupted: u32,
-    /// Lost with a process, worker, or cluster, with no attempt left.
+    /// The spec's process, worker, or cluster was lost while it ran, and no retry was left.
     pub lost: u32,
     /// Skipped themselves.
     pub skipped: u32,
@@ -40,15 +40,14 @@ fn is_zero(number: &u32) -> bool {
 impl SpecResultCounts {
     /// The counts of a target (one cluster configuration under test), from its live status.
     #[must_use]
-    pub fn live(target: &TargetStatus) -> Self {
-        Self::from_status(target, &Interruption::live(target))
+    pub fn from_live_status(target: &TargetStatus) -> Self {
+        Self::from_status(target, &Interruption::from_live_status(target))
     }
 
-    /// Splits Ginkgo's `interrupted` state into specs that a stop or cancellation interrupted, lost specs, and failures
-    /// such as timeouts.
+    /// Counts a target's specs. Those in Ginkgo's `interrupted` state are split three ways: `interrupted` if a stop or
+    /// a cancellation ended them, `lost` if they were lost, and otherwise `failed`, as after a timeout.
     pub(super) fn from_status(target: &TargetStatus, interruption: &Interruption) -> Self {
-        let count_in_state =
-            |count_in_state| target.states.get(&count_in_state).copied().unwrap_or_default();
+        let count_in_state = |state| target.states.get(&state).copied().unwrap_or_default();
         let states = || target.states.iter();
         let reported_count = saturating_sum(states().map(|(_, number)| *number));
         let ginkgo_interrupted = count_in_state(SpecState::Interrupted);
@@ -94,7 +93,7 @@ impl SpecResultCounts {
         ]
     }
 
-    /// The labels of the columns that a table with these totals needs.
+    /// The column labels for a table of these counts: `passed`, `failed`, and every other count that is not zero.
     #[must_use]
     pub fn columns(self) -> Vec<&'static str> {
         let with_required_columns = Self { passed: 1, failed: 1, ..self }.labeled().into_iter();
@@ -103,7 +102,7 @@ impl SpecResultCounts {
 
     /// The count with this column label.
     #[must_use]
-    pub fn get(self, column: &str) -> u32 {
+    pub fn count_for_column(self, column: &str) -> u32 {
         self.labeled()
             .into_iter()
             .find(|(label, _)| *label == column)

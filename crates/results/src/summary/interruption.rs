@@ -3,28 +3,30 @@
 
 use std::collections::BTreeSet;
 
-use multibeam_model::outcome::{Cause, SpecState, Verdict};
-use multibeam_model::spec_text::squeeze;
+use multibeam_model::outcome::{NotRunCause, SpecState, Verdict};
+use multibeam_model::spec_text::collapse_white_space;
 use multibeam_model::status::TargetStatus;
 
-use crate::compat::{is_forced_stop, names_stop_or_cancel};
+use crate::compat::{is_forced_stop, mentions_stop_or_cancel};
 use crate::run_json::{RunJson, TargetJson};
 
 /// Identifies which specs of a target (one cluster configuration under test) a stop or a cancellation interrupted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Interruption {
-    /// Specs interrupted for another reason, with whitespace collapsed. `None` if the target was not stopped or
-    /// cancelled.
+    /// The names, with whitespace collapsed, of specs that are `interrupted` because they timed out or were lost.
+    /// `None` if the target was neither stopped nor cancelled.
     exceptions: Option<BTreeSet<String>>,
 }
 
 impl Interruption {
-    /// Reads a target's entry in `run.json`. The run's state is not enough: the target may have finished before the run
-    /// was stopped, or may have been merged from another run that was stopped.
+    /// Determines from `run.json` whether a target was stopped or cancelled. The target's own verdict and cause matter
+    /// as well as the run's state: the target may have finished before the run was stopped, or may have been merged in
+    /// from another run that was stopped.
     #[must_use]
     pub fn from_run_json(run: &RunJson, target: &TargetJson) -> Self {
         let is_cut_short = !matches!(target.verdict, Some(Verdict::Passed | Verdict::Failed))
-            && (run.is_cut_short() || target.cause.as_deref().is_some_and(names_stop_or_cancel));
+            && (run.is_cancelled_or_unfinished()
+                || target.cause.as_deref().is_some_and(mentions_stop_or_cancel));
         let lost =
             target.lost_attempts.iter().filter(|entry| entry.last && !is_forced_stop(&entry.cause));
         let with_other_cause = target.failures.iter();
@@ -33,16 +35,19 @@ impl Interruption {
         let other_cause_specs =
             lost.flat_map(|lost| &lost.specs).chain(with_other_cause.map(|failure| &failure.spec));
         Self {
-            exceptions: is_cut_short.then(|| other_cause_specs.map(|spec| squeeze(spec)).collect()),
+            exceptions: is_cut_short
+                .then(|| other_cause_specs.map(|spec| collapse_white_space(spec)).collect()),
         }
     }
 
-    /// Reads a target's live status. Until the target ends, events do not distinguish a timeout from a stop.
-    pub(super) fn live(target: &TargetStatus) -> Self {
-        let is_cut_short = target.verdict.is_none() || target.cause == Some(Cause::Cancelled);
+    /// Determines from a target's live status whether it was stopped or cancelled. An unfinished target counts as
+    /// possibly stopped, because its events do not yet distinguish a spec's timeout from a stop.
+    pub(super) fn from_live_status(target: &TargetStatus) -> Self {
+        let is_cut_short = target.verdict.is_none() || target.cause == Some(NotRunCause::Cancelled);
         let lost = target.failures.iter().filter(|failure| failure.lost);
         Self {
-            exceptions: is_cut_short.then(|| lost.map(|failure| squeeze(&failure.spec)).collect()),
+            exceptions: is_cut_short
+                .then(|| lost.map(|failure| collapse_white_space(&failure.spec)).collect()),
         }
     }
 
@@ -53,7 +58,7 @@ impl Interruption {
             && self
                 .exceptions
                 .as_ref()
-                .is_some_and(|exceptions| !exceptions.contains(&squeeze(name)))
+                .is_some_and(|exceptions| !exceptions.contains(&collapse_white_space(name)))
     }
 
     /// Whether the target may have been stopped or cancelled.

@@ -4,7 +4,7 @@ use super::*;
 use crate::problem::{Problem, ProblemKind};
 use crate::triage::Triage;
 
-/// A run whose target has a spec of each kind, and these keys.
+/// A run whose target has one spec of each kind. `keys` adds top-level fields.
 fn run(keys: &Value, verdict: &Value, cause: &Value) -> RunJson {
     let mut run = json!({
         "format": 1, "run": "r", "name": "n", "notCertifiable": [], "started": "2026-01-01T00:00:00Z",
@@ -98,9 +98,9 @@ fn a_run_has_passed_only_if_its_job_has() {
     assert_eq!(outcome(&[ProblemKind::MaskedByStop]), "failed");
     for kind in [
         ProblemKind::JobError,
-        ProblemKind::Missing,
-        ProblemKind::Unexamined,
-        ProblemKind::Inherited,
+        ProblemKind::RerunSpecMissing,
+        ProblemKind::TriageUnfinished,
+        ProblemKind::FromOriginalRun,
     ] {
         assert_eq!(outcome(&[kind]), "incomplete");
     }

@@ -3,20 +3,20 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_ginkgo::render::{Dialect, MemorySource, junit};
+use multibeam_ginkgo::render::{MemorySource, ReportDialect, junit};
 use multibeam_ginkgo::report::parse_reports;
 use multibeam_ginkgo::version::Version;
 use multibeam_model::outcome::Verdict;
 
-use crate::export::Subject;
+use crate::export::ExportMetadata;
 
 pub(crate) const GINKGO: Version = Version::new(2, 28, 0);
 
 pub(crate) fn report() -> String {
-    let spec = |text: &str, more: &str| {
+    let spec = |text: &str, extra_fields: &str| {
         format!(
             r#"{{"LeafNodeType":"It","ContainerHierarchyTexts":["[sig-node] Pods"],
-               "LeafNodeText":"{text}","StartTime":"2026-01-01T00:00:00Z",{more}}}"#
+               "LeafNodeText":"{text}","StartTime":"2026-01-01T00:00:00Z",{extra_fields}}}"#
         )
     };
     let specs = [
@@ -36,12 +36,13 @@ pub(crate) fn report() -> String {
 pub(crate) fn junit(report: &str) -> Vec<u8> {
     let report = parse_reports(report.as_bytes()).unwrap().remove(0);
     let mut out = Vec::new();
-    junit::write(&MemorySource::try_from(report).unwrap(), Dialect::new(GINKGO), &mut out).unwrap();
+    junit::write(&MemorySource::try_from(report).unwrap(), ReportDialect::new(GINKGO), &mut out)
+        .unwrap();
     out
 }
 
-pub(crate) fn subject() -> Subject {
-    Subject {
+pub(crate) fn export_metadata() -> ExportMetadata {
+    ExportMetadata {
         run: "20260101-000000-abcd".to_owned(),
         target: "v1.36 / cilium".to_owned(),
         labels: BTreeMap::from(

@@ -1,12 +1,12 @@
-//! A log of any size can be exported.
+//! Tests that exporting a large log uses bounded memory.
 
 use std::io::{self, Read as _};
 
 use multibeam_fixtures::process::{peak_kib, ran_in_child};
 
 use crate::export::sonobuoy::{Files, write};
-use crate::input::Input;
-use crate::tests::common::{junit, report, subject};
+use crate::input::ArchiveInput;
+use crate::tests::common::{export_metadata, junit, report};
 
 const LOG_BYTES: u64 = 96 << 20;
 const LIMIT_KIB: u64 = 48 * 1024;
@@ -21,14 +21,14 @@ fn slow_a_large_log_is_not_held_in_memory() {
     let mut log = io::repeat(b'x').take(LOG_BYTES);
     let files = Files {
         report: &mut report.as_bytes(),
-        log: Input { name: "e2e.log", bytes: LOG_BYTES, content: &mut log },
-        junit: Input {
+        log: ArchiveInput { name: "e2e.log", bytes: LOG_BYTES, content: &mut log },
+        junit: ArchiveInput {
             name: "junit_01.xml",
             bytes: u64::try_from(junit.len()).unwrap(),
             content: &mut junit.as_slice(),
         },
     };
-    write(&subject(), files, io::sink()).unwrap();
+    write(&export_metadata(), files, io::sink()).unwrap();
     let peak = peak_kib();
     assert!(peak < LIMIT_KIB, "the peak was {peak} KiB");
 }

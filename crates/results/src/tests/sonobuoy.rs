@@ -1,4 +1,4 @@
-//! The tarball has the members and the tree that Sonobuoy's own code expects.
+//! Tests that the exported tarball has the members and the result tree that Sonobuoy expects.
 
 use std::io::{Cursor, Read};
 
@@ -6,22 +6,25 @@ use serde_json::Value;
 
 use crate::error::ExportError;
 use crate::export::sonobuoy::{Files, write};
-use crate::input::Input;
-use crate::tests::common::{junit, report, subject};
+use crate::input::ArchiveInput;
+use crate::tests::common::{export_metadata, junit, report};
 
-fn archive(log: &[u8], announced: usize) -> Result<Vec<u8>, ExportError> {
+fn archive(log: &[u8], declared_size: usize) -> Result<Vec<u8>, ExportError> {
     let report = report();
     let junit = junit(&report);
-    let input =
-        |name, bytes: usize, content| Input { name, bytes: u64::try_from(bytes).unwrap(), content };
+    let input = |name, bytes: usize, content| ArchiveInput {
+        name,
+        bytes: u64::try_from(bytes).unwrap(),
+        content,
+    };
     let (mut log, mut xml) = (Cursor::new(log), Cursor::new(&junit));
     let files = Files {
         report: &mut report.as_bytes(),
-        log: input("e2e.log", announced, &mut log),
+        log: input("e2e.log", declared_size, &mut log),
         junit: input("junit_01.xml", junit.len(), &mut xml),
     };
     let mut out = Vec::new();
-    write(&subject(), files, &mut out).map(|()| out)
+    write(&export_metadata(), files, &mut out).map(|()| out)
 }
 
 struct Member {
@@ -43,7 +46,7 @@ fn members(archive: &[u8]) -> Vec<Member> {
 }
 
 #[test]
-fn members_are_sorted_and_say_nothing_about_who_made_them() {
+fn members_are_sorted_and_reproducible() {
     let log = b"log\n".repeat(1000);
     let first = archive(&log, log.len()).unwrap();
     assert_eq!(first, archive(&log, log.len()).unwrap());
@@ -70,12 +73,12 @@ fn members_are_sorted_and_say_nothing_about_who_made_them() {
         assert_eq!(header.username().unwrap(), Some(""));
     }
     assert_eq!(members[4].content, log);
-    // The head of a gzip stream has no time in it.
+    // The gzip header has no timestamp.
     assert_eq!(first[4..8], [0; 4]);
 }
 
 #[test]
-fn the_results_are_what_sonobuoy_makes_of_the_junit_file() {
+fn the_results_match_sonobuoys_processing_of_the_junit_file() {
     let members = members(&archive(b"log", 3).unwrap());
     let results: Value = serde_json::from_slice(&members[6].content).unwrap();
     assert_eq!((&results["name"], &results["status"]), (&"e2e".into(), &"failed".into()));
@@ -104,20 +107,20 @@ fn the_results_are_what_sonobuoy_makes_of_the_junit_file() {
         })
         .collect();
     let actual = suite["items"].as_array().unwrap().iter().map(|item| {
-        let word = |value: &Value| value.as_str().unwrap().to_owned();
+        let string = |value: &Value| value.as_str().unwrap().to_owned();
         let details = [&item["details"]["failure"], &item["details"]["error"]];
-        let details = details.into_iter().find(|text| text.is_string()).map(word);
-        (word(&item["name"]), word(&item["status"]), details)
+        let details = details.into_iter().find(|text| text.is_string()).map(string);
+        (string(&item["name"]), string(&item["status"]), details)
     });
     assert_eq!(actual.collect::<Vec<_>>(), expected);
     assert_eq!(expected.len(), 6);
 }
 
 #[test]
-fn a_file_that_changes_meanwhile_is_an_error() {
-    for announced in [9, 11] {
-        let error = archive(b"0123456789", announced).unwrap_err();
+fn a_file_that_changes_size_during_the_export_is_an_error() {
+    for declared_size in [9, 11] {
+        let error = archive(b"0123456789", declared_size).unwrap_err();
         assert!(matches!(error, ExportError::Length { file: "e2e.log", .. }), "{error}");
-        assert!(error.to_string().contains(&format!("{announced} bytes, found 10")), "{error}");
+        assert!(error.to_string().contains(&format!("{declared_size} bytes, found 10")), "{error}");
     }
 }

@@ -1,11 +1,11 @@
-//! The two small files of a build have the fields that TestGrid reads.
+//! Tests that `started.json` and `finished.json` have the fields that TestGrid reads.
 
 use multibeam_model::outcome::Verdict;
 use serde_json::{Value, json};
 
 use crate::error::ExportError;
-use crate::export::{Subject, testgrid};
-use crate::tests::common::subject;
+use crate::export::{ExportMetadata, testgrid};
+use crate::tests::common::export_metadata;
 
 fn read(bytes: Result<Vec<u8>, ExportError>) -> Value {
     serde_json::from_slice(&bytes.unwrap()).unwrap()
@@ -13,9 +13,9 @@ fn read(bytes: Result<Vec<u8>, ExportError>) -> Value {
 
 #[test]
 fn a_build_records_its_times_and_result() {
-    let subject = subject();
-    assert_eq!(testgrid::build(&subject), "1767225600");
-    assert_eq!(read(testgrid::started(&subject)), json!({"timestamp": 1_767_225_600}));
+    let metadata = export_metadata();
+    assert_eq!(testgrid::build_number(&metadata), "1767225600");
+    assert_eq!(read(testgrid::started_json(&metadata)), json!({"timestamp": 1_767_225_600}));
     let expected = json!({
         "timestamp": 1_767_229_200,
         "passed": false,
@@ -23,7 +23,7 @@ fn a_build_records_its_times_and_result() {
         "metadata": {
             "cni": "cilium",
             "job-version": "v1.36.0",
-            // TestGrid reads a repository there.
+            // Prefixed, because TestGrid reads the key `repo` as a repository.
             "label-repo": "mine",
             "multibeam-run": "20260101-000000-abcd",
             "multibeam-target": "v1.36 / cilium",
@@ -31,14 +31,14 @@ fn a_build_records_its_times_and_result() {
             "revision": "v1.36.0",
         },
     });
-    assert_eq!(read(testgrid::finished(&subject)), expected);
+    assert_eq!(read(testgrid::finished_json(&metadata)), expected);
 }
 
 #[test]
 fn the_result_is_success_failure_or_aborted() {
     let result = |verdict, cancelled| {
-        let subject = Subject { verdict: Some(verdict), cancelled, ..subject() };
-        let finished = read(testgrid::finished(&subject));
+        let metadata = ExportMetadata { verdict: Some(verdict), cancelled, ..export_metadata() };
+        let finished = read(testgrid::finished_json(&metadata));
         (finished["result"].as_str().unwrap().to_owned(), finished["passed"].as_bool().unwrap())
     };
     assert_eq!(result(Verdict::Passed, false), ("SUCCESS".to_owned(), true));
@@ -49,6 +49,6 @@ fn the_result_is_success_failure_or_aborted() {
 
 #[test]
 fn a_running_build_has_no_finished_json() {
-    let running = Subject { ended: None, verdict: None, ..subject() };
-    assert!(matches!(testgrid::finished(&running), Err(ExportError::NotEnded)));
+    let running = ExportMetadata { ended: None, verdict: None, ..export_metadata() };
+    assert!(matches!(testgrid::finished_json(&running), Err(ExportError::NotEnded)));
 }

@@ -19,7 +19,7 @@ pub struct Readiness {
 
 /// The readiness of one component. It starts as not ready. Dropping it leaves the service permanently not ready.
 #[derive(Debug)]
-pub struct Latch {
+pub struct ReadinessLatch {
     name: &'static str,
     readiness: Readiness,
 }
@@ -59,10 +59,10 @@ impl Readiness {
     /// Adds a latch. `name` appears in `/ready` and as a metric label, so it must be one of a few fixed words, such as
     /// `leader`.
     #[must_use]
-    pub fn latch(&self, name: &'static str) -> Latch {
+    pub fn latch(&self, name: &'static str) -> ReadinessLatch {
         let before = self.lock().insert(name, Some(("starting".into(), Cause::Problem)));
         debug_assert!(before.is_none(), "two latches are called {name}");
-        Latch { name, readiness: self.clone() }
+        ReadinessLatch { name, readiness: self.clone() }
     }
 
     /// The components that are not ready, by name; empty when the service is ready.
@@ -93,25 +93,28 @@ impl Readiness {
     }
 }
 
-impl Latch {
+impl ReadinessLatch {
     /// Marks this component as ready.
-    pub fn ready(&self) {
+    #[doc(hidden)]
+    pub fn set_ready(&self) {
         self.readiness.set(self.name, None);
     }
 
     /// Marks this component as not ready. `reason` is human-readable, such as `no leader` or `the disk is full`.
-    pub fn unready(&self, reason: impl Into<Cow<'static, str>>) {
+    #[doc(hidden)]
+    pub fn set_unready(&self, reason: impl Into<Cow<'static, str>>) {
         self.readiness.set(self.name, Some((reason.into(), Cause::Problem)));
     }
 
-    /// Like [`Self::unready`], but `/ready?waiting=ok` still answers 200, so that a rollout continues.
+    /// Marks this component as waiting for other services. This is like [`Self::set_unready`], but `/ready?waiting=ok`
+    /// still answers 200, so that a rollout continues.
     #[doc(hidden)]
     pub fn set_waiting(&self, reason: impl Into<Cow<'static, str>>) {
         self.readiness.set(self.name, Some((reason.into(), Cause::Waiting)));
     }
 }
 
-impl Drop for Latch {
+impl Drop for ReadinessLatch {
     fn drop(&mut self) {
         self.readiness.lock().insert(self.name, Some(("it has ended".into(), Cause::Problem)));
     }
@@ -144,16 +147,16 @@ mod tests {
         assert_eq!(readiness.unready(), []);
         let (leader, disk) = (readiness.latch("leader"), readiness.latch("disk"));
         assert_eq!(readiness.unready().len(), 2);
-        leader.ready();
-        disk.ready();
+        leader.set_ready();
+        disk.set_ready();
         assert_eq!(readiness.unready(), []);
-        leader.unready("no leader since 3 s");
+        leader.set_unready("no leader since 3 s");
         let [unready] = &readiness.unready()[..] else { panic!("one is unready") };
         assert_eq!(unready.to_string(), "leader: no leader since 3 s");
         assert!(readiness.has_problem());
         leader.set_waiting("standby");
         assert_eq!((readiness.unready().len(), readiness.has_problem()), (1, false));
-        leader.ready();
+        leader.set_ready();
         drop(disk);
         assert_eq!(readiness.unready()[0].to_string(), "disk: it has ended");
     }

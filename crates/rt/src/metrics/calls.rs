@@ -24,7 +24,8 @@ use tonic::{Code, Status};
 
 use crate::layer::{CallFuture, CallResult, wrapping_layer};
 
-/// The label for calls that no service answered: their path can be anything.
+/// The `method` label for calls that were refused before they reached a service. Their path is arbitrary client input,
+/// so it must not become a label.
 const OTHER_METHOD_LABEL: &str = "other";
 
 /// The histogram's buckets, in seconds: from calls that are answered from memory to calls that reach the deadline.
@@ -33,7 +34,7 @@ const BUCKETS: [f64; 12] =
 
 /// The metric families of a gRPC server, and the layer that fills them. Cheap to clone.
 ///
-/// It belongs around all other layers, so that it also counts the calls that they refuse.
+/// Install this as the outermost layer, so that it also counts the calls that other layers refuse.
 #[derive(Clone, Debug)]
 pub struct CallMetrics {
     calls: Family<CallLabels, Counter>,
@@ -82,8 +83,9 @@ impl CallMetrics {
         this
     }
 
-    /// The label for a path. A peer may ask for any path, so a path becomes a label only when a service has
-    /// answered. The codes with which layers refuse a call say nothing about the path.
+    /// The `method` label for a path. A peer may ask for any path, so a path gets its own label only once a service has
+    /// answered a call to it. A call that was refused as unimplemented or unauthorized does not prove that the method
+    /// exists.
     fn method_label(&self, path: &str, code: Code) -> String {
         let refused =
             matches!(code, Code::Unimplemented | Code::Unauthenticated | Code::PermissionDenied);
@@ -117,7 +119,8 @@ impl CallMetrics {
         Box::pin(async move {
             let started_at = Instant::now();
             let answer = answer.await;
-            // An outer layer turns errors into responses, with a status that is unknown here.
+            // If the inner service has failed, the next line returns early. The status that the client then gets is not
+            // known here.
             call.code = Some(Code::Unknown);
             let response = answer?;
             // An error without a body has its status in the headers, all other responses in the trailers.
@@ -156,7 +159,7 @@ impl Drop for Call {
     }
 }
 
-/// The body of a response. It reads the status at the end.
+/// A response body that records the gRPC status from its trailers.
 #[derive(Debug)]
 struct CountedBody {
     inner: Body,

@@ -48,7 +48,7 @@ impl Collector for ProcessCollector {
             gauge("process_threads", "Threads of the process", None, status.threads)?;
         }
         if let Ok(open) = fs::read_dir("/proc/self/fd") {
-            // One of them is the directory that is being read.
+            // Do not count the descriptor that `read_dir` itself has opened.
             let open = open.count().saturating_sub(1);
             gauge("process_open_fds", "Open files and sockets", None, open as f64)?;
         }

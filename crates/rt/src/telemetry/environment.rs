@@ -19,7 +19,7 @@ impl Collector {
             let value = variable(name).map(|value| value.trim().to_owned());
             value.filter(|value| !value.is_empty())
         };
-        // Variables for traces alone take precedence.
+        // The trace-specific variable takes precedence over the general one.
         let otlp_setting = |suffix: &str| {
             let names = [
                 format!("OTEL_EXPORTER_OTLP_TRACES_{suffix}"),
@@ -65,11 +65,12 @@ pub(super) enum ExporterError {
     Build(#[from] opentelemetry_otlp::ExporterBuildError),
 }
 
-/// The files for TLS that the variables name. The exporter does not read them itself.
+/// The contents of the TLS files whose paths are in `OTEL_EXPORTER_OTLP_*` variables. The exporter does not read these
+/// files itself.
 pub(super) struct TlsFiles {
     /// The CAs that may have signed the collector's certificate.
-    pub(super) authorities: Option<Vec<u8>>,
-    /// Our own certificate and key.
+    pub(super) ca_certificates: Option<Vec<u8>>,
+    /// The client certificate and its key.
     pub(super) identity: Option<(Vec<u8>, Vec<u8>)>,
 }
 
@@ -77,7 +78,7 @@ impl TlsFiles {
     /// Reads the files that the variables name.
     ///
     /// # Errors
-    /// A file that cannot be read, with its variable.
+    /// If a file cannot be read. The error names the variable.
     pub(super) fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, ExporterError> {
         let file = |suffix: &str| {
             let names = [
@@ -95,9 +96,9 @@ impl TlsFiles {
                 source,
             })
         };
-        let authorities = file("CERTIFICATE")?;
+        let ca_certificates = file("CERTIFICATE")?;
         let identity = file("CLIENT_CERTIFICATE")?.zip(file("CLIENT_KEY")?);
-        Ok(Self { authorities, identity })
+        Ok(Self { ca_certificates, identity })
     }
 }
 

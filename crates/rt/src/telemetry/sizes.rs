@@ -6,7 +6,7 @@ use opentelemetry_sdk::trace::{
     BatchConfigBuilder, BatchSpanProcessor, SdkTracerProvider, TracerProviderBuilder,
 };
 
-use crate::limits::TRACE_ITEMS;
+use crate::limits::MAX_TRACE_ITEMS;
 
 const QUEUE: &str = "OTEL_BSP_MAX_QUEUE_SIZE";
 const BATCH: &str = "OTEL_BSP_MAX_EXPORT_BATCH_SIZE";
@@ -14,39 +14,39 @@ const ATTRIBUTES: &str = "OTEL_SPAN_ATTRIBUTE_COUNT_LIMIT";
 const EVENTS: &str = "OTEL_SPAN_EVENT_COUNT_LIMIT";
 const LINKS: &str = "OTEL_SPAN_LINK_COUNT_LIMIT";
 
-/// The variables that ask for more than [`TRACE_ITEMS`].
+/// The variables that ask for more than [`MAX_TRACE_ITEMS`].
 pub(super) struct OversizedVariables(Vec<&'static str>);
 
 impl OversizedVariables {
     pub(super) fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {
         let is_too_large = |value: String| match value.parse::<u32>() {
-            Ok(size) => size > TRACE_ITEMS,
+            Ok(size) => size > MAX_TRACE_ITEMS,
             Err(error) => *error.kind() == std::num::IntErrorKind::PosOverflow,
         };
         let names = [QUEUE, BATCH, ATTRIBUTES, EVENTS, LINKS].into_iter();
         Self(names.filter(|name| variable(name).is_some_and(is_too_large)).collect())
     }
 
-    /// Builds a batching provider that uses [`TRACE_ITEMS`] in place of each oversized variable. The SDK reads the
+    /// Builds a batching provider that uses [`MAX_TRACE_ITEMS`] in place of each oversized variable. The SDK reads the
     /// other variables itself.
-    pub(super) fn provider(&self, exporter: SpanExporter) -> TracerProviderBuilder {
+    pub(super) fn capped_provider_builder(&self, exporter: SpanExporter) -> TracerProviderBuilder {
         let mut batches = BatchConfigBuilder::default();
         if self.0.contains(&QUEUE) {
-            batches = batches.with_max_queue_size(TRACE_ITEMS as usize);
+            batches = batches.with_max_queue_size(MAX_TRACE_ITEMS as usize);
         }
         if self.0.contains(&BATCH) {
-            batches = batches.with_max_export_batch_size(TRACE_ITEMS as usize);
+            batches = batches.with_max_export_batch_size(MAX_TRACE_ITEMS as usize);
         }
         let processor = BatchSpanProcessor::builder(exporter).with_batch_config(batches.build());
         let mut provider = SdkTracerProvider::builder().with_span_processor(processor.build());
         if self.0.contains(&ATTRIBUTES) {
-            provider = provider.with_max_attributes_per_span(TRACE_ITEMS);
+            provider = provider.with_max_attributes_per_span(MAX_TRACE_ITEMS);
         }
         if self.0.contains(&EVENTS) {
-            provider = provider.with_max_events_per_span(TRACE_ITEMS);
+            provider = provider.with_max_events_per_span(MAX_TRACE_ITEMS);
         }
         if self.0.contains(&LINKS) {
-            provider = provider.with_max_links_per_span(TRACE_ITEMS);
+            provider = provider.with_max_links_per_span(MAX_TRACE_ITEMS);
         }
         provider
     }
@@ -54,7 +54,7 @@ impl OversizedVariables {
     pub(super) fn warning(&self) -> Option<String> {
         let verb = if self.0.len() == 1 { "is" } else { "are" };
         let names = self.0.join(", ");
-        (!self.0.is_empty()).then(|| format!("{names} {verb} too large, using {TRACE_ITEMS}"))
+        (!self.0.is_empty()).then(|| format!("{names} {verb} too large, using {MAX_TRACE_ITEMS}"))
     }
 }
 

@@ -33,14 +33,14 @@ async fn calls_are_counted_by_method_and_code() {
     let mut stream = client.read_catalog(request.clone()).await.unwrap().into_inner();
     while stream.message().await.unwrap().is_some() {}
     drop(stream);
-    // A stream whose caller gives up after the first of many pieces.
+    // The caller drops this stream after the first of many chunks.
     let request = wire::ReadCatalogRequest { target: 64 << 20, ..request };
     let mut stream = client.read_catalog(request).await.unwrap().into_inner();
     stream.message().await.unwrap();
     let samples = crate::tests::openmetrics::parse(&metrics.encode());
     assert_eq!(samples["multibeam_grpc_server_in_flight"], 1.0);
     drop(stream);
-    // A method that does not exist, as anybody may invent one.
+    // Unknown methods, whose names any client can choose, must not become label values.
     let mut grpc = tonic::client::Grpc::new(connector.channel());
     for name in ["One", "Two"] {
         grpc.ready().await.unwrap();
@@ -50,7 +50,7 @@ async fn calls_are_counted_by_method_and_code() {
         grpc.unary(request, path, codec).await.unwrap_err();
     }
 
-    // The server notices a little later that a caller has gone.
+    // The server notices a dropped call asynchronously.
     let samples = loop {
         let samples = crate::tests::openmetrics::parse(&metrics.encode());
         if samples["multibeam_grpc_server_in_flight"] == 0.0 {
@@ -69,7 +69,7 @@ async fn calls_are_counted_by_method_and_code() {
     assert_eq!(count(&format!("{LEDGER}/ReadCatalog"), "CANCELLED"), 1.0);
     assert_eq!(count("other", "UNIMPLEMENTED"), 2.0);
     assert!(!samples.keys().any(|series| series.contains("invented")));
-    let answered =
+    let latency_count =
         format!(r#"multibeam_grpc_server_answer_seconds_count{{method="{LEDGER}/Propose"}}"#);
-    assert_eq!(samples[&answered], 3.0);
+    assert_eq!(samples[&latency_count], 3.0);
 }

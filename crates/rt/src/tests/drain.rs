@@ -1,4 +1,4 @@
-//! How a service shuts down.
+//! Tests the graceful shutdown of a service.
 
 use std::time::Duration;
 
@@ -20,34 +20,34 @@ async fn a_service_ends_in_time_or_by_force() {
     let readiness = Readiness::new();
     let latch = readiness.latch("serving");
 
-    latch.ready();
+    latch.set_ready();
     let group = TaskGroup::new();
-    let (wants, unready) = (group.spawner().drain(), readiness.clone());
+    let (drain_signal, unready) = (group.spawner().drain_signal(), readiness.clone());
     group.spawner().spawn("drains", async move {
-        wants.requested().await;
+        drain_signal.requested().await;
         assert_eq!(unready.unready()[0].to_string(), "serving: draining after SIGTERM");
         tokio::time::sleep(HOUR / 2).await;
     });
     raise(Signal::SIGTERM).unwrap();
-    let asked = signals.recv().await;
-    assert_eq!(asked, ShutdownSignal::Terminate);
-    let drained = drain(asked, &mut signals, &latch, group, HOUR).await;
+    let signal = signals.recv().await;
+    assert_eq!(signal, ShutdownSignal::Terminate);
+    let drained = drain(signal, &mut signals, &latch, group, HOUR).await;
     assert_eq!(drained, Ok(DrainOutcome::InTime));
 
     let group = TaskGroup::new();
     group.spawner().spawn("deaf", std::future::pending());
-    let drained = drain(asked, &mut signals, &latch, group, HOUR).await;
+    let drained = drain(signal, &mut signals, &latch, group, HOUR).await;
     assert_eq!(drained, Ok(DrainOutcome::Forced(vec!["deaf".to_owned()])));
 
     let group = TaskGroup::new();
-    let deaf = group.spawner().spawn("deaf", std::future::pending());
+    let stuck_task = group.spawner().spawn("deaf", std::future::pending());
     raise(Signal::SIGINT).unwrap();
-    let drained = drain(asked, &mut signals, &latch, group, HOUR).await;
+    let drained = drain(signal, &mut signals, &latch, group, HOUR).await;
     assert_eq!(drained, Ok(DrainOutcome::Hurried));
-    deaf.ended().await;
+    stuck_task.join().await;
 
     let group = TaskGroup::new();
     group.spawner().spawn("bad", async { panic!("bad") });
-    let panicked = drain(asked, &mut signals, &latch, group, HOUR).await.unwrap_err();
+    let panicked = drain(signal, &mut signals, &latch, group, HOUR).await.unwrap_err();
     assert_eq!(panicked.task, "bad");
 }

@@ -1,4 +1,4 @@
-//! A ledger that stores nothing: it answers every command with itself.
+//! A fake ledger service that stores nothing and echoes every command.
 
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
@@ -14,11 +14,11 @@ use crate::identity::Role;
 
 pub(crate) const SERVICE: &str = "/multibeam.aggregator.v1.Ledger";
 
-type Pieces = Pin<Box<dyn Stream<Item = Result<wire::Chunk, Status>> + Send>>;
+type ChunkStream = Pin<Box<dyn Stream<Item = Result<wire::Chunk, Status>> + Send>>;
 
 #[derive(Clone, Default)]
 pub(crate) struct Echo {
-    /// Who called, in this order.
+    /// The peer of each call, in call order.
     pub(crate) callers: Arc<Mutex<Vec<Peer>>>,
 }
 
@@ -29,13 +29,13 @@ impl Echo {
             .max_encoding_message_size(MAX_MESSAGE_BYTES)
     }
 
-    fn note<T>(&self, request: &Request<T>) {
+    fn record_caller<T>(&self, request: &Request<T>) {
         let peer = request.extensions().get::<Peer>();
         self.callers.lock().unwrap().push(peer.expect("the layer names the peer").clone());
     }
 }
 
-/// Who may call the service, as in the real one.
+/// The authorization rules, as in the real service.
 pub(crate) fn rules() -> RequireRole {
     RequireRole::new()
         .allow(SERVICE, &[Role::Coordinator, Role::User])
@@ -45,14 +45,14 @@ pub(crate) fn rules() -> RequireRole {
 
 #[tonic::async_trait]
 impl Ledger for Echo {
-    type ReadCatalogStream = Pieces;
-    type ReadHistoryStream = Pieces;
+    type ReadCatalogStream = ChunkStream;
+    type ReadHistoryStream = ChunkStream;
 
     async fn propose(
         &self,
         request: Request<wire::ProposeRequest>,
     ) -> Result<Response<wire::ProposeResponse>, Status> {
-        self.note(&request);
+        self.record_caller(&request);
         let replies = request.into_inner().commands;
         Ok(Response::new(wire::ProposeResponse { replies }))
     }
@@ -61,7 +61,7 @@ impl Ledger for Echo {
         &self,
         request: Request<wire::ReportRequest>,
     ) -> Result<Response<wire::ReportResponse>, Status> {
-        self.note(&request);
+        self.record_caller(&request);
         let replies = request.into_inner().commands;
         Ok(Response::new(wire::ReportResponse { replies }))
     }
@@ -73,11 +73,11 @@ impl Ledger for Echo {
         Err(Status::not_found("nothing is stored"))
     }
 
-    /// As many bytes as the target's number says.
+    /// Streams `request.target` bytes.
     async fn read_catalog(
         &self,
         request: Request<wire::ReadCatalogRequest>,
-    ) -> Result<Response<Pieces>, Status> {
+    ) -> Result<Response<ChunkStream>, Status> {
         let data = vec![7_u8; request.into_inner().target as usize];
         let pieces = tokio_stream::iter(chunks(data.into()));
         Ok(Response::new(Box::pin(pieces.map(|data| Ok(wire::Chunk { data })))))
@@ -86,7 +86,7 @@ impl Ledger for Echo {
     async fn read_history(
         &self,
         _: Request<wire::ReadHistoryRequest>,
-    ) -> Result<Response<Pieces>, Status> {
+    ) -> Result<Response<ChunkStream>, Status> {
         Ok(Response::new(Box::pin(tokio_stream::empty())))
     }
 
@@ -94,7 +94,7 @@ impl Ledger for Echo {
         &self,
         request: Request<wire::ListRunsRequest>,
     ) -> Result<Response<wire::ListRunsResponse>, Status> {
-        self.note(&request);
+        self.record_caller(&request);
         Ok(Response::new(wire::ListRunsResponse::default()))
     }
 
@@ -102,7 +102,7 @@ impl Ledger for Echo {
         &self,
         request: Request<wire::AttendRequest>,
     ) -> Result<Response<wire::AttendResponse>, Status> {
-        self.note(&request);
+        self.record_caller(&request);
         Ok(Response::new(wire::AttendResponse { newest: request.into_inner().epoch }))
     }
 }

@@ -46,23 +46,23 @@ impl Drop for PendingCallGuard {
 }
 
 impl HangingService {
-    fn waits(&self) -> PendingCallGuard {
+    fn track_call(&self) -> PendingCallGuard {
         self.waiting.send_modify(|waiting| *waiting += 1);
         PendingCallGuard(Arc::clone(&self.waiting))
     }
 
     async fn hang<T>(&self) -> T {
-        let _waits = self.waits();
+        let _guard = self.track_call();
         std::future::pending().await
     }
 
     /// A stream that starts at once and then stays silent.
-    fn silence(&self) -> Chunks {
+    fn silent_stream(&self) -> Chunks {
         let this = self.clone();
         Box::pin(futures::stream::once(async move { this.hang().await }))
     }
 
-    async fn has_waiting(&self, expected: usize) {
+    async fn wait_for_pending_calls(&self, expected: usize) {
         self.waiting.subscribe().wait_for(|waiting| *waiting == expected).await.unwrap();
     }
 }
@@ -97,14 +97,14 @@ impl Ledger for HangingService {
         &self,
         _: Request<wire::ReadCatalogRequest>,
     ) -> Result<Response<Chunks>, Status> {
-        Ok(Response::new(self.silence()))
+        Ok(Response::new(self.silent_stream()))
     }
 
     async fn read_history(
         &self,
         _: Request<wire::ReadHistoryRequest>,
     ) -> Result<Response<Chunks>, Status> {
-        Ok(Response::new(self.silence()))
+        Ok(Response::new(self.silent_stream()))
     }
 
     async fn list_runs(
@@ -135,9 +135,9 @@ async fn serve<L: Ledger>(
         .layer(crate::tests::echo::rules().accept_plaintext(true))
         .add_service(server);
     let mut incoming = Security::Plaintext.incoming(listener);
-    let cutter = incoming.cutter();
+    let closer = incoming.take_closer();
     spawner.spawn("server", async move {
-        let _cutter = cutter;
+        let _closer = closer;
         router.serve_with_incoming(incoming).await.unwrap();
     });
     address
@@ -147,15 +147,18 @@ fn connect(address: SocketAddr) -> LedgerClient<Channel> {
     LedgerClient::new(Security::Plaintext.channel(&format!("http://{address}")).unwrap())
 }
 
-/// A call that runs next to the test.
-fn call(mut client: LedgerClient<Channel>) -> JoinSet<Result<(), Status>> {
+/// Starts a call in the background.
+fn spawn_call(mut client: LedgerClient<Channel>) -> JoinSet<Result<(), Status>> {
     let mut call = JoinSet::new();
     call.spawn(async move { client.propose(wire::ProposeRequest::default()).await.map(|_| ()) });
     call
 }
 
-/// A connection to `server` that can be cut: then nothing arrives any more, and neither side is notified.
-async fn line(spawner: &Spawner, server: SocketAddr) -> (SocketAddr, watch::Sender<bool>) {
+/// Starts a proxy to `server`. Sending `true` stops all forwarding without notifying either side.
+async fn breakable_proxy(
+    spawner: &Spawner,
+    server: SocketAddr,
+) -> (SocketAddr, watch::Sender<bool>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let (cut, mut is_cut) = watch::channel(false);
@@ -175,31 +178,31 @@ async fn line(spawner: &Spawner, server: SocketAddr) -> (SocketAddr, watch::Send
 
 #[tokio::test(start_paused = true)]
 async fn a_call_that_hangs_is_ended_at_its_deadline() {
-    let (group, hangs) = (TaskGroup::new(), HangingService::default());
+    let (group, service) = (TaskGroup::new(), HangingService::default());
     let deadlines =
         Deadlines::new().set("/multibeam.aggregator.v1.Ledger/ReadRun", Duration::from_secs(100));
-    let server = LedgerServer::new(hangs.clone());
+    let server = LedgerServer::new(service.clone());
     let mut client = connect(serve(&group.spawner(), server, deadlines).await);
     let mut other = client.clone();
-    let begun = Instant::now();
+    let started = Instant::now();
     let status = client.propose(wire::ProposeRequest::default()).await.unwrap_err();
     assert_eq!(status.code(), Code::DeadlineExceeded);
     assert!(status.message().starts_with("no answer within 30 s (hint: "), "{status}");
     assert_eq!(status.recovery(), Recovery::Retry);
-    assert_eq!(begun.elapsed().as_secs(), limits::CALL_DEADLINE.as_secs());
-    // Nothing of it is left.
-    hangs.has_waiting(0).await;
+    assert_eq!(started.elapsed().as_secs(), limits::CALL_DEADLINE.as_secs());
+    // The server has dropped the handler.
+    service.wait_for_pending_calls(0).await;
 
-    let begun = Instant::now();
+    let started = Instant::now();
     let status = other.read_run(wire::ReadRunRequest::default()).await.unwrap_err();
     assert_eq!(status.code(), Code::DeadlineExceeded);
-    assert_eq!(begun.elapsed().as_secs(), 100);
+    assert_eq!(started.elapsed().as_secs(), 100);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stream_has_no_deadline() {
-    let (group, hangs) = (TaskGroup::new(), HangingService::default());
-    let server = LedgerServer::new(hangs.clone());
+    let (group, service) = (TaskGroup::new(), HangingService::default());
+    let server = LedgerServer::new(service.clone());
     let mut client = connect(serve(&group.spawner(), server, Deadlines::new()).await);
     let request = wire::ReadCatalogRequest::default();
     let mut stream = client.read_catalog(request).await.unwrap().into_inner();
@@ -209,37 +212,37 @@ async fn a_stream_has_no_deadline() {
 
 #[tokio::test(start_paused = true)]
 async fn both_sides_notice_a_broken_connection() {
-    let (group, hangs) = (TaskGroup::new(), HangingService::default());
+    let (group, service) = (TaskGroup::new(), HangingService::default());
     let spawner = group.spawner();
-    let server = LedgerServer::new(hangs.clone());
-    let deadlines = Deadlines::new().without("/multibeam.aggregator.v1.Ledger/Propose");
-    let (address, cut) = line(&spawner, serve(&spawner, server, deadlines).await).await;
+    let server = LedgerServer::new(service.clone());
+    let deadlines = Deadlines::new().without_deadline("/multibeam.aggregator.v1.Ledger/Propose");
+    let (address, cut) = breakable_proxy(&spawner, serve(&spawner, server, deadlines).await).await;
     let client = connect(address);
-    let mut call = call(client);
-    hangs.has_waiting(1).await;
+    let mut call = spawn_call(client);
+    service.wait_for_pending_calls(1).await;
     // A connection that is only silent stays open.
     tokio::time::sleep(Duration::from_secs(100)).await;
-    assert_eq!(*hangs.waiting.borrow(), 1);
+    assert_eq!(*service.waiting.borrow(), 1);
 
-    let begun = Instant::now();
+    let started = Instant::now();
     cut.send_replace(true);
     let status = call.join_next().await.unwrap().unwrap().unwrap_err();
     assert_eq!(status.recovery(), Recovery::Retry, "{status:?}");
-    hangs.has_waiting(0).await;
+    service.wait_for_pending_calls(0).await;
     let limit = limits::KEEP_ALIVE_INTERVAL + limits::KEEP_ALIVE_TIMEOUT;
-    assert!(begun.elapsed() <= limit + Duration::from_secs(1), "{:?}", begun.elapsed());
+    assert!(started.elapsed() <= limit + Duration::from_secs(1), "{:?}", started.elapsed());
 }
 
 #[tokio::test(start_paused = true)]
 async fn connections_close_with_their_server() {
-    let (group, hangs) = (TaskGroup::new(), HangingService::default());
-    let server = LedgerServer::new(hangs.clone());
+    let (group, service) = (TaskGroup::new(), HangingService::default());
+    let server = LedgerServer::new(service.clone());
     let client = connect(serve(&group.spawner(), server, Deadlines::new()).await);
-    let mut call = call(client);
-    hangs.has_waiting(1).await;
+    let mut call = spawn_call(client);
+    service.wait_for_pending_calls(1).await;
     assert_eq!(group.shutdown(Duration::from_secs(1)).await, Ok(vec!["server".to_owned()]));
     call.join_next().await.unwrap().unwrap().unwrap_err();
-    hangs.has_waiting(0).await;
+    service.wait_for_pending_calls(0).await;
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! gRPC within a process and over a Unix socket.
+//! Tests gRPC within a process and over a Unix socket.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -24,7 +24,7 @@ fn client(channel: Channel) -> LedgerClient<Channel> {
         .max_encoding_message_size(MAX_MESSAGE_BYTES)
 }
 
-async fn echoes(client: &mut LedgerClient<Channel>, bytes: usize) {
+async fn assert_echoes(client: &mut LedgerClient<Channel>, bytes: usize) {
     let commands = vec![vec![1_u8; bytes].into(), b"two".to_vec().into()];
     let request = wire::ProposeRequest { commands: commands.clone() };
     let reply = client.propose(request).await.unwrap().into_inner();
@@ -32,7 +32,7 @@ async fn echoes(client: &mut LedgerClient<Channel>, bytes: usize) {
 }
 
 fn serve_memory(spawner: &Spawner, echo: &Echo, incoming: memory::Incoming) -> Task {
-    let drain = spawner.drain();
+    let drain = spawner.drain_signal();
     let server = memory::server()
         .layer(crate::tests::echo::rules())
         .add_service(echo.server())
@@ -48,8 +48,8 @@ async fn memory_carries_small_large_and_streamed_messages() {
     serve_memory(&group.spawner(), &echo, incoming);
     let mut client = client(connector.channel());
 
-    echoes(&mut client, 0).await;
-    echoes(&mut client, 20 << 20).await;
+    assert_echoes(&mut client, 0).await;
+    assert_echoes(&mut client, 20 << 20).await;
     let request = wire::ReadCatalogRequest { run: "run".to_owned(), target: 1_000_000 };
     let mut stream = client.read_catalog(request).await.unwrap().into_inner();
     let mut bytes = 0;
@@ -70,7 +70,7 @@ async fn many_calls_share_one_memory_connection() {
     let channel = connector.channel();
     let calls = (0..64).map(|size| {
         let mut client = client(channel.clone());
-        async move { echoes(&mut client, size * 10_000).await }
+        async move { assert_echoes(&mut client, size * 10_000).await }
     });
     futures::future::join_all(calls).await;
 }
@@ -91,7 +91,7 @@ async fn a_memory_channel_connects_again() {
     assert!(broken.is_err());
 
     let server = serve_memory(&group.spawner(), &Echo::default(), incoming);
-    let again = crate::backoff::retry(
+    let retried = crate::backoff::retry(
         crate::backoff::Backoff::SERVICE,
         || 0.0,
         || {
@@ -99,18 +99,18 @@ async fn a_memory_channel_connects_again() {
             async move { client.list_runs(wire::ListRunsRequest { stale: false }).await }
         },
     );
-    tokio::time::timeout(GRACE, again).await.unwrap().unwrap();
+    tokio::time::timeout(GRACE, retried).await.unwrap().unwrap();
 
     // Without a server the call fails instead of hanging.
     server.abort();
-    server.ended().await;
+    server.join().await;
     let error = client.list_runs(wire::ListRunsRequest { stale: false }).await;
     assert!(error.is_err());
 }
 
 async fn serve_socket(spawner: &Spawner, echo: &Echo, path: &Path) -> Task {
     let (incoming, file) = uds::listen(path).await.unwrap().into_incoming();
-    let drain = spawner.drain();
+    let drain = spawner.drain_signal();
     let server = uds::server()
         .layer(crate::tests::echo::rules())
         .add_service(echo.server())

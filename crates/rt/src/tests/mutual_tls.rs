@@ -66,7 +66,7 @@ fn url(address: SocketAddr) -> String {
 }
 
 #[tokio::test]
-async fn the_right_role_is_let_in_and_named() {
+async fn a_client_with_the_right_role_is_accepted_and_identified() {
     let dir = tempfile::tempdir().unwrap();
     pki::make_ca(dir.path(), YEAR).unwrap();
     let (group, echo) = (TaskGroup::new(), Echo::default());
@@ -76,8 +76,8 @@ async fn the_right_role_is_let_in_and_named() {
     report(worker.channel(&url(address)).unwrap()).await.unwrap();
     let callers = echo.callers.lock().unwrap();
     assert_eq!(*callers, [Peer::Certified(identity(Role::Worker, "blue / 1"))]);
-    assert!(callers[0].may_serve("blue / 1"));
-    assert!(!callers[0].may_serve("red"));
+    assert!(callers[0].may_serve_cluster("blue / 1"));
+    assert!(!callers[0].may_serve_cluster("red"));
 }
 
 #[tokio::test]
@@ -103,32 +103,32 @@ async fn clients_without_a_certificate_from_the_ca_are_refused() {
     let (group, echo) = (TaskGroup::new(), Echo::default());
     let address = serve(&group, &echo, &issue(dir.path(), Role::Aggregator, "a1"));
 
-    let authority = std::fs::read(dir.path().join(pki::AUTHORITY_CERTIFICATE)).unwrap();
-    let bare = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(authority));
-    let bare = Endpoint::from_shared(url(address)).unwrap().tls_config(bare).unwrap();
-    assert!(report(bare.connect_lazy()).await.is_err());
+    let ca = std::fs::read(dir.path().join(pki::AUTHORITY_CERTIFICATE)).unwrap();
+    let anonymous = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(ca));
+    let anonymous = Endpoint::from_shared(url(address)).unwrap().tls_config(anonymous).unwrap();
+    assert!(report(anonymous.connect_lazy()).await.is_err());
 
     let plain = Security::Plaintext.channel(&format!("http://{address}")).unwrap();
     assert!(report(plain).await.is_err());
 
-    // The client notices first that the server's certificate is from another authority.
-    let stranger = issue(other.path(), Role::Worker, "blue");
-    let status = report(stranger.channel(&url(address)).unwrap()).await.unwrap_err();
+    // The client notices first that the server's certificate is from another CA.
+    let untrusted = issue(other.path(), Role::Worker, "blue");
+    let status = report(untrusted.channel(&url(address)).unwrap()).await.unwrap_err();
     assert_eq!(status.recovery(), Recovery::GiveUp, "{status:?}");
 
-    // The server refuses a client from another authority, even if that client trusts the server.
-    let stranger = PemFiles {
+    // The server refuses a client from another CA, even if that client trusts the server.
+    let untrusted = PemFiles {
         authority: dir.path().join(pki::AUTHORITY_CERTIFICATE),
         certificate: other.path().join("worker-blue.pem"),
         key: other.path().join("worker-blue.key"),
     };
-    let error = Credentials::read(&stranger).unwrap_err();
+    let error = Credentials::read(&untrusted).unwrap_err();
     assert!(error.to_string().contains("a different CA issued it"));
     let tls = ClientTlsConfig::new()
-        .ca_certificate(Certificate::from_pem(std::fs::read(&stranger.authority).unwrap()))
+        .ca_certificate(Certificate::from_pem(std::fs::read(&untrusted.authority).unwrap()))
         .identity(tonic::transport::Identity::from_pem(
-            std::fs::read(&stranger.certificate).unwrap(),
-            std::fs::read(&stranger.key).unwrap(),
+            std::fs::read(&untrusted.certificate).unwrap(),
+            std::fs::read(&untrusted.key).unwrap(),
         ));
     let endpoint = Endpoint::from_shared(url(address)).unwrap();
     assert!(report(endpoint.tls_config(tls).unwrap().connect_lazy()).await.is_err());
@@ -169,14 +169,14 @@ async fn an_expired_certificate_is_named_at_the_start_and_refused_by_servers() {
     assert!(echo.callers.lock().unwrap().is_empty());
 }
 
-/// A worker's certificate of the authority in `dir` that was valid for one day, long ago.
+/// Issues an expired worker certificate from the CA in `dir`.
 fn issue_expired(dir: &Path) -> PemFiles {
     use rcgen::{CertificateParams, DnType, Issuer, KeyPair, SanType, date_time_ymd};
-    let mut authority = CertificateParams::default();
-    authority.distinguished_name = rcgen::DistinguishedName::new();
-    authority.distinguished_name.push(DnType::CommonName, "multibeam authority");
+    let mut ca = CertificateParams::default();
+    ca.distinguished_name = rcgen::DistinguishedName::new();
+    ca.distinguished_name.push(DnType::CommonName, "multibeam authority");
     let key = std::fs::read_to_string(dir.join(pki::AUTHORITY_KEY)).unwrap();
-    let authority = Issuer::new(authority, KeyPair::from_pem(&key).unwrap());
+    let ca = Issuer::new(ca, KeyPair::from_pem(&key).unwrap());
     let mut params = CertificateParams::default();
     params.not_before = date_time_ymd(2020, 1, 1);
     params.not_after = date_time_ymd(2020, 1, 2);
@@ -189,7 +189,7 @@ fn issue_expired(dir: &Path) -> PemFiles {
         certificate: dir.join("old.pem"),
         key: dir.join("old.key"),
     };
-    let certificate = params.signed_by(&key, &authority).unwrap();
+    let certificate = params.signed_by(&key, &ca).unwrap();
     std::fs::write(&files.certificate, certificate.pem()).unwrap();
     std::fs::write(&files.key, key.serialize_pem()).unwrap();
     files
@@ -228,7 +228,7 @@ fn keys_are_private_and_nothing_is_overwritten() {
 }
 
 #[test]
-fn mistakes_in_the_files_are_named() {
+fn invalid_certificate_files_give_specific_errors() {
     let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     pki::make_ca(dir.path(), YEAR).unwrap();
     pki::make_ca(other.path(), YEAR).unwrap();
@@ -243,12 +243,12 @@ fn mistakes_in_the_files_are_named() {
     let files = PemFiles { key: dir.path().join("none.key"), ..ann.clone() };
     let error = Credentials::read(&files).unwrap_err();
     assert!(error.to_string().contains("none.key"));
-    // The certificate of an authority does not name a holder.
+    // A CA certificate carries no identity.
     let files =
         PemFiles { certificate: ann.authority.clone(), key: dir.path().join("ca.key"), ..ann };
     assert!(Credentials::read(&files).is_err());
 
-    // Certificates made with the key of another authority are useless.
+    // Issuing fails if the CA key belongs to another CA.
     std::fs::copy(other.path().join("ca.key"), dir.path().join("ca.key")).unwrap();
     let error = pki::issue(dir.path(), &identity(Role::User, "eve"), &[], YEAR).unwrap_err();
     assert!(matches!(error, PkiError::Unusable(_)), "{error:?}");

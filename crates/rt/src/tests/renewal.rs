@@ -1,4 +1,4 @@
-//! Certificates are replaced while their holders run.
+//! Tests certificate rotation without a restart.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -39,29 +39,29 @@ impl CertificateDir {
         Self { _dir: dir, old, new, live }
     }
 
-    /// The files of a party, as it uses them.
+    /// The paths from which `party` loads its credentials.
     fn files(&self, party: &str) -> PemFiles {
         let file = |kind| self.live.join(format!("{party}.{kind}"));
         PemFiles { authority: file("ca"), certificate: file("pem"), key: file("key") }
     }
 
-    /// Gives a party a new certificate of `authority`.
-    fn issue(&self, party: &str, authority: &Path, role: Role, name: &str) {
+    /// Gives `party` a new certificate from the CA in `ca_dir`.
+    fn issue(&self, party: &str, ca_dir: &Path, role: Role, name: &str) {
         let identity = Identity { role, name: name.to_owned() };
-        for leftover in ["pem", "key"] {
-            let _ = fs::remove_file(authority.join(format!("{role}-{name}.{leftover}")));
+        for extension in ["pem", "key"] {
+            let _ = fs::remove_file(ca_dir.join(format!("{role}-{name}.{extension}")));
         }
         let hosts = ["localhost".to_owned()];
-        let made = pki::issue(authority, &identity, &hosts, YEAR).unwrap();
+        let issued = pki::issue(ca_dir, &identity, &hosts, YEAR).unwrap();
         let files = self.files(party);
-        fs::copy(made.certificate, files.certificate).unwrap();
-        fs::copy(made.key, files.key).unwrap();
+        fs::copy(issued.certificate, files.certificate).unwrap();
+        fs::copy(issued.key, files.key).unwrap();
     }
 
-    /// Makes a party trust these authorities.
-    fn trust(&self, party: &str, authorities: &[&Path]) {
+    /// Makes `party` trust these CAs.
+    fn trust(&self, party: &str, ca_dirs: &[&Path]) {
         let read = |dir: &&Path| fs::read_to_string(dir.join(pki::AUTHORITY_CERTIFICATE)).unwrap();
-        let bundle: String = authorities.iter().map(read).collect();
+        let bundle: String = ca_dirs.iter().map(read).collect();
         fs::write(self.files(party).authority, bundle).unwrap();
     }
 
@@ -96,69 +96,70 @@ async fn report(client: &mut LedgerClient<Channel>) -> Result<(), Status> {
 
 #[tokio::test]
 async fn a_ca_is_replaced_without_a_restart() {
-    let place = CertificateDir::new();
-    let (old, new) = (place.old.as_path(), place.new.as_path());
-    place.issue("server", old, Role::Aggregator, "a");
-    place.issue("early", old, Role::Worker, "blue");
-    place.issue("late", old, Role::Worker, "blue");
+    let certs = CertificateDir::new();
+    let (old, new) = (certs.old.as_path(), certs.new.as_path());
+    certs.issue("server", old, Role::Aggregator, "a");
+    certs.issue("early", old, Role::Worker, "blue");
+    certs.issue("late", old, Role::Worker, "blue");
     for party in ["server", "early", "late"] {
-        place.trust(party, &[old]);
+        certs.trust(party, &[old]);
     }
-    let [server, early, late] = ["server", "early", "late"].map(|party| place.credentials(party));
+    let [server, early, late] = ["server", "early", "late"].map(|party| certs.credentials(party));
     let group = TaskGroup::new();
     let address = serve(&group, &server).await;
-    let mut standing = connect(&late, address);
-    report(&mut standing).await.unwrap();
+    let mut long_lived = connect(&late, address);
+    report(&mut long_lived).await.unwrap();
 
-    // First, everybody trusts both.
+    // First, all parties trust both CAs.
     for (party, credentials) in [("server", &server), ("early", &early), ("late", &late)] {
-        place.trust(party, &[old, new]);
+        certs.trust(party, &[old, new]);
         assert!(credentials.renew().unwrap());
     }
     report(&mut connect(&late, address)).await.unwrap();
     // Then certificates are replaced one by one, servers and clients in any order.
-    place.issue("early", new, Role::Worker, "blue");
+    certs.issue("early", new, Role::Worker, "blue");
     assert!(early.renew().unwrap());
     report(&mut connect(&early, address)).await.unwrap();
-    place.issue("server", new, Role::Aggregator, "a");
+    certs.issue("server", new, Role::Aggregator, "a");
     assert!(server.renew().unwrap());
     for credentials in [&early, &late] {
         report(&mut connect(credentials, address)).await.unwrap();
     }
-    // Finally, the old authority is removed.
+    // Finally, the old CA is removed.
     let mut trusted = connect(&early, address);
     report(&mut trusted).await.unwrap();
-    place.trust("server", &[new]);
+    certs.trust("server", &[new]);
     assert!(server.renew().unwrap());
     report(&mut connect(&early, address)).await.unwrap();
-    // Its client is refused, although it remembers a session of this server and tries to resume it, and its
-    // open connections are closed.
+    // The client of the old CA is refused, even when it tries to resume a TLS session, and its open connections are
+    // closed.
     report(&mut connect(&late, address)).await.unwrap_err();
-    report(&mut standing).await.unwrap_err();
+    report(&mut long_lived).await.unwrap_err();
     report(&mut trusted).await.unwrap();
     assert_eq!((server.renewals(), early.renewals(), late.renewals()), (3, 2, 1));
 }
 
 #[tokio::test]
 async fn mismatched_files_are_ignored_until_they_match() {
-    let place = CertificateDir::new();
-    let (old, new) = (place.old.as_path(), place.new.as_path());
+    let certs = CertificateDir::new();
+    let (old, new) = (certs.old.as_path(), certs.new.as_path());
     for (party, role) in [("server", Role::Aggregator), ("client", Role::Worker)] {
-        place.issue(party, old, role, "a");
-        place.trust(party, &[old]);
+        certs.issue(party, old, role, "a");
+        certs.trust(party, &[old]);
     }
-    let (server, client) = (place.credentials("server"), place.credentials("client"));
+    let (server, client) = (certs.credentials("server"), certs.credentials("client"));
     let metrics = Metrics::new("multibeam-test", "1.2.3");
     metrics.register(|registry| server.register(registry));
     let counts = || {
         let samples = crate::tests::openmetrics::parse(&metrics.encode());
         assert!(samples["multibeam_tls_certificate_not_after_timestamp_seconds"] > 1.7e9);
-        ["renewals", "renewal_errors"].map(|what| samples[&format!("multibeam_tls_{what}_total")])
+        ["renewals", "renewal_errors"]
+            .map(|counter| samples[&format!("multibeam_tls_{counter}_total")])
     };
     let group = TaskGroup::new();
     let address = serve(&group, &server).await;
-    let files = place.files("server");
-    let good = fs::read(&files.key).unwrap();
+    let files = certs.files("server");
+    let original_key = fs::read(&files.key).unwrap();
 
     fs::write(&files.key, "half a k").unwrap();
     for _ in 0..3 {
@@ -168,11 +169,11 @@ async fn mismatched_files_are_ignored_until_they_match() {
     assert_eq!(counts(), [0.0, 1.0], "one mistake is counted once");
     fs::remove_file(&files.key).unwrap();
     assert!(matches!(server.renew(), Err(TlsError::Read { .. })));
-    // A certificate of an authority that is not trusted, with its own key.
-    place.issue("server", new, Role::Aggregator, "a");
+    // A certificate and matching key from an untrusted CA.
+    certs.issue("server", new, Role::Aggregator, "a");
     assert!(matches!(server.renew(), Err(TlsError::NotValid { .. })));
-    // A certificate of another holder.
-    place.issue("server", old, Role::Aggregator, "b");
+    // A certificate for another identity.
+    certs.issue("server", old, Role::Aggregator, "b");
     let error = server.renew().unwrap_err();
     assert!(matches!(error, TlsError::OtherHolder { .. }));
     assert!(error.to_string().contains("now that of aggregator b, expected aggregator a"));
@@ -180,9 +181,9 @@ async fn mismatched_files_are_ignored_until_they_match() {
     assert_eq!(counts(), [0.0, 4.0]);
 
     // The certificate arrives before its key.
-    place.issue("server", old, Role::Aggregator, "a");
+    certs.issue("server", old, Role::Aggregator, "a");
     let key = fs::read(&files.key).unwrap();
-    fs::write(&files.key, good).unwrap();
+    fs::write(&files.key, original_key).unwrap();
     assert!(matches!(server.renew(), Err(TlsError::KeyMismatch { .. })));
     fs::write(&files.key, key).unwrap();
     assert!(server.renew().unwrap());
@@ -192,17 +193,17 @@ async fn mismatched_files_are_ignored_until_they_match() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn changed_files_are_noticed_by_themselves() {
-    let place = CertificateDir::new();
-    let old = place.old.as_path();
-    place.issue("server", old, Role::Aggregator, "a");
-    place.trust("server", &[old]);
-    let server = place.credentials("server");
+async fn changed_files_are_reloaded_automatically() {
+    let certs = CertificateDir::new();
+    let old = certs.old.as_path();
+    certs.issue("server", old, Role::Aggregator, "a");
+    certs.trust("server", &[old]);
+    let server = certs.credentials("server");
     let group = TaskGroup::new();
-    server.keep_fresh(&group.spawner());
+    server.spawn_reloader(&group.spawner());
     tokio::time::sleep(limits::CERTIFICATE_INTERVAL * 2).await;
     assert_eq!(server.renewals(), 0);
-    place.issue("server", old, Role::Aggregator, "a");
+    certs.issue("server", old, Role::Aggregator, "a");
     tokio::time::sleep(limits::CERTIFICATE_INTERVAL * 2).await;
     assert_eq!(server.renewals(), 1);
     assert_eq!(group.shutdown(limits::DRAIN_GRACE).await, Ok(Vec::new()));
@@ -210,31 +211,31 @@ async fn changed_files_are_noticed_by_themselves() {
 
 #[tokio::test(start_paused = true)]
 async fn the_holder_of_an_expired_certificate_is_not_ready_until_it_is_replaced() {
-    let place = CertificateDir::new();
-    let old = place.old.as_path();
+    let certs = CertificateDir::new();
+    let old = certs.old.as_path();
     let identity = Identity { role: Role::Worker, name: "w".to_owned() };
     let files = pki::issue(old, &identity, &[], YEAR / 4).unwrap();
     let worker = Credentials::read(&files).unwrap();
     let (group, readiness) = (TaskGroup::new(), Readiness::new());
     let in_half_a_year = || SystemTime::now() + YEAR / 2;
-    worker.keep_fresh(&group.spawner());
+    worker.spawn_reloader(&group.spawner());
     worker.watch_expiry(&group.spawner(), readiness.latch("certificate"), in_half_a_year);
     tokio::time::sleep(limits::CERTIFICATE_INTERVAL * 2).await;
     let reasons: Vec<_> = readiness.unready().into_iter().map(|part| part.reason).collect();
     assert_eq!(reasons, [format!("{} has expired", files.certificate.display())]);
 
-    place.issue("worker", old, Role::Worker, "w");
+    certs.issue("worker", old, Role::Worker, "w");
     tokio::time::sleep(limits::CERTIFICATE_INTERVAL * 3).await;
     assert!(readiness.unready().is_empty());
     assert_eq!(group.shutdown(limits::DRAIN_GRACE).await, Ok(Vec::new()));
 }
 
 #[test]
-fn a_file_that_is_no_certificate_is_not_read_to_its_end() {
-    let place = CertificateDir::new();
-    let old = place.old.as_path();
-    place.issue("server", old, Role::Aggregator, "a");
-    place.trust("server", &[old]);
-    let files = PemFiles { key: "/dev/zero".into(), ..place.files("server") };
+fn an_oversized_pem_file_is_rejected() {
+    let certs = CertificateDir::new();
+    let old = certs.old.as_path();
+    certs.issue("server", old, Role::Aggregator, "a");
+    certs.trust("server", &[old]);
+    let files = PemFiles { key: "/dev/zero".into(), ..certs.files("server") };
     assert!(matches!(Credentials::read(&files), Err(TlsError::TooLarge { .. })));
 }

@@ -1,4 +1,4 @@
-//! gRPC over connections that the server opens.
+//! Tests gRPC over connections that the server opens.
 
 use std::io;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::access::Peer;
 use crate::backoff::{Backoff, retry};
 use crate::endpoints::Endpoints;
 use crate::identity::{Identity, Role};
-use crate::reverse::{self, Open, ReverseListener};
+use crate::reverse::{self, OpenConnection, ReverseListener};
 use crate::tasks::TaskGroup;
 use crate::tests::echo::Echo;
 
@@ -43,39 +43,39 @@ impl ReverseServer {
         let server = reverse::server()
             .layer(crate::tests::echo::rules())
             .add_service(echo.server())
-            .serve_with_incoming_shutdown(incoming, tasks.spawner().drain().requested());
+            .serve_with_incoming_shutdown(incoming, tasks.spawner().drain_signal().requested());
         tasks.spawner().spawn("ledger", async move { server.await.unwrap() });
         let (opened, cut) = (Arc::<AtomicUsize>::default(), watch::Sender::new(0));
-        let through = BreakableDialer { port, opened: Arc::clone(&opened), cut: cut.clone() };
-        tasks.spawner().spawn_until_drain("connections", opener.keep_open(worker(), through));
+        let dialer = BreakableDialer { port, opened: Arc::clone(&opened), cut: cut.clone() };
+        tasks.spawner().spawn_until_drain("connections", opener.keep_open(worker(), dialer));
         Self { echo, tasks, opened, cut }
     }
 }
 
-/// Connects to a port, in a way that can break.
+/// Opens connections to `port` that break when `cut` changes.
 struct BreakableDialer {
     port: u16,
     opened: Arc<AtomicUsize>,
     cut: watch::Sender<u64>,
 }
 
-impl Open for BreakableDialer {
+impl OpenConnection for BreakableDialer {
     type Io = DuplexStream;
     type Error = io::Error;
 
     async fn open(&mut self) -> io::Result<DuplexStream> {
-        let mut far = TcpStream::connect(("127.0.0.1", self.port)).await?;
-        let (near, mut through) = tokio::io::duplex(64 << 10);
+        let mut socket = TcpStream::connect(("127.0.0.1", self.port)).await?;
+        let (stream, mut proxy_end) = tokio::io::duplex(64 << 10);
         let mut cut = self.cut.subscribe();
         #[expect(clippy::disallowed_methods, reason = "it ends with its connection")]
         tokio::spawn(async move {
             tokio::select! {
-                _ = tokio::io::copy_bidirectional(&mut through, &mut far) => {}
+                _ = tokio::io::copy_bidirectional(&mut proxy_end, &mut socket) => {}
                 _ = cut.changed() => {}
             }
         });
         self.opened.fetch_add(1, Ordering::Relaxed);
-        Ok(near)
+        Ok(stream)
     }
 }
 
@@ -91,48 +91,50 @@ async fn report(client: &Endpoints) -> Result<(), tonic::Status> {
 
 #[tokio::test]
 async fn a_listening_client_recovers_from_every_broken_connection() {
-    let near = TaskGroup::new();
-    let accepted = ReverseListener::listen(0, &near.spawner()).await.unwrap();
-    let far = ReverseServer::start(accepted.port());
-    // Each has a connection of its own.
-    let (one, other) = (accepted.endpoints(), accepted.endpoints());
-    tokio::try_join!(report(&one), report(&other)).unwrap();
+    let client_tasks = TaskGroup::new();
+    let listener = ReverseListener::listen(0, &client_tasks.spawner()).await.unwrap();
+    let server = ReverseServer::start(listener.port());
+    // Each client has its own connection.
+    let (first, second) = (listener.endpoints(), listener.endpoints());
+    tokio::try_join!(report(&first), report(&second)).unwrap();
     for _ in 0..3 {
-        far.cut.send_modify(|cuts| *cuts += 1);
-        for client in [&one, &other] {
-            let again = retry(Backoff::SERVICE, || 0.0, || report(client));
-            tokio::time::timeout(GRACE, again).await.unwrap().unwrap();
+        server.cut.send_modify(|cuts| *cuts += 1);
+        for client in [&first, &second] {
+            let retried = retry(Backoff::SERVICE, || 0.0, || report(client));
+            tokio::time::timeout(GRACE, retried).await.unwrap().unwrap();
         }
     }
-    assert!(far.echo.callers.lock().unwrap().iter().all(|peer| *peer == Peer::Reached(worker())));
-    let refused = LedgerClient::new(one).propose(wire::ProposeRequest::default()).await;
+    assert!(
+        server.echo.callers.lock().unwrap().iter().all(|peer| *peer == Peer::Reached(worker()))
+    );
+    let refused = LedgerClient::new(first).propose(wire::ProposeRequest::default()).await;
     assert_eq!(refused.unwrap_err().code(), Code::PermissionDenied, "it is only a worker");
-    // The server does not wait for connections that nobody uses.
-    assert_eq!(far.tasks.shutdown(GRACE).await, Ok(Vec::new()));
+    // The server's shutdown does not wait for idle connections.
+    assert_eq!(server.tasks.shutdown(GRACE).await, Ok(Vec::new()));
 }
 
 #[tokio::test]
 async fn a_client_reconnects_to_a_server_that_comes_back() {
-    let near = TaskGroup::new();
-    let accepted = ReverseListener::listen(0, &near.spawner()).await.unwrap();
-    let client = accepted.endpoints();
+    let client_tasks = TaskGroup::new();
+    let listener = ReverseListener::listen(0, &client_tasks.spawner()).await.unwrap();
+    let client = listener.endpoints();
     for _ in 0..2 {
-        let far = ReverseServer::start(accepted.port());
-        let again = retry(Backoff::SERVICE, || 0.0, || report(&client));
-        tokio::time::timeout(GRACE, again).await.unwrap().unwrap();
-        // There is always one more than in use.
-        while far.opened.load(Ordering::Relaxed) < 2 {
+        let server = ReverseServer::start(listener.port());
+        let retried = retry(Backoff::SERVICE, || 0.0, || report(&client));
+        tokio::time::timeout(GRACE, retried).await.unwrap().unwrap();
+        // The server always keeps one spare connection open.
+        while server.opened.load(Ordering::Relaxed) < 2 {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        drop(far);
+        drop(server);
     }
 }
 
 #[tokio::test]
 async fn a_port_in_use_is_refused() {
-    let near = TaskGroup::new();
+    let client_tasks = TaskGroup::new();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port();
-    let error = ReverseListener::listen(port, &near.spawner()).await.unwrap_err();
+    let error = ReverseListener::listen(port, &client_tasks.spawner()).await.unwrap_err();
     assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
 }

@@ -41,8 +41,8 @@ pub struct Incoming {
     pause: Option<Pin<Box<Sleep>>>,
 }
 
-/// Closes the remaining connections of a server when it is dropped. The server's task holds it. tonic serves
-/// connections in separate tasks, which would otherwise survive when the server's task is aborted.
+/// A guard that closes a server's remaining connections when the guard is dropped. The server's task should own it:
+/// tonic serves connections in separate tasks, which would otherwise survive when the server's task is aborted.
 #[derive(Debug)]
 pub struct ConnectionCloser(watch::Sender<bool>);
 
@@ -67,10 +67,12 @@ impl fmt::Debug for Connection {
     }
 }
 
-/// Rechecks the peer's certificate on the first read after a renewal. Keep-alive pings ensure that a read comes soon.
+/// State for verifying the peer's certificate again after this server's certificate files, which include the CA, were
+/// reloaded. The check runs on the next read, and keep-alive pings ensure that one comes soon.
 #[derive(Debug)]
 struct TrustCheck {
     credentials: Credentials,
+    /// The number of reloads at the time of the last check.
     renewals: u64,
 }
 
@@ -122,21 +124,22 @@ impl Incoming {
         }
     }
 
-    /// Takes the guard that closes all these connections when it is dropped, for the task that serves them. If it is
-    /// not taken, dropping this stream closes them.
+    /// Takes the [`ConnectionCloser`], so that the server's task can own it. If it is never taken, dropping this stream
+    /// closes the connections.
     ///
     /// # Panics
     /// If it was taken before.
     #[must_use]
-    pub fn cutter(&mut self) -> ConnectionCloser {
+    #[doc(hidden)]
+    pub fn take_closer(&mut self) -> ConnectionCloser {
         self.closer.take().expect("taken once, by the server's task")
     }
 
     /// Whether one more connection may be accepted; wakes the stream when that changes.
     fn has_capacity(&self, cx: &Context<'_>) -> bool {
         self.open_connections.on_close.register(cx.waker());
-        self.handshakes.len() < limits::HANDSHAKES
-            && self.open_connections.count.load(Ordering::Acquire) < limits::CONNECTIONS
+        self.handshakes.len() < limits::MAX_HANDSHAKES
+            && self.open_connections.count.load(Ordering::Acquire) < limits::MAX_CONNECTIONS
     }
 
     fn poll_pause(&mut self, cx: &mut Context<'_>) -> Poll<()> {
@@ -206,7 +209,7 @@ async fn handshake(
     let remote = stream.peer_addr().ok();
     // Read the counter before the certificates, so that a renewal in between is noticed.
     let renewals = credentials.renewals();
-    // Read again for each connection, because the files may have changed.
+    // Get the TLS configuration anew for each connection, because the certificate files may have changed.
     let acceptor = TlsAcceptor::from(Arc::clone(&credentials.current_configs().server));
     let accepted = tokio::time::timeout(limits::HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await;
     let stream = accepted.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use multibeam_text::with_causes;
+use multibeam_text::format_error_chain;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
@@ -18,7 +18,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::load::{PemContents, TlsConfigs, load_tls_configs};
 use super::{PemFiles, TlsError};
-use crate::admin::Latch;
+use crate::admin::ReadinessLatch;
 use crate::identity::Identity;
 use crate::tasks::Spawner;
 use crate::{clock, limits};
@@ -26,9 +26,9 @@ use crate::{clock, limits};
 /// The validated certificates and key of a service or user, for mutual TLS. Cheap to clone; all clones share their
 /// state.
 ///
-/// New connections use what the files contain, with a delay of at most [`limits::CERTIFICATE_INTERVAL`].
-/// Files that do not fit together change nothing: the old certificates stay in use, and one error is logged.
-/// A server also closes the connections of peers that it would no longer accept.
+/// After the files change, new connections use them within [`limits::CERTIFICATE_INTERVAL`]. If the new files are
+/// invalid or do not match each other, the old certificates stay in use, and one error is logged. After a reload, a
+/// server also closes the connections of peers that it would no longer accept.
 #[derive(Clone)]
 pub struct Credentials(Arc<CredentialsInner>);
 
@@ -51,8 +51,8 @@ struct State {
 
 /// Installs aws-lc as the process-wide default crypto provider for rustls.
 pub(crate) fn install_crypto_provider() {
-    // Two libraries in one binary may bring two providers, so this says which one to use. It fails if a
-    // provider is already installed, which is just as good.
+    // rustls cannot choose a default if dependencies enable two providers. The call fails only if a provider is already
+    // installed, which is fine.
     let _ = aws_lc_rs::default_provider().install_default();
 }
 
@@ -94,7 +94,7 @@ impl Credentials {
         self.0.renewals.load(Ordering::Acquire)
     }
 
-    /// Checks the files now. Returns whether they have changed and are in use.
+    /// Reloads the files now if they have changed. Returns whether new certificates came into use.
     ///
     /// # Errors
     /// If the files do not fit together, or belong to another holder. The old ones stay in use.
@@ -104,7 +104,7 @@ impl Credentials {
         match &renewed {
             Ok(_) => state.last_error = None,
             Err(error) => {
-                let text = with_causes(error);
+                let text = format_error_chain(error);
                 if state.last_error.as_ref() != Some(&text) {
                     tracing::error!(error = text, "the new certificates are not used");
                     state.errors += 1;
@@ -115,12 +115,14 @@ impl Credentials {
         renewed
     }
 
-    /// Checks the files every [`limits::CERTIFICATE_INTERVAL`] and on SIGHUP. New connections do so anyway,
-    /// but this way an error is logged, and appears in the metrics, before they need the files.
+    /// Spawns a task that checks the files every [`limits::CERTIFICATE_INTERVAL`] and on SIGHUP. New connections
+    /// trigger the same check, but the task makes a bad file show up in logs and metrics even while no connection is
+    /// made.
     ///
     /// # Panics
     /// Outside of a tokio runtime.
-    pub fn keep_fresh(&self, spawner: &Spawner) {
+    #[doc(hidden)]
+    pub fn spawn_reloader(&self, spawner: &Spawner) {
         let this = self.clone();
         spawner.spawn_until_drain("certificates", async move { this.refresh_forever().await });
     }
@@ -132,21 +134,21 @@ impl Credentials {
     pub fn watch_expiry(
         &self,
         spawner: &Spawner,
-        latch: Latch,
+        latch: ReadinessLatch,
         now: impl Fn() -> SystemTime + Send + 'static,
     ) {
         let this = self.clone();
-        // It was valid when it was read.
-        latch.ready();
+        // The certificate was validated when it was loaded.
+        latch.set_ready();
         spawner.spawn_until_drain("certificate expiry", async move {
             loop {
                 tokio::time::sleep(limits::CERTIFICATE_INTERVAL).await;
                 let now = now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
                 let path = this.0.files.certificate.display();
                 if this.current_configs().not_after.is_some_and(|end| end < now) {
-                    latch.unready(format!("{path} has expired"))
+                    latch.set_unready(format!("{path} has expired"))
                 } else {
-                    latch.ready()
+                    latch.set_ready()
                 }
             }
         });
@@ -162,7 +164,7 @@ impl Credentials {
         };
         loop {
             let _ = tokio::time::timeout(limits::CERTIFICATE_INTERVAL, next_hangup()).await;
-            // Errors have been logged.
+            // `renew` logs its errors.
             let _ = self.renew();
         }
     }
@@ -181,7 +183,7 @@ impl Credentials {
             clock::now_us().saturating_sub(self.lock().checked_us) >= interval
         };
         if stale {
-            // Errors have been logged.
+            // `renew` logs its errors.
             let _ = self.renew();
         }
         Arc::clone(&self.lock().current)

@@ -15,13 +15,13 @@ use crate::endpoints::Dial;
 use crate::reverse::Io;
 use crate::{limits, transport};
 
-/// A channel over TLS; `None` if `uri` is not the address of a server called `host`.
+/// A TLS channel to `uri`, whose server must have a certificate for `host`. `None` if `uri` or `host` is invalid.
 pub(super) fn channel(uri: Uri, host: &str, credentials: Credentials) -> Option<Channel> {
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
-    // All resolved addresses share this timeout, so that an unresponsive one leaves time for the others. The endpoint's
-    // own limit includes TLS.
+    // The connector divides this TCP timeout among the resolved addresses, so that an unresponsive address leaves time
+    // for the others. A separate timeout on the endpoint covers the TLS handshake too.
     tcp.set_connect_timeout(Some(limits::CONNECT_TIMEOUT));
     channel_over(uri, host, credentials, move |address| {
         let connecting = tcp.clone().oneshot(address);
@@ -64,7 +64,7 @@ fn channel_over<S: Io, F: Future<Output = io::Result<S>> + Send + 'static>(
     let address = Uri::from_parts(parts).ok()?;
     let connect = tower::service_fn(move |address: Uri| {
         let (opening, name) = (open(address), name.clone());
-        // Read again for each connection, because the files may have changed.
+        // Get the TLS configuration anew for each connection, because the certificate files may have changed.
         let config = Arc::clone(&credentials.current_configs().client);
         async move {
             let stream = TlsConnector::from(config).connect(name, opening.await?).await?;

@@ -27,8 +27,9 @@ pub(super) struct PemContents {
     key: Vec<u8>,
 }
 
-/// The server and client configs built from the PEM files. On renewal they are replaced as a whole, not updated through
-/// resolvers. That drops their session caches, so that no session can be resumed whose CA is no longer trusted.
+/// The server and client configs built from the PEM files. On renewal, the configs are replaced as a whole, rather than
+/// updated through rustls' certificate resolvers. That drops their session caches, so a peer whose CA is no longer
+/// trusted cannot resume an old TLS session.
 pub(super) struct TlsConfigs {
     pub(super) contents: PemContents,
     pub(super) server: Arc<ServerConfig>,
@@ -73,23 +74,23 @@ pub(super) fn load_tls_configs(
     let key = check_key(files, &chain, &contents.key)?;
     let not_after = not_after(&ca_certificates, &chain);
 
-    let setup = |source| TlsError::Setup {
+    let setup_error = |source| TlsError::Setup {
         certificate: files.certificate.clone(),
         authority: files.authority.clone(),
         source,
     };
     let mut roots = RootCertStore::empty();
     for anchor in ca_certificates {
-        roots.add(anchor).map_err(setup)?;
+        roots.add(anchor).map_err(setup_error)?;
     }
     let (roots, provider) = (Arc::new(roots), Arc::new(aws_lc_rs::default_provider()));
     let client_verifier =
         WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))
             .build()
-            .map_err(|error| setup(rustls::Error::General(error.to_string())))?;
+            .map_err(|error| setup_error(rustls::Error::General(error.to_string())))?;
     let server = server_config(&client_verifier, &provider, chain.clone(), key.clone_key())
-        .map_err(setup)?;
-    let client = client_config(&roots, &provider, chain, key).map_err(setup)?;
+        .map_err(setup_error)?;
+    let client = client_config(&roots, &provider, chain, key).map_err(setup_error)?;
     let (server, client) = (Arc::new(server), Arc::new(client));
     Ok((TlsConfigs { contents, server, client, client_verifier, not_after }, identity))
 }
@@ -140,8 +141,8 @@ fn check_chain(
         .map(webpki::anchor_from_trusted_cert)
         .collect::<Result<Vec<_>, _>>()?;
     let (leaf, intermediates) = chain.split_first().ok_or(webpki::Error::BadDer)?;
-    // Verify for client authentication, because every server is also a client. Server names are checked in the
-    // handshake.
+    // Verify the chain for client authentication, which every certificate needs, because servers also call other
+    // services. A server's host names are checked later, by its clients.
     webpki::EndEntityCert::try_from(leaf)?
         .verify_for_usage(
             webpki::ALL_VERIFICATION_ALGS,

@@ -8,7 +8,7 @@ use multibeam_document::render::quote;
 use multibeam_document::yaml::Span;
 
 use super::ResolveState;
-use super::scope::TemplateExpander;
+use super::expand::TemplateExpander;
 use crate::bounds::MAX_CLUSTERS;
 use crate::mention::MentionedResource;
 use crate::name::{RUN_OR_CLUSTER_NAME_RULE, is_run_or_cluster_name};
@@ -23,7 +23,7 @@ use crate::template::{MatrixRow, Template};
 type KubeconfigAndContext = (String, Option<String>);
 
 /// Maps the run's cluster names to clusters. A cluster can be in several targets, but must have the same name in all of
-/// them, because the name identifies it to workers and when serial specs are scheduled.
+/// them, because workers and the scheduling of serial specs both identify a cluster by its name.
 #[derive(Default)]
 pub(super) struct ClusterNameRegistry {
     by_name: BTreeMap<String, RegisteredCluster>,
@@ -33,7 +33,7 @@ pub(super) struct ClusterNameRegistry {
 /// The cluster that a name stands for, and where the name was written first.
 struct RegisteredCluster {
     access: Option<KubeconfigAndContext>,
-    size: WorkerCapacity,
+    capacity: WorkerCapacity,
     span: Span,
 }
 
@@ -56,7 +56,7 @@ pub(super) fn resolve(
     let mut names_in_target: BTreeMap<String, Span> = BTreeMap::new();
     for entry in &target.clusters {
         check_row_independent(entry, expander);
-        let size = worker_capacity(raw, target, entry);
+        let capacity = worker_capacity(raw, target, entry);
         for index in 1..=entry.count {
             let Some(template) = &entry.name else { continue };
             let name = expander.expand(template, row, index);
@@ -100,8 +100,11 @@ pub(super) fn resolve(
             let is_kubeconfig_valid = entry.kubeconfig.is_some() || !entry.has_kubeconfig_key;
             if is_kubeconfig_valid {
                 let access = kubeconfig.clone().map(|path| (path, context.clone()));
-                let first = state.cluster_names.add(&name, template, entry, access, size, expander);
-                if let (true, Some(path), Some(template)) = (first, &kubeconfig, &entry.kubeconfig)
+                let is_new_name = state
+                    .cluster_names
+                    .register(&name, template, entry, access, capacity, expander);
+                if let (true, Some(path), Some(template)) =
+                    (is_new_name, &kubeconfig, &entry.kubeconfig)
                 {
                     let (cluster, path) = (name.clone(), path.clone());
                     let resource =
@@ -110,7 +113,7 @@ pub(super) fn resolve(
                     state.mentions.add_with_context(resource, template.span, context);
                 }
             }
-            let WorkerCapacity { workers, processes } = size;
+            let WorkerCapacity { workers, processes } = capacity;
             clusters.push(Cluster { name, kubeconfig, context, workers, processes });
         }
     }
@@ -149,30 +152,32 @@ fn check_row_independent(entry: &RawCluster, expander: &mut TemplateExpander<'_,
 }
 
 impl ClusterNameRegistry {
-    /// Records which cluster a name stands for. Returns whether the name is new and can be used.
-    fn add(
+    /// Records which cluster a name stands for. Reports an error if the cluster already has another name, or if the
+    /// name is already used with a different kubeconfig, context, or capacity. Returns `true` only for the first valid
+    /// use of the name.
+    fn register(
         &mut self,
         name: &str,
         template: &Template,
         entry: &RawCluster,
         access: Option<KubeconfigAndContext>,
-        size: WorkerCapacity,
+        capacity: WorkerCapacity,
         expander: &mut TemplateExpander<'_, '_>,
     ) -> bool {
         if let Some(access) = &access {
             let span = entry.kubeconfig.as_ref().map_or(template.span, |t| t.span);
             match self.by_access.get(access) {
-                Some((other, first)) if other != name => {
+                Some((other, first_span)) if other != name => {
                     let message = format!(
                         "{} and {} are the same cluster: same kubeconfig and context",
                         quote(other),
                         quote(name)
                     );
-                    let hint = if first.start == template.span.start {
+                    let hint = if first_span.start == template.span.start {
                         "put ${cluster.index} or ${matrix.AXIS} into the kubeconfig or context"
                             .to_owned()
                     } else {
-                        format!("the other one is on line {}", first.start.line)
+                        format!("the other one is on line {}", first_span.start.line)
                     };
                     expander.error_once(Code::Duplicate, span, message, Some(hint));
                     return false;
@@ -183,15 +188,17 @@ impl ClusterNameRegistry {
                 }
             }
         }
-        let Some(RegisteredCluster { access: other, size: other_size, span: first }) =
+        let Some(RegisteredCluster { access: other, capacity: other_capacity, span: first_span }) =
             self.by_name.get(name)
         else {
-            self.by_name
-                .insert(name.to_owned(), RegisteredCluster { access, size, span: template.span });
+            self.by_name.insert(
+                name.to_owned(),
+                RegisteredCluster { access, capacity, span: template.span },
+            );
             return true;
         };
-        let is_same_entry = first.start == template.span.start;
-        let line = first.start.line;
+        let is_same_entry = first_span.start == template.span.start;
+        let line = first_span.start.line;
         let (message, hint) = if *other != access {
             let message = format!("two different clusters are named {}", quote(name));
             let hint = if is_same_entry {
@@ -200,9 +207,9 @@ impl ClusterNameRegistry {
                 format!("line {line} has a different kubeconfig or context; use another name here")
             };
             (message, hint)
-        } else if *other_size != size {
+        } else if *other_capacity != capacity {
             let message = format!(
-                "the cluster {} has {size} here, but {other_size} on line {line}",
+                "the cluster {} has {capacity} here, but {other_capacity} on line {line}",
                 quote(name)
             );
             (message, "it is the same cluster, so give it the same size everywhere".to_owned())

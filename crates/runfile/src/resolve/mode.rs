@@ -3,13 +3,13 @@
 use multibeam_document::diagnostic::Code;
 use multibeam_document::yaml::Span;
 
-use super::scope::TemplateExpander;
+use super::expand::TemplateExpander;
 use crate::mode::Mode;
 use crate::settings::suite::{RawSuite, Suite};
 
 impl Mode {
     /// Sets the suite's filters to the mode's. Filters in the run file that differ from them are an error.
-    pub(super) fn apply(
+    pub(super) fn apply_filters(
         self,
         raw: &RawSuite,
         suite: &mut Suite,
@@ -29,7 +29,7 @@ impl Mode {
         if let Some(from_file) = &raw.focus {
             check_patterns("suite.focus", &suite.focus, from_file.span, &focus, expander);
         }
-        // A certifying mode already rejects every skip elsewhere, so do not report it twice.
+        // For a certifying mode, the checks for certified runs already reject any skip, so do not report it twice.
         if let Some(from_file) = raw.skip.as_ref().filter(|_| !self.certifies()) {
             check_patterns("suite.skip", &suite.skip, from_file.span, &skip, expander);
         }

@@ -5,7 +5,7 @@ use multibeam_document::diagnostic::Code;
 use multibeam_document::render::quote;
 use multibeam_document::yaml::{Span, Spanned};
 
-use super::scope::TemplateExpander;
+use super::expand::TemplateExpander;
 use crate::label_filter;
 use crate::mode::Mode;
 use crate::pattern;
@@ -15,8 +15,8 @@ use crate::settings::suite::{DEFAULT_SUITE_TIMEOUT, RawSuite, Suite};
 use crate::settings::target::RawTarget;
 use crate::template::{MatrixRow, Template};
 
-/// Whether the run file must name a suite. Worker pods have one in their image, long-running workers fetch one, and
-/// plugins need none.
+/// Whether the run file must name a suite. It need not if the workers run in pods, whose image has the suite, if only
+/// plugins run, or if the run is for permanently deployed workers (services), which fetch the suite themselves.
 fn needs_binary(raw: &RawRun) -> bool {
     raw.run.pods.is_none() && !raw.plugins.is_alone && !raw.is_for_services
 }
@@ -43,8 +43,8 @@ pub(super) fn check_row_independent(
         }
     }
     for (name, _) in &suite.env {
-        if let Some(conflict) = args::check_variable(&name.value) {
-            report_conflict(conflict, name.span, certified, expander);
+        if let Some(forbidden) = args::forbidden_env_var(&name.value) {
+            report_forbidden_setting(forbidden, name.span, certified, expander);
         }
     }
     let mut skips = suite.skip.iter().flat_map(|skip| &skip.value);
@@ -66,8 +66,8 @@ pub(super) fn resolve(
     let mut expanded_args = Vec::new();
     for template in suite.args.iter().flat_map(|list| &list.value) {
         let arg = expander.expand(template, row, 0);
-        if let Some(conflict) = args::check_argument(&arg) {
-            report_conflict(conflict, template.span, certified, expander);
+        if let Some(forbidden) = args::forbidden_argument(&arg) {
+            report_forbidden_setting(forbidden, template.span, certified, expander);
         }
         if certified && args::is_flake_attempts_flag(&arg) {
             let message =
@@ -92,7 +92,7 @@ pub(super) fn resolve(
     for (name, value) in &suite.env {
         env.insert(name.value.clone(), expander.expand(value, row, 0));
     }
-    // As for Ginkgo, an empty filter is no filter.
+    // Drop an empty label filter, which Ginkgo treats as no filter.
     let label_filter = suite.label_filter.as_ref().filter(|t| t.expanded_len(row) > 0);
     let label_filter =
         label_filter.map(|t| expand_non_empty("suite.labelFilter", t, row, expander));
@@ -162,20 +162,22 @@ pub(super) fn warn_if_unfiltered(
     }
 }
 
-fn report_conflict(
-    conflict: ForbiddenSetting,
+fn report_forbidden_setting(
+    forbidden: ForbiddenSetting,
     span: Span,
     certified: bool,
     expander: &mut TemplateExpander<'_, '_>,
 ) {
-    if conflict.certified_only && !certified {
+    if forbidden.certified_only && !certified {
         return;
     }
-    let code = if conflict.certified_only { Code::NotCertifiable } else { Code::Reserved };
-    let message = format!("{} is not allowed: {}", conflict.name, conflict.reason);
-    expander.error_once(code, span, message, Some(conflict.hint));
+    let code = if forbidden.certified_only { Code::NotCertifiable } else { Code::Reserved };
+    let message = format!("{} is not allowed: {}", forbidden.name, forbidden.reason);
+    expander.error_once(code, span, message, Some(forbidden.hint));
 }
 
+/// Expands the patterns of `suite.focus` or `suite.skip` (as `key` says), drops empty ones, and reports those that are
+/// invalid or would match far more specs than intended.
 fn expand_patterns(
     key: &str,
     list: Option<&Spanned<Vec<Template>>>,
@@ -201,7 +203,7 @@ fn expand_patterns(
             let message = format!("suite.{key}: not a Go regular expression: {}", error.message);
             let excerpt: String = text.chars().skip(error.start).take(error.length).collect();
             let mut hint = format!("see {}", quote(&excerpt));
-            if template.axes().next().is_some() {
+            if template.referenced_axes().next().is_some() {
                 hint = format!("{hint} in {}", quote(&text));
             }
             if error.message.starts_with("unclosed") {

@@ -1,7 +1,7 @@
 //! The run file's `alsoSkip` key: skip patterns, each with a reason, that one target (cluster configuration under test)
 //! adds to `suite.skip`.
 
-use multibeam_document::diagnostic::{Code, Sink};
+use multibeam_document::diagnostic::{Code, DiagnosticSink};
 use multibeam_document::table::{Object, Ty, required};
 use multibeam_document::yaml::{Node, Spanned};
 
@@ -29,7 +29,7 @@ pub(crate) struct RawSkip {
 }
 
 /// Reads the `alsoSkip` of a target.
-pub(super) fn read(target: &Node, sink: &mut Sink<'_>) -> Vec<RawSkip> {
+pub(super) fn read(target: &Node, sink: &mut DiagnosticSink<'_>) -> Vec<RawSkip> {
     let entries = target.get("alsoSkip").map(Node::items).unwrap_or_default();
     let read = |node: &Node| {
         let [pattern, reason] =

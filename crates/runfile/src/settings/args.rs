@@ -67,8 +67,8 @@ const OTHER_FLAGS: &[(&str, Restriction)] = &[
     ("h", PrintsAndExits),
 ];
 
-/// Checks an argument. For Go, `-flag` and `--flag` are the same.
-pub(crate) fn check_argument(arg: &str) -> Option<ForbiddenSetting> {
+/// Why an argument is forbidden, or `None` if it is allowed. For Go, `-flag` and `--flag` are the same.
+pub(crate) fn forbidden_argument(arg: &str) -> Option<ForbiddenSetting> {
     let body = arg.strip_prefix("--").or_else(|| arg.strip_prefix('-'))?;
     let flag = body.split_once('=').map_or(body, |(flag, _)| flag);
     let find = |table: &'static [(&str, Restriction)], flag: &str| {
@@ -88,8 +88,8 @@ pub(crate) fn is_flake_attempts_flag(arg: &str) -> bool {
     matches!(flag, Some("ginkgo.flake-attempts" | "ginkgo.flakeAttempts"))
 }
 
-/// Checks an environment variable.
-pub(crate) fn check_variable(name: &str) -> Option<ForbiddenSetting> {
+/// Why an environment variable is forbidden, or `None` if it is allowed.
+pub(crate) fn forbidden_env_var(name: &str) -> Option<ForbiddenSetting> {
     let restriction = match name {
         "KUBECONFIG" => UseKey("targets[].clusters[].kubeconfig, or the flag --kubeconfig"),
         "GINKGO_PARALLEL_PROTOCOL" => SetByMultibeam,
@@ -130,7 +130,7 @@ mod tests {
             ("--ginkgo.fail-fast", "failFast"),
             ("--kubeconfig=/x", "clusters[].kubeconfig"),
         ] {
-            let conflict = check_argument(arg).expect(arg);
+            let conflict = forbidden_argument(arg).expect(arg);
             assert!(conflict.hint.contains(key), "{arg}: {conflict:?}");
             assert!(!conflict.certified_only, "{arg}");
         }
@@ -148,19 +148,19 @@ mod tests {
             "--report-dir=/tmp",
             "--version",
         ] {
-            assert!(check_argument(arg).is_some_and(|c| !c.certified_only), "{arg}");
+            assert!(forbidden_argument(arg).is_some_and(|c| !c.certified_only), "{arg}");
         }
     }
 
     #[test]
     fn flags_that_skip_files_are_refused_only_in_certified_runs() {
-        assert!(check_argument("--ginkgo.skip-file=a").unwrap().certified_only);
+        assert!(forbidden_argument("--ginkgo.skip-file=a").unwrap().certified_only);
     }
 
     #[test]
     fn flake_attempts_are_accepted_and_recognised() {
         for arg in ["--ginkgo.flake-attempts=2", "-ginkgo.flakeAttempts"] {
-            assert!(check_argument(arg).is_none() && is_flake_attempts_flag(arg), "{arg}");
+            assert!(forbidden_argument(arg).is_none() && is_flake_attempts_flag(arg), "{arg}");
         }
         assert!(!is_flake_attempts_flag("--ginkgo.v"));
     }
@@ -179,9 +179,9 @@ mod tests {
             "--",
             "",
         ] {
-            assert_eq!(check_argument(arg), None, "{arg}");
+            assert_eq!(forbidden_argument(arg), None, "{arg}");
         }
-        assert_eq!(check_variable("HOME"), None);
-        assert!(check_variable("KUBECONFIG").is_some());
+        assert_eq!(forbidden_env_var("HOME"), None);
+        assert!(forbidden_env_var("KUBECONFIG").is_some());
     }
 }

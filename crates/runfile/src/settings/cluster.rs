@@ -1,7 +1,7 @@
 //! The run file's `clusters` key: the clusters that a target (one configuration under test) runs on. Each cluster has
 //! workers, and each worker starts several suite processes.
 
-use multibeam_document::diagnostic::Sink;
+use multibeam_document::diagnostic::DiagnosticSink;
 use multibeam_document::table::{AUTO, Object, Ty, optional, required};
 use multibeam_document::yaml::Node;
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,8 @@ pub const AUTO_PROCESSES: u32 = 0;
 /// Maximum number of processes per worker. That many copies of `e2e.test` need more than 64 GB of memory.
 pub const MAX_PROCESSES: u32 = 256;
 
-/// Workers that `multibeam run` itself starts for each cluster. More of them on one host would not help.
+/// The default number of workers that `multibeam run` starts for each cluster. They all run on one host, where several
+/// workers would be no faster than one.
 pub const DEFAULT_WORKERS: u32 = 1;
 
 /// Maximum number of workers that `multibeam run` itself can start for one cluster.
@@ -64,12 +65,12 @@ pub(crate) static CLUSTER: Object = Object {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Cluster {
-    /// Unique in the target. The same name in another target is the same cluster.
+    /// The cluster's name, unique within its target. Targets that use the same name share the cluster.
     pub name: String,
-    /// The path as written; the caller resolves it relative to the run file. `None` if the suite uses no
-    /// cluster, or if workers bring their own.
+    /// The kubeconfig's path as written; the caller resolves it relative to the run file. `None` if the suite uses no
+    /// cluster, or if the workers have their own kubeconfig.
     pub kubeconfig: Option<String>,
-    /// `None` is the current context.
+    /// The kubeconfig context, or `None` for the current context.
     pub context: Option<String>,
     /// Workers that `multibeam run` itself starts.
     pub workers: u32,
@@ -104,7 +105,7 @@ pub(crate) fn read_processes(node: &Node) -> Option<u32> {
 }
 
 /// Reads one entry of `clusters`.
-pub(crate) fn read(node: &Node, sink: &mut Sink<'_>) -> RawCluster {
+pub(crate) fn read(node: &Node, sink: &mut DiagnosticSink<'_>) -> RawCluster {
     RawCluster {
         name: read_template(node, "name", ReferenceScope::Cluster, sink),
         kubeconfig: read_template(node, "kubeconfig", ReferenceScope::Cluster, sink),

@@ -1,6 +1,6 @@
 //! The run file's `concurrency` key: how many specs can run on a cluster at once.
 
-use multibeam_document::diagnostic::Sink;
+use multibeam_document::diagnostic::DiagnosticSink;
 use multibeam_document::table::{Object, Ty, optional, required};
 use multibeam_document::yaml::Node;
 use serde::{Deserialize, Serialize};
@@ -62,7 +62,7 @@ pub struct Concurrency {
     pub per_cluster: Option<u32>,
     /// Whether to give specs to fewer processes while a cluster is overloaded.
     pub adaptive: bool,
-    /// All rules that match a spec apply.
+    /// Limits for specs with certain tags. A spec is subject to every rule that matches it.
     pub by_tag: Vec<ConcurrencyRule>,
 }
 
@@ -78,7 +78,7 @@ pub struct ConcurrencyRule {
 }
 
 /// Reads the `concurrency` of the run, if there is one.
-pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> Concurrency {
+pub(crate) fn read(run: &Node, sink: &mut DiagnosticSink<'_>) -> Concurrency {
     let Some(node) = run.get("concurrency") else {
         return Concurrency::default();
     };

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
-use multibeam_document::diagnostic::{Code, Sink};
+use multibeam_document::diagnostic::{Code, DiagnosticSink};
 use multibeam_document::table::{Object, Ty, required};
 use multibeam_document::yaml::Node;
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::target::Target;
 
 /// Stands for the name of each cluster in `coverage.audit`.
-pub const CLUSTER_NAME: &str = "${cluster.name}";
+pub const CLUSTER_NAME_PLACEHOLDER: &str = "${cluster.name}";
 
 pub(crate) static COVERAGE: Object = Object {
     name: "coverage",
@@ -31,12 +31,16 @@ pub struct Coverage {
     /// Where to listen as an audit webhook; `None` for files.
     pub listen: Option<SocketAddr>,
     /// The webhook's URL path if `listen` is set. Otherwise the audit log's path, which the caller resolves relative to
-    /// the run file. Either may contain [`CLUSTER_NAME`].
+    /// the run file. Either may contain [`CLUSTER_NAME_PLACEHOLDER`].
     pub path: String,
 }
 
 /// Reads the `coverage` key, if present. `targets` are needed to count the run's clusters.
-pub(crate) fn read(run: &Node, targets: &[Target], sink: &mut Sink<'_>) -> Option<Coverage> {
+pub(crate) fn read(
+    run: &Node,
+    targets: &[Target],
+    sink: &mut DiagnosticSink<'_>,
+) -> Option<Coverage> {
     let node = run.get("coverage")?.get("audit")?;
     let clusters: BTreeSet<&String> =
         targets.iter().flat_map(|target| &target.clusters).map(|cluster| &cluster.name).collect();
@@ -56,13 +60,13 @@ fn parse(text: &str, cluster_count: usize) -> Result<Coverage, [&'static str; 2]
             "`multibeam coverage policy` says how to get an audit log",
         ]);
     }
-    if text.replace(CLUSTER_NAME, "").contains("${") {
+    if text.replace(CLUSTER_NAME_PLACEHOLDER, "").contains("${") {
         return Err([
             "unknown reference in coverage.audit",
             "only ${cluster.name} can be used here",
         ]);
     }
-    if cluster_count > 1 && !text.contains(CLUSTER_NAME) {
+    if cluster_count > 1 && !text.contains(CLUSTER_NAME_PLACEHOLDER) {
         return Err([
             "each cluster needs its own audit events",
             "put ${cluster.name} into the path",

@@ -1,6 +1,6 @@
 //! The run file's `images` key: the registry mirror and credentials for test images.
 
-use multibeam_document::diagnostic::{Code, Sink};
+use multibeam_document::diagnostic::{Code, DiagnosticSink};
 use multibeam_document::table::{Object, Ty, optional};
 use multibeam_document::yaml::{Node, Span};
 use serde::{Deserialize, Serialize};
@@ -45,7 +45,7 @@ impl Images {
 }
 
 /// Reads the `images` key, or returns the defaults. Also returns the position of `dockerConfig` in the file.
-pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> (Images, Option<Span>) {
+pub(crate) fn read(run: &Node, sink: &mut DiagnosticSink<'_>) -> (Images, Option<Span>) {
     let Some(node) = run.get("images") else {
         return (Images::default(), None);
     };

@@ -1,7 +1,7 @@
 //! The run file's `limits` key: how long to wait, how often to retry, and how much output to keep. A *worker* runs
 //! suite processes for one cluster. A *group* is the unit of scheduling: one spec, or an Ordered container.
 
-use multibeam_document::diagnostic::{Code, Sink};
+use multibeam_document::diagnostic::{Code, DiagnosticSink};
 use multibeam_document::human::{ByteSize, HumanDuration};
 use multibeam_document::table::{Object, Ty, optional};
 use multibeam_document::yaml::Node;
@@ -17,8 +17,8 @@ const DAY: HumanDuration = HumanDuration::from_secs(86_400);
 /// also Ginkgo's default grace period.
 pub const DEFAULT_GRACE: HumanDuration = HumanDuration::from_secs(30);
 
-/// Maximum attempts for a group of specs when its process, worker, or cluster is lost. The first two losses may be
-/// accidents, so only the third attempt gets a worker to itself.
+/// Maximum attempts for a group of specs when its process, worker, or cluster is lost. After two losses, the group
+/// itself is suspected of causing them, so its third attempt runs alone on a worker.
 pub const DEFAULT_ATTEMPTS: u32 = 3;
 
 /// How long an unresponsive worker keeps its groups before they are reassigned. The default outlasts a network switch
@@ -36,11 +36,12 @@ pub const DEFAULT_CLUSTER_UNREADY_GIVE_UP: HumanDuration = HumanDuration::from_s
 /// reschedule a pod and pull its image.
 pub const DEFAULT_NO_WORKER_GIVE_UP: HumanDuration = HumanDuration::from_secs(600);
 
-/// How much output of a suite process is kept on disk. A whole conformance run prints about 20 MiB, and the
-/// output of a spec that never stops printing is cut off.
+/// How much output of a suite process is kept on disk. The default fits a whole conformance run (about 20 MiB), but
+/// keeps a spec that prints endlessly from filling the disk.
 pub const DEFAULT_SPOOL_LIMIT: ByteSize = ByteSize::from_mib(64);
 
-/// At least this many heartbeats must fit into a lease. With fewer, a single lost message could end it.
+/// At least this many heartbeats must fit into a lease. With fewer, a single lost heartbeat could make the lease
+/// expire.
 pub const MIN_HEARTBEATS_PER_LEASE: u32 = 3;
 
 pub(crate) static LIMITS: Object = Object {
@@ -123,7 +124,7 @@ impl Default for Limits {
 }
 
 /// Reads the `limits` key, with defaults for missing values.
-pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> Limits {
+pub(crate) fn read(run: &Node, sink: &mut DiagnosticSink<'_>) -> Limits {
     let mut limits = Limits::default();
     let Some(node) = run.get("limits") else {
         return limits;

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use multibeam_document::diagnostic::{Code, Sink};
+use multibeam_document::diagnostic::{Code, DiagnosticSink};
 use multibeam_document::render::quote;
 use multibeam_document::suggest;
-use multibeam_document::table::{Extra, KeyRule, Object, Ty, optional};
+use multibeam_document::table::{KeyRule, Object, Ty, UserDefinedKeys, optional};
 use multibeam_document::yaml::{Kind, Node, Span, Spanned};
 
-use super::{SCALAR, warn_if_number_needs_quotes};
+use super::{SCALAR_TY, warn_if_number_needs_quotes};
 use crate::bounds::MAX_TARGETS;
 use crate::template::MatrixRow;
 
@@ -24,8 +24,9 @@ const fn axis_rule() -> KeyRule {
     }
 }
 
-static AXIS: Extra = Extra { keys: axis_rule(), value: Ty::List { item: &SCALAR, min: 1 } };
-static CELL: Extra = Extra { keys: axis_rule(), value: Ty::Scalar };
+static AXIS: UserDefinedKeys =
+    UserDefinedKeys { keys: axis_rule(), value: Ty::List { item: &SCALAR_TY, min: 1 } };
+static CELL: UserDefinedKeys = UserDefinedKeys { keys: axis_rule(), value: Ty::Scalar };
 
 static ROW: Object = Object {
     name: "a row of the matrix",
@@ -86,16 +87,16 @@ impl RawMatrix {
         self.axes.iter().map(|axis| axis.name.value.as_str()).collect()
     }
 
-    /// All rows: the combinations without the excluded ones, then the included ones. `None` if there are
-    /// none or too many; the sink has the reason.
-    pub(crate) fn rows(&self, sink: &mut Sink<'_>) -> Option<Vec<MatrixRow>> {
+    /// All rows: every combination of axis values that `exclude` does not match, followed by the rows of `include`.
+    /// `None` if the matrix is invalid, empty, or too large, in which case an error has been reported to `sink`.
+    pub(crate) fn rows(&self, sink: &mut DiagnosticSink<'_>) -> Option<Vec<MatrixRow>> {
         if self.has_errors {
             return None;
         }
         let axes_with_values = self.axes.iter().filter(|axis| !axis.values.is_empty());
         let combination_count =
             axes_with_values.clone().try_fold(1_usize, |n, axis| n.checked_mul(axis.values.len()));
-        // Checked before any row is built: five axes of 500 values have 31 million million combinations.
+        // Check the count before building any row: five axes of 500 values already have 31 trillion combinations.
         let limit = 64 * MAX_TARGETS;
         let Some(_) = combination_count.filter(|n| *n <= limit) else {
             let message = format!("the matrix has more than {limit} combinations");
@@ -146,7 +147,7 @@ impl RawMatrix {
 }
 
 /// Reads the `matrix` of a target, if there is one.
-pub(crate) fn read(target: &Node, sink: &mut Sink<'_>) -> Option<RawMatrix> {
+pub(crate) fn read(target: &Node, sink: &mut DiagnosticSink<'_>) -> Option<RawMatrix> {
     let node = target.get("matrix")?;
     let entry = target.entries().iter().find(|e| e.key.value == "matrix");
     let span = entry.map_or(node.span, |e| e.key.span);
@@ -195,7 +196,13 @@ pub(crate) fn read(target: &Node, sink: &mut Sink<'_>) -> Option<RawMatrix> {
     Some(matrix)
 }
 
-fn read_rule(node: &Node, key: &str, matrix: &mut RawMatrix, sink: &mut Sink<'_>) -> Rule {
+/// Reads one entry of `include` or `exclude` (as `key` says), and checks it against the matrix's axes.
+fn read_rule(
+    node: &Node,
+    key: &str,
+    matrix: &mut RawMatrix,
+    sink: &mut DiagnosticSink<'_>,
+) -> Rule {
     let mut cells = MatrixRow::new();
     let axis_names: Vec<String> = matrix.axes.iter().map(|a| a.name.value.clone()).collect();
     let axis_names: Vec<&str> = axis_names.iter().map(String::as_str).collect();

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_document::diagnostic::{Code, Sink};
+use multibeam_document::diagnostic::{Code, DiagnosticSink};
 use multibeam_document::human::HumanDuration;
 use multibeam_document::table::{Object, Ty, optional, required};
 use multibeam_document::yaml::{Node, Spanned};
 
-use super::suite::ENV;
+use super::suite::ENV_ENTRIES;
 use super::{read_duration_or_size, read_template_map};
 use crate::template::Template;
 
@@ -15,7 +15,7 @@ static ENV_MAP: Object = Object {
     name: "the env of a plugin",
     doc: "Environment variables for the plugin's containers. An empty value removes one.",
     fields: &[],
-    extra: Some(&ENV),
+    extra: Some(&ENV_ENTRIES),
 };
 
 static PLUGIN: Object = Object {
@@ -92,30 +92,30 @@ pub(crate) type RawEnv = Vec<(Spanned<String>, Template)>;
 pub(crate) fn read(
     run: &Node,
     needs_suite: bool,
-    sink: &mut Sink<'_>,
+    sink: &mut DiagnosticSink<'_>,
 ) -> (PluginList, Vec<RawEnv>) {
     let items = |key| run.get(key).map(Node::items).unwrap_or_default();
     let entry = |node: &Node| {
-        let mut read_string = |key: &str| {
+        let mut text = |key: &str| {
             let value = node.get(key)?;
-            let read_string = value.string()?.to_owned();
-            if read_string.trim().is_empty() {
+            let text = value.string()?.to_owned();
+            if text.trim().is_empty() {
                 let hint = "give it a value".to_owned();
                 sink.error(Code::BadValue, value.span, format!("{key} is empty"), Some(hint));
             }
-            Some(read_string)
+            Some(text)
         };
         let entry = PluginEntry {
-            path: read_string("path").unwrap_or_default(),
+            path: text("path").unwrap_or_default(),
             env: Vec::new(),
             timeout: read_duration_or_size(node, "timeout"),
-            namespace: read_string("namespace"),
-            sidecar_image: read_string("sidecarImage"),
+            namespace: text("namespace"),
+            sidecar_image: text("sidecarImage"),
         };
         (entry, read_template_map(node, "env", sink))
     };
     let (entries, env): (Vec<_>, _) = items("plugins").iter().map(entry).unzip();
     let has_suite = items("targets").iter().chain([run]).any(|node| node.get("suite").is_some());
-    let is_alone = !entries.is_empty() && !has_suite && !needs_suite;
-    (PluginList { entries, is_alone }, env)
+    let has_only_plugins = !entries.is_empty() && !has_suite && !needs_suite;
+    (PluginList { entries, is_alone: has_only_plugins }, env)
 }

@@ -2,20 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_document::diagnostic::{Code, Sink};
+use multibeam_document::diagnostic::{Code, DiagnosticSink};
 use multibeam_document::human::HumanDuration;
 use multibeam_document::render::quote;
 use multibeam_document::table::{Object, Ty, optional};
 use multibeam_document::yaml::{Node, Span};
 use serde::{Deserialize, Serialize};
 
-use super::{LABELS, TEXT, read_duration_or_size};
+use super::{LABEL_ENTRIES, TEXT_TY, read_duration_or_size};
 
 static NODE_SELECTOR: Object = Object {
     name: "nodeSelector",
     doc: "Node selector for the pods.",
     fields: &[],
-    extra: Some(&LABELS),
+    extra: Some(&LABEL_ENTRIES),
 };
 
 pub(crate) static PODS: Object = Object {
@@ -41,7 +41,7 @@ pub(crate) static PODS: Object = Object {
         optional("nodeSelector", Ty::Object(&NODE_SELECTOR), "Node selector for the pods."),
         optional(
             "pullSecrets",
-            Ty::List { item: &TEXT, min: 0 },
+            Ty::List { item: &TEXT_TY, min: 0 },
             "Image pull secrets in the existing namespace.",
         ),
         optional("cpu", Ty::Scalar, "CPU request of each pod. Default 100m."),
@@ -88,7 +88,7 @@ pub struct Pods {
 }
 
 /// Reads the `pods` key, if present.
-pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> Option<Pods> {
+pub(crate) fn read(run: &Node, sink: &mut DiagnosticSink<'_>) -> Option<Pods> {
     let node = run.get("pods")?;
     let mut text = |key: &str| {
         let value = node.get(key)?;
@@ -136,7 +136,7 @@ fn read_node_selector(node: &Node) -> BTreeMap<String, String> {
         .collect()
 }
 
-fn check_namespace(name: &str, span: Span, sink: &mut Sink<'_>) {
+fn check_namespace(name: &str, span: Span, sink: &mut DiagnosticSink<'_>) {
     let is_alphanumeric = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
     let valid = name.len() <= 63
         && name.starts_with(is_alphanumeric)

@@ -1,6 +1,6 @@
 //! The run file's `results` key: where reports are written.
 
-use multibeam_document::diagnostic::{Code, Sink};
+use multibeam_document::diagnostic::{Code, DiagnosticSink};
 use multibeam_document::table::{Object, Ty, optional};
 use multibeam_document::yaml::{Node, Span};
 use serde::{Deserialize, Serialize};
@@ -41,7 +41,7 @@ pub struct Results {
 }
 
 /// Reads the `results` key, or returns the defaults. Also returns the position of `dir` in the file.
-pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> (Results, Option<Span>) {
+pub(crate) fn read(run: &Node, sink: &mut DiagnosticSink<'_>) -> (Results, Option<Span>) {
     let mut results = Results { dir: DEFAULT_RESULTS_DIR.to_owned(), matrix_junit: false };
     let Some(node) = run.get("results") else {
         return (results, None);

@@ -1,6 +1,6 @@
 //! The schema and the reader for the top-level keys of a run file, the YAML description of a test run.
 
-use multibeam_document::diagnostic::{Code, Sink};
+use multibeam_document::diagnostic::{Code, DiagnosticSink};
 use multibeam_document::human::HumanDuration;
 use multibeam_document::render::quote;
 use multibeam_document::table::{Object, Ty, optional, required};
@@ -19,7 +19,7 @@ use super::spec_timeout::{self, SPEC_TIMEOUT, SpecTimeouts};
 use super::suite::{self, RawSuite, SUITE};
 use super::target::{self, LABELS_TY, RawTarget, TARGET, Target};
 use super::{read_template, read_template_map, read_u32};
-use crate::bounds::{MAX_CONFIRM_SPECS, MAX_TARGETS};
+use crate::bounds::{MAX_ISOLATED_RETRY_SPECS, MAX_TARGETS};
 use crate::mode::Mode;
 use crate::name::{RUN_OR_CLUSTER_NAME_RULE, is_run_or_cluster_name};
 use crate::template::{MatrixRow, ReferenceScope, Template};
@@ -33,7 +33,7 @@ pub const KIND: &str = "Run";
 /// The name of a run whose file has none.
 pub const DEFAULT_RUN_NAME: &str = "run";
 
-/// Largest seed. JSON readers that use 64-bit floats cannot read every larger whole number exactly.
+/// The largest seed. Larger integers lose precision in JSON readers that use 64-bit floats.
 pub const MAX_SEED: u64 = (1 << 53) - 1;
 
 static TARGET_TY: Ty = Ty::Object(&TARGET);
@@ -57,7 +57,7 @@ static DEFAULTS: Object = Object {
     extra: None,
 };
 
-pub(crate) static RUN: Object = Object {
+pub(crate) static RUN_SCHEMA: Object = Object {
     name: "a run file",
     doc: "A run of Multibeam: one Ginkgo suite, run on the clusters of one or more targets.",
     fields: &[
@@ -115,7 +115,7 @@ pub(crate) static RUN: Object = Object {
         ),
         optional(
             "confirmSpecs",
-            Ty::Int { min: 1, max: MAX_CONFIRM_SPECS as i64 },
+            Ty::Int { min: 1, max: MAX_ISOLATED_RETRY_SPECS as i64 },
             "With confirmFailures: maximum number of specs to retry. Default 10.",
         ),
         optional(
@@ -204,7 +204,7 @@ pub(crate) static RUN: Object = Object {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Cleanup {
-    /// Delete the resources that are known to come from the lost attempt.
+    /// Delete the resources that the killed spec is known to have created.
     #[default]
     Auto,
     /// Delete nothing.
@@ -237,7 +237,7 @@ pub struct RunFile {
     pub limits: Limits,
     /// Whether to delete the leftover resources of killed specs.
     pub cleanup: Cleanup,
-    /// Worker pods of the clusters; `None` for workers on hosts.
+    /// Settings for running the workers as pods in the clusters under test; `None` if the workers run on hosts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pods: Option<Pods>,
     /// Where reports are written.
@@ -277,7 +277,7 @@ pub(crate) struct RawRun {
 }
 
 /// Reads the whole file.
-pub(crate) fn read(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> RawRun {
+pub(crate) fn read(node: &Node, mode: Option<Mode>, sink: &mut DiagnosticSink<'_>) -> RawRun {
     let boolean = |key| node.get(key).and_then(Node::boolean).unwrap_or(false);
     let certified = read_certified(node, mode, sink);
     let seed = node.get("seed").and_then(Node::integer).and_then(|n| u64::try_from(n).ok());
@@ -338,7 +338,7 @@ pub(crate) fn read(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> RawR
 }
 
 /// Whether the results are meant for certification, according to the file or the mode.
-fn read_certified(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> bool {
+fn read_certified(node: &Node, mode: Option<Mode>, sink: &mut DiagnosticSink<'_>) -> bool {
     let certified_key = node.get("certified").filter(|value| value.boolean() == Some(true));
     match (certified_key, mode) {
         (Some(value), Some(mode)) if !mode.certifies() => {
@@ -351,7 +351,7 @@ fn read_certified(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> bool 
     }
 }
 
-fn read_run_name(node: &Node, sink: &mut Sink<'_>) -> String {
+fn read_run_name(node: &Node, sink: &mut DiagnosticSink<'_>) -> String {
     let Some(template) = read_template(node, "name", ReferenceScope::Run, sink) else {
         return DEFAULT_RUN_NAME.to_owned();
     };

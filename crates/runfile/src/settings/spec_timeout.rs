@@ -1,6 +1,6 @@
 //! The run file's `specTimeout` key: when a spec counts as hung.
 
-use multibeam_document::diagnostic::{Code, Sink};
+use multibeam_document::diagnostic::{Code, DiagnosticSink};
 use multibeam_document::human::HumanDuration;
 use multibeam_document::table::{OFF, Object, Ty, optional, required};
 use multibeam_document::yaml::Node;
@@ -58,7 +58,7 @@ pub(crate) static SPEC_TIMEOUT: Object = Object {
 pub struct SpecTimeouts {
     /// The timeout of specs that no rule matches; `None` means no limit.
     pub default: Option<HumanDuration>,
-    /// The first rule that matches a spec applies.
+    /// Timeouts for specs with certain tags. A spec gets the timeout of the first rule that matches it.
     pub by_tag: Vec<SpecTimeoutRule>,
 }
 
@@ -74,7 +74,7 @@ pub struct SpecTimeoutRule {
 }
 
 /// Reads the `specTimeout` of the run, if there is one.
-pub(crate) fn read(run: &Node, certified: bool, sink: &mut Sink<'_>) -> SpecTimeouts {
+pub(crate) fn read(run: &Node, certified: bool, sink: &mut DiagnosticSink<'_>) -> SpecTimeouts {
     let fallback = (!certified).then_some(DEFAULT_SPEC_TIMEOUT);
     let Some(node) = run.get("specTimeout") else {
         return SpecTimeouts { default: fallback, by_tag: Vec::new() };

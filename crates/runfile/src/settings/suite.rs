@@ -2,25 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_document::diagnostic::Sink;
+use multibeam_document::diagnostic::DiagnosticSink;
 use multibeam_document::human::HumanDuration;
-use multibeam_document::table::{Extra, KeyRule, Object, Ty, optional};
+use multibeam_document::table::{KeyRule, Object, Ty, UserDefinedKeys, optional};
 use multibeam_document::yaml::{Node, Spanned};
 use serde::{Deserialize, Serialize};
 
-use super::{TEXT, read_duration_or_size, read_template, read_template_list, read_template_map};
+use super::{TEXT_TY, read_duration_or_size, read_template, read_template_list, read_template_map};
 use crate::template::{ReferenceScope, Template};
 
 /// The time limit for a whole suite, the same as in Kubernetes' conformance image. Ginkgo's own default is
 /// one hour, after which it reports all remaining specs as skipped.
 pub const DEFAULT_SUITE_TIMEOUT: HumanDuration = HumanDuration::from_secs(24 * 3_600);
 
-pub(super) static ENV: Extra = Extra {
+pub(super) static ENV_ENTRIES: UserDefinedKeys = UserDefinedKeys {
     keys: KeyRule {
         what: "an environment variable",
         pattern: "^[A-Za-z_][A-Za-z0-9_]{0,127}$",
         rule: "letters, digits, and underscores, not starting with a digit",
-        allows: crate::name::is_variable_name,
+        allows: crate::name::is_env_var_name,
     },
     value: Ty::Scalar,
 };
@@ -29,7 +29,7 @@ static ENV_MAP: Object = Object {
     name: "env",
     doc: "More environment variables for the suite processes. MULTIBEAM_TARGET and MULTIBEAM_CLUSTER are set to the names of the target and the cluster, unless they are set here.",
     fields: &[],
-    extra: Some(&ENV),
+    extra: Some(&ENV_ENTRIES),
 };
 
 pub(crate) static SUITE: Object = Object {
@@ -58,7 +58,7 @@ pub(crate) static SUITE: Object = Object {
         ),
         optional(
             "args",
-            Ty::List { item: &TEXT, min: 0 },
+            Ty::List { item: &TEXT_TY, min: 0 },
             "More arguments for the binary, such as --provider=skeleton. Flags that have a key in this file are refused.",
         ),
         optional(
@@ -68,12 +68,12 @@ pub(crate) static SUITE: Object = Object {
         ),
         optional(
             "focus",
-            Ty::List { item: &TEXT, min: 0 },
+            Ty::List { item: &TEXT_TY, min: 0 },
             "Go regular expressions, such as '\\[Conformance\\]'. A spec is selected if any of them matches its full name.",
         ),
         optional(
             "skip",
-            Ty::List { item: &TEXT, min: 0 },
+            Ty::List { item: &TEXT_TY, min: 0 },
             "Go regular expressions. A spec is skipped if any of them matches its full name. Not allowed in a certified run.",
         ),
         optional("labelFilter", Ty::Text, "Ginkgo's label filter, such as 'sig-network && !Slow'."),
@@ -126,7 +126,7 @@ pub struct Suite {
     pub workdir: Option<String>,
 }
 
-/// A `suite` mapping as written, or two of them combined.
+/// A `suite` mapping with its `${...}` references unexpanded: the run's, a target's, or both merged.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RawSuite {
     pub(crate) binary: Option<Template>,
@@ -152,7 +152,8 @@ impl RawSuite {
             !self.env.iter().any(|(overridden, _)| overridden.value == name.value)
         });
         env.extend(self.env.iter().cloned());
-        // `binary`, `release`, and `sha256` belong together: the shared SHA-256 is that of the shared binary.
+        // A target that names its own binary or release inherits none of `binary`, `release`, and `sha256`, because the
+        // shared SHA-256 is that of the shared binary.
         let binary_source = if self.has_binary_or_release { self } else { shared };
         RawSuite {
             binary: binary_source.binary.clone(),
@@ -183,7 +184,7 @@ impl RawSuite {
 }
 
 /// Reads the `suite` of the run or of a target, if there is one.
-pub(crate) fn read(parent: &Node, sink: &mut Sink<'_>) -> RawSuite {
+pub(crate) fn read(parent: &Node, sink: &mut DiagnosticSink<'_>) -> RawSuite {
     let Some(node) = parent.get("suite") else {
         return RawSuite::default();
     };

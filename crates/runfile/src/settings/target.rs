@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_document::diagnostic::Sink;
+use multibeam_document::diagnostic::DiagnosticSink;
 use multibeam_document::table::{Object, Ty, optional, required};
 use multibeam_document::yaml::{Node, Span, Spanned};
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use super::also_skip::{self, RawSkip, SKIP_TY};
 use super::cluster::{self, CLUSTER, Cluster, PROCESSES_TY, RawCluster, WORKERS_TY};
 use super::matrix::{self, MATRIX, RawMatrix};
 use super::suite::{self, RawSuite, SUITE, Suite};
-use super::{LABELS, read_template, read_template_map, read_u32};
+use super::{LABEL_ENTRIES, read_template, read_template_map, read_u32};
 use crate::template::{ReferenceScope, Template};
 
 static CLUSTER_TY: Ty = Ty::Object(&CLUSTER);
@@ -20,7 +20,7 @@ static LABEL_MAP: Object = Object {
     name: "labels",
     doc: "Labels that distinguish a target, such as kubernetes, cni, or kube-proxy. Comparisons use labels to explain differences.",
     fields: &[],
-    extra: Some(&LABELS),
+    extra: Some(&LABEL_ENTRIES),
 };
 
 pub(crate) const LABELS_TY: Ty = Ty::Object(&LABEL_MAP);
@@ -110,7 +110,7 @@ pub(crate) struct RawTarget {
 }
 
 /// Reads one entry of `targets`.
-pub(crate) fn read(node: &Node, sink: &mut Sink<'_>) -> RawTarget {
+pub(crate) fn read(node: &Node, sink: &mut DiagnosticSink<'_>) -> RawTarget {
     let clusters = node.get("clusters").map(Node::items).unwrap_or_default();
     RawTarget {
         span: node.entries().first().map_or(node.span, |e| e.key.span),

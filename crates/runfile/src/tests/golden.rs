@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use crate::example::Example;
 use crate::settings::run::RunFile;
-use crate::{Diagnostics, Severity, parse, parse_bytes, template};
+use crate::{Diagnostics, Severity, example_text, parse, parse_bytes};
 
 fn files(dir: &str) -> Vec<PathBuf> {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(dir);
@@ -21,91 +21,101 @@ fn files(dir: &str) -> Vec<PathBuf> {
 }
 
 /// Compares the text with a golden file, or writes the file. Returns the difference, if there is one.
-fn golden(path: &Path, found: &str) -> Option<String> {
+fn diff_against_golden(path: &Path, actual: &str) -> Option<String> {
     if std::env::var_os("MULTIBEAM_BLESS").is_some() {
-        fs::write(path, found).unwrap();
+        fs::write(path, actual).unwrap();
         return None;
     }
-    let wanted = fs::read_to_string(path).unwrap_or_default();
-    (wanted != found)
-        .then(|| format!("{}:\n--- wanted\n{wanted}\n--- found\n{found}", path.display()))
+    let expected = fs::read_to_string(path).unwrap_or_default();
+    (expected != actual)
+        .then(|| format!("{}:\n--- wanted\n{expected}\n--- found\n{actual}", path.display()))
 }
 
 fn json(run: &RunFile) -> String {
     serde_json::to_string_pretty(run).unwrap() + "\n"
 }
 
-fn check(wrong: Vec<String>) {
+fn assert_no_mismatches(mismatches: Vec<String>) {
     let hint = "MULTIBEAM_BLESS=1 rewrites the expected files";
-    assert!(wrong.is_empty(), "{} differ ({hint})\n{}", wrong.len(), wrong.join("\n"));
+    assert!(
+        mismatches.is_empty(),
+        "{} differ ({hint})\n{}",
+        mismatches.len(),
+        mismatches.join("\n")
+    );
 }
 
 #[test]
 fn bad_files_give_the_expected_diagnostics() {
     let files = files("bad");
     assert!(files.len() >= 60, "only {} bad files", files.len());
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     for path in files {
         let bytes = fs::read(&path).unwrap();
         match parse_bytes("run.yaml", &bytes) {
-            Ok(_) => wrong.push(format!("{} was accepted", path.display())),
-            Err(found) => {
-                positions_are_in_the_file(&path, &found, &String::from_utf8(bytes).unwrap());
-                wrong.extend(golden(&path.with_extension("txt"), &found.to_string()));
+            Ok(_) => mismatches.push(format!("{} was accepted", path.display())),
+            Err(diagnostics) => {
+                assert_valid_diagnostics(&path, &diagnostics, &String::from_utf8(bytes).unwrap());
+                mismatches.extend(diff_against_golden(
+                    &path.with_extension("txt"),
+                    &diagnostics.to_string(),
+                ));
             }
         }
     }
-    check(wrong);
+    assert_no_mismatches(mismatches);
 }
 
-fn positions_are_in_the_file(path: &Path, found: &Diagnostics, text: &str) {
+fn assert_valid_diagnostics(path: &Path, diagnostics: &Diagnostics, text: &str) {
     let lines: Vec<&str> = text.lines().collect();
-    assert!(found.has_errors(), "{}", path.display());
-    for d in &found.items {
-        let at = format!("{}: {d:?}", path.display());
+    assert!(diagnostics.has_errors(), "{}", path.display());
+    for d in &diagnostics.items {
+        let context = format!("{}: {d:?}", path.display());
         // A mistake can be at the end of the text.
-        assert!(d.line >= 1 && d.line <= lines.len().max(1) + 1, "{at}");
+        assert!(d.line >= 1 && d.line <= lines.len().max(1) + 1, "{context}");
         let width = lines.get(d.line - 1).map_or(0, |line| line.chars().count());
-        assert!(d.column >= 1 && d.column <= width + 1 && d.length >= 1, "{at}");
+        assert!(d.column >= 1 && d.column <= width + 1 && d.length >= 1, "{context}");
         let message = &d.message;
-        assert!(!message.ends_with('.') && !message.contains('\n'), "{at}");
+        assert!(!message.ends_with('.') && !message.contains('\n'), "{context}");
         if d.severity == Severity::Error {
-            assert!(!message.is_empty(), "{at}");
+            assert!(!message.is_empty(), "{context}");
         }
     }
 }
 
 #[test]
 fn good_files_give_the_expected_run() {
-    let mut wrong = Vec::new();
+    let mut mismatches = Vec::new();
     for path in files("good") {
         let text = fs::read_to_string(&path).unwrap();
         let parsed = parse("run.yaml", &text).unwrap_or_else(|e| panic!("{}\n{e}", path.display()));
-        wrong.extend(golden(&path.with_extension("json"), &json(&parsed.run)));
-        wrong.extend(golden(&path.with_extension("txt"), &parsed.warnings.to_string()));
+        mismatches.extend(diff_against_golden(&path.with_extension("json"), &json(&parsed.run)));
+        mismatches
+            .extend(diff_against_golden(&path.with_extension("txt"), &parsed.warnings.to_string()));
     }
     for example in Example::ALL {
-        let run = parse("run.yaml", template(example)).unwrap().run;
+        let run = parse("run.yaml", example_text(example)).unwrap().run;
         let path = Path::new(env!("CARGO_MANIFEST_DIR"))
             .join(format!("tests/good/example-{}.json", example.name()));
-        wrong.extend(golden(&path, &json(&run)));
+        mismatches.extend(diff_against_golden(&path, &json(&run)));
     }
-    check(wrong);
+    assert_no_mismatches(mismatches);
 }
 
 #[test]
 fn a_resolved_run_survives_writing_and_reading() {
     let texts = files("good").into_iter().map(|path| fs::read_to_string(path).unwrap());
-    for text in texts.chain(Example::ALL.map(|e| template(e).to_owned())) {
+    for text in texts.chain(Example::ALL.map(|e| example_text(e).to_owned())) {
         let run = parse("run.yaml", &text).unwrap().run;
-        let back: RunFile = serde_json::from_str(&serde_json::to_string(&run).unwrap()).unwrap();
-        assert_eq!(back, run);
+        let round_tripped: RunFile =
+            serde_json::from_str(&serde_json::to_string(&run).unwrap()).unwrap();
+        assert_eq!(round_tripped, run);
     }
 }
 
 #[test]
 fn a_matrix_gives_all_combinations_except_the_excluded_ones() {
-    let run = parse("run.yaml", template(Example::Matrix)).unwrap().run;
+    let run = parse("run.yaml", example_text(Example::Matrix)).unwrap().run;
     // 3 × 2 × 3, minus 3 (cilium with ipvs) and 2 (1.35 with nftables), plus 1.
     assert_eq!(run.targets.len(), 18 - 3 - 2 + 1);
     let first = &run.targets[0];

@@ -1,8 +1,8 @@
-//! The files and directories that a run file names are returned with their positions, even if it has
-//! mistakes.
+//! Tests that the files and directories that a run file refers to are returned with their positions, even if the run
+//! file has errors.
 
 use crate::examine;
-use crate::mention::{Mention, MentionedResource};
+use crate::mention::{MentionedResource, ResourceMention};
 
 const TEXT: &str = "apiVersion: multibeam.dev/v1
 kind: Run
@@ -22,21 +22,22 @@ targets:
 images: {dockerConfig: ./logins}
 ";
 
-fn shown(mention: &Mention) -> (usize, usize, String) {
-    let what = match &mention.what {
+fn describe(mention: &ResourceMention) -> (usize, usize, String) {
+    let description = match &mention.what {
         MentionedResource::Binary { target, path } => format!("{target} runs {path}"),
         MentionedResource::Release { target, release } => format!("{target} runs {release}"),
         MentionedResource::Digest { path, sha256 } => format!("{path} is {}", &sha256[..4]),
         MentionedResource::WorkDir { path } => format!("in {path}"),
         MentionedResource::Kubeconfig { cluster, path, context } => {
-            let place = mention.context.as_ref();
-            let place = place.map(|place| (place.line, place.column)).unwrap_or_default();
-            format!("{cluster} by {path} {} {place:?}", context.as_deref().unwrap_or_default())
+            let position = mention.context.as_ref();
+            let position =
+                position.map(|position| (position.line, position.column)).unwrap_or_default();
+            format!("{cluster} by {path} {} {position:?}", context.as_deref().unwrap_or_default())
         }
         MentionedResource::DockerConfig { path } => format!("logins in {path}"),
         MentionedResource::Results { path } => format!("results in {path}"),
     };
-    (mention.place.line, mention.place.column, what)
+    (mention.place.line, mention.place.column, description)
 }
 
 #[test]
@@ -44,7 +45,7 @@ fn everything_that_is_named_has_a_position() {
     let file = examine("run.yaml", TEXT.as_bytes(), None);
     assert_eq!(file.run, None, "the empty kubeconfig is a mistake");
     assert_eq!(file.found.items.len(), 1, "{}", file.found);
-    let mentions: Vec<_> = file.mentions.iter().map(shown).collect();
+    let mentions: Vec<_> = file.mentions.iter().map(describe).collect();
     let expected = [
         (3, 16, "results in ./runs"),
         (16, 24, "logins in ./logins"),
@@ -55,11 +56,14 @@ fn everything_that_is_named_has_a_position() {
         (10, 56, "in ./work"),
         (12, 44, "c1.36 by ./kube x1.36 (12, 61)"),
         (5, 11, "plain runs ./e2e.test"),
-        // It does not apply to the other targets, which have binaries of their own.
+        // The digest does not apply to the other targets, which have their own binaries.
         (6, 11, "./e2e.test is ba78"),
         (15, 39, "official runs v1.36.2"),
     ];
-    assert_eq!(mentions, expected.map(|(line, column, what)| (line, column, what.to_owned())));
+    assert_eq!(
+        mentions,
+        expected.map(|(line, column, description)| (line, column, description.to_owned()))
+    );
     let (good, mentions) = (TEXT.replace(", kubeconfig: ''", ""), file.mentions);
     let file = examine("run.yaml", good.as_bytes(), None);
     assert_eq!(file.run.expect("no mistakes").targets.len(), 4);

@@ -1,13 +1,13 @@
-//! Any input gives a sensible result: no panic, no endless work, and only positions that exist.
+//! Tests that the parser handles any input without panics, unbounded work, or invalid positions.
 
 use proptest::prelude::*;
 
 use crate::example::Example;
 use crate::settings::run::RunFile;
-use crate::{Styles, parse, parse_bytes, template};
+use crate::{Styles, example_text, parse, parse_bytes};
 
-/// Does everything that can be done with a file. Returns the run, if the file is valid.
-fn all(bytes: &[u8]) -> Option<RunFile> {
+/// Parses `bytes` and checks the invariants of the run or the diagnostics. Returns the run, if the file is valid.
+fn parse_and_check(bytes: &[u8]) -> Option<RunFile> {
     match parse_bytes("run.yaml", bytes) {
         Ok(parsed) => {
             assert!(!parsed.warnings.has_errors());
@@ -32,7 +32,7 @@ fn all(bytes: &[u8]) -> Option<RunFile> {
 }
 
 fn example() -> impl Strategy<Value = &'static str> {
-    prop::sample::select(Example::ALL.to_vec()).prop_map(template)
+    prop::sample::select(Example::ALL.to_vec()).prop_map(example_text)
 }
 
 proptest! {
@@ -40,12 +40,12 @@ proptest! {
 
     #[test]
     fn any_bytes(bytes in prop::collection::vec(any::<u8>(), 0..400)) {
-        all(&bytes);
+        parse_and_check(&bytes);
     }
 
     #[test]
     fn any_yaml_like_text(text in "[a-c:\\-\\[\\]{}&*!|>'\"%@`#,?<$. \t\n\r0-9~\u{e4}\u{feff}]{0,200}") {
-        all(text.as_bytes());
+        parse_and_check(text.as_bytes());
     }
 
     #[test]
@@ -55,7 +55,7 @@ proptest! {
             let at = at.index(bytes.len());
             bytes[at] = byte;
         }
-        all(&bytes);
+        parse_and_check(&bytes);
     }
 
     #[test]
@@ -64,8 +64,8 @@ proptest! {
         let (a, b) = (from.index(lines.len()), to.index(lines.len()));
         let (a, b) = (a.min(b), a.max(b));
         // First only that part, then the file without it.
-        all(lines[a..b].join("\n").as_bytes());
-        all([&lines[..a], &lines[b..]].concat().join("\n").as_bytes());
+        parse_and_check(lines[a..b].join("\n").as_bytes());
+        parse_and_check([&lines[..a], &lines[b..]].concat().join("\n").as_bytes());
     }
 
     #[test]
@@ -78,7 +78,7 @@ proptest! {
         let changed: Vec<String> = lines.iter().enumerate().map(|(n, line)| {
             if n == place { format!("{}: {value}", line.split_once(": ").unwrap().0) } else { (*line).to_owned() }
         }).collect();
-        all(changed.join("\n").as_bytes());
+        parse_and_check(changed.join("\n").as_bytes());
     }
 
     #[test]
@@ -122,11 +122,13 @@ fn matrices_and_aliases_cannot_multiply_without_end() {
     let wide = format!(
         "{header}suite: {{binary: x}}\ntargets:\n  - name: x\n    matrix:\n{axes}    clusters: [{{name: c}}]\n"
     );
-    assert!(all(wide.as_bytes()).is_none());
+    assert!(parse_and_check(wide.as_bytes()).is_none());
 
     // A string of 21 MB, and 60 strings of 60 kB in each of 8 targets.
     let long = "y".repeat(15_000);
-    for (references, args, said) in [(1_400, 1, "references replaced"), (4, 60, "bytes of text")] {
+    for (references, args, expected) in
+        [(1_400, 1, "references replaced"), (4, 60, "bytes of text")]
+    {
         let arg = format!("'{}', ", "${matrix.a}".repeat(references));
         let big = format!(
             "{header}suite: {{binary: x, args: [{}]}}\ntargets:\n  - name: x-${{matrix.b}}\n    matrix: {{a: [{long}], b: [1, 2, 3, 4, 5, 6, 7, 8]}}\n    clusters: [{{name: c}}]\n",
@@ -134,7 +136,7 @@ fn matrices_and_aliases_cannot_multiply_without_end() {
         );
         let diagnostics = parse("run.yaml", &big).unwrap_err();
         assert_eq!(diagnostics.items.len(), 1, "{diagnostics}");
-        assert!(diagnostics.items[0].message.contains(said), "{diagnostics}");
+        assert!(diagnostics.items[0].message.contains(expected), "{diagnostics}");
     }
 }
 

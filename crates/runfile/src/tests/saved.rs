@@ -1,4 +1,4 @@
-//! Run files as different editors save them.
+//! Tests run files with different encodings, line endings, and copy-and-paste artifacts.
 
 use crate::parse_bytes;
 

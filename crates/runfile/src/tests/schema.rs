@@ -1,4 +1,4 @@
-//! The JSON schema and the parser agree.
+//! Tests that the JSON schema and the parser agree.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use crate::example::Example;
 use crate::schema::{schema, schema_text};
-use crate::{Code, Severity, parse_bytes, template};
+use crate::{Code, Severity, example_text, parse_bytes};
 
 fn dir() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
@@ -19,7 +19,7 @@ fn to_json(text: &str) -> Option<Value> {
     let mut stack: Vec<(Value, Option<String>)> = Vec::new();
     let mut root = None;
     for event in Parser::new_from_str(text.trim_start_matches('\u{feff}')) {
-        let done = match event.ok()?.0 {
+        let value = match event.ok()?.0 {
             Event::SequenceStart(0, None) => {
                 stack.push((json!([]), None));
                 continue;
@@ -50,15 +50,15 @@ fn to_json(text: &str) -> Option<Value> {
             _ => continue,
         };
         match stack.last_mut() {
-            None => root = Some(done),
-            Some((Value::Array(items), _)) => items.push(done),
+            None => root = Some(value),
+            Some((Value::Array(items), _)) => items.push(value),
             Some((Value::Object(map), key)) => match key.take() {
                 Some(key) => {
-                    if map.insert(key, done).is_some() {
+                    if map.insert(key, value).is_some() {
                         return None;
                     }
                 }
-                None => *key = Some(done.as_str().map_or(done.to_string(), str::to_owned)),
+                None => *key = Some(value.as_str().map_or(value.to_string(), str::to_owned)),
             },
             Some(_) => return None,
         }
@@ -66,8 +66,8 @@ fn to_json(text: &str) -> Option<Value> {
     root
 }
 
-fn yaml(sub: &str) -> Vec<(PathBuf, String)> {
-    let all = fs::read_dir(dir().join("tests").join(sub)).unwrap();
+fn yaml_files(subdir: &str) -> Vec<(PathBuf, String)> {
+    let all = fs::read_dir(dir().join("tests").join(subdir)).unwrap();
     all.map(|entry| entry.unwrap().path())
         .filter(|path| path.extension().is_some_and(|e| e == "yaml"))
         .map(|path| (path.clone(), fs::read_to_string(path).unwrap()))
@@ -89,16 +89,17 @@ fn the_checked_in_schema_is_the_generated_one() {
 }
 
 #[test]
-fn the_schema_is_a_schema() {
+fn the_schema_is_valid_json_schema() {
     assert!(jsonschema::meta::is_valid(&schema()));
 }
 
 #[test]
-fn what_the_parser_accepts_is_valid_under_the_schema() {
+fn files_that_the_parser_accepts_are_valid_under_the_schema() {
     let validator = jsonschema::validator_for(&schema()).unwrap();
-    let examples = Example::ALL.map(|e| (Path::new(e.name()).to_owned(), template(e).to_owned()));
+    let examples =
+        Example::ALL.map(|e| (Path::new(e.name()).to_owned(), example_text(e).to_owned()));
     let mut checked = 0;
-    for (path, text) in yaml("good").into_iter().chain(examples) {
+    for (path, text) in yaml_files("good").into_iter().chain(examples) {
         let Some(value) = to_json(&text) else {
             continue;
         };
@@ -111,23 +112,23 @@ fn what_the_parser_accepts_is_valid_under_the_schema() {
 }
 
 #[test]
-fn what_the_type_check_refuses_is_not_valid_under_the_schema() {
+fn files_with_type_errors_are_invalid_under_the_schema() {
     let validator = jsonschema::validator_for(&schema()).unwrap();
     let types = [Code::UnknownKey, Code::MissingKey, Code::WrongType, Code::Format];
     // Rules about two keys at once, which only the parser checks.
-    let beyond = ["context without kubeconfig", "the target has no suite.binary"];
+    let parser_only = ["context without kubeconfig", "the target has no suite.binary"];
     let mut checked = 0;
-    for (path, text) in yaml("bad") {
+    for (path, text) in yaml_files("bad") {
         let Some(value) = to_json(&text) else {
             continue;
         };
         let diagnostics = parse_bytes("run.yaml", text.as_bytes()).unwrap_err();
-        let by_type = diagnostics.items.iter().any(|d| {
+        let has_type_error = diagnostics.items.iter().any(|d| {
             d.severity == Severity::Error
                 && types.contains(&d.code)
-                && !beyond.contains(&d.message.as_str())
+                && !parser_only.contains(&d.message.as_str())
         });
-        if by_type {
+        if has_type_error {
             checked += 1;
             assert!(!validator.is_valid(&value), "{} is valid under the schema", path.display());
         }

@@ -1,18 +1,18 @@
-//! Implements `--report-dir` and `--report-prefix` like Kubernetes' suite: a fixed directory for the JUnit file and all
-//! other files that the suite processes write.
+//! Implements `--report-dir` and `--report-prefix` as Kubernetes' e2e suite does. After a run, the JUnit file and all
+//! other files that the suite processes wrote are copied to the directory that the user chose.
 
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use multibeam_coordinator::files::folder::SUITE_FILES;
+use multibeam_coordinator::files::folder::SUITE_FILES_DIRECTORY;
 use multibeam_ginkgo::argv::given::{
-    COMPLETE_JSON, COMPLETE_JUNIT, junit_name, value_of, wants_complete_reports,
+    COMPLETE_JSON, COMPLETE_JUNIT, junit_name, last_flag_value, wants_complete_reports,
 };
 use multibeam_ginkgo::render::junit;
 use multibeam_model::run::{PodSpec, RunSpec};
 use multibeam_results::RunJson;
-use multibeam_results::layout::{JUNIT, REPORT, RunDirectory};
+use multibeam_results::layout::{JUNIT, REPORT_JSON, RunDirectory};
 use multibeam_rt::walk::files_below;
 use serde::{Deserialize, Serialize};
 
@@ -37,23 +37,23 @@ pub struct ReportDir {
 impl ReportDir {
     /// Parses the report directory and prefix from a suite's arguments.
     #[must_use]
-    pub fn in_arguments(args: &[String]) -> Option<Self> {
-        let path = value_of(args, REPORT_DIR_FLAG).filter(|path| !path.is_empty())?.into();
-        Some(Self { path, prefix: value_of(args, "report-prefix").unwrap_or_default() })
+    pub fn from_suite_args(args: &[String]) -> Option<Self> {
+        let path = last_flag_value(args, REPORT_DIR_FLAG).filter(|path| !path.is_empty())?.into();
+        Some(Self { path, prefix: last_flag_value(args, "report-prefix").unwrap_or_default() })
     }
 
     /// Combines Multibeam's flags with the same flags in the suite's arguments. Fails if the directories differ.
-    pub(crate) fn combine(
+    pub(crate) fn from_flags_and_suite_args(
         from_flags: Option<Self>,
         args: &[String],
     ) -> Result<Option<Self>, Error> {
-        let from_suite_args = Self::in_arguments(args);
+        let from_suite_args = Self::from_suite_args(args);
         let Some(mut from_flags) = from_flags else { return Ok(from_suite_args) };
         if from_suite_args.is_some_and(|from_suite_args| from_suite_args.path != from_flags.path) {
             return Err(Error::input("--report-dir names two directories, before and after `--`"));
         }
         if from_flags.prefix.is_empty() {
-            from_flags.prefix = value_of(args, "report-prefix").unwrap_or_default();
+            from_flags.prefix = last_flag_value(args, "report-prefix").unwrap_or_default();
         }
         Ok(Some(from_flags))
     }
@@ -68,7 +68,7 @@ impl ReportDir {
         }
         fs::create_dir_all(&self.path).map_err(|error| {
             let message = format!("cannot create the report directory {}", self.path.display());
-            Error::new(ErrorKind::of_directory(&error), message).caused_by(error)
+            Error::new(ErrorKind::from_create_dir_error(&error), message).caused_by(error)
         })
     }
 
@@ -78,7 +78,7 @@ impl ReportDir {
         let mut flag_support = std::collections::BTreeMap::new();
         for suite in spec.targets.iter_mut().map(|target| &mut target.suite) {
             let binary = spec.pods.as_ref().map_or(&suite.binary, |pods| &pods.suite);
-            if value_of(&suite.args, REPORT_DIR_FLAG).is_some() {
+            if last_flag_value(&suite.args, REPORT_DIR_FLAG).is_some() {
                 continue;
             }
             if !flag_support.contains_key(binary) {
@@ -87,14 +87,14 @@ impl ReportDir {
                 flag_support.insert(binary.clone(), is_supported);
             }
             if flag_support[binary] {
-                suite.args.insert(0, format!("--{REPORT_DIR_FLAG}={SUITE_FILES}"));
+                suite.args.insert(0, format!("--{REPORT_DIR_FLAG}={SUITE_FILES_DIRECTORY}"));
             }
         }
     }
 
-    /// Deletes the reports that a run will write, so that stale ones are not mistaken for its results. Without `spec`,
-    /// the targets are unknown, and only the top-level JUnit file is deleted.
-    pub(crate) fn clear(&self, spec: Option<&RunSpec>) -> Result<(), Error> {
+    /// Deletes old reports at the paths that this run will write to, so that they are not mistaken for this run's
+    /// results. Without `spec`, the targets are unknown, and only the top-level JUnit file is deleted.
+    pub(crate) fn delete_stale_reports(&self, spec: Option<&RunSpec>) -> Result<(), Error> {
         let junit = junit_name(&self.prefix);
         let mut paths = Vec::from_iter(spec.is_none().then(|| self.path.join(&junit)));
         let targets = spec.map_or(&[][..], |spec| &spec.targets);
@@ -105,7 +105,8 @@ impl ReportDir {
                 paths.extend([COMPLETE_JSON, COMPLETE_JUNIT].map(|name| directory.join(name)));
             }
         }
-        // Symlinks are kept, and a file that is mounted into a container can only be truncated.
+        // For a symlink, delete the file that it points to and keep the link. A file that is mounted into a container
+        // cannot be deleted, so it is truncated instead.
         let files = paths
             .iter()
             .filter_map(|path| resolve_regular_file(path))
@@ -131,13 +132,14 @@ impl ReportDir {
             let to = self.target_dir(&target.dir, summary.targets.len());
             copy_file(&from.join(JUNIT), &to.join(junit_name(&self.prefix)))?;
             if wants_complete_reports(&suite.arguments) {
-                copy_file(&from.join(REPORT), &to.join(COMPLETE_JSON))?;
-                let (report, path) = (ReportFile::of(run, target)?, to.join(COMPLETE_JUNIT));
+                copy_file(&from.join(REPORT_JSON), &to.join(COMPLETE_JSON))?;
+                let (report, path) =
+                    (ReportFile::for_target(run, target)?, to.join(COMPLETE_JUNIT));
                 write_file_with(&path, |out| {
                     junit::write_complete(&report, report.dialect, out).map_err(io::Error::other)
                 })?;
             }
-            let files = from.join(SUITE_FILES);
+            let files = from.join(SUITE_FILES_DIRECTORY);
             files_below(&files)
                 .try_for_each(|name| copy_file(&files.join(&name), &to.join(&name)))?;
         }

@@ -8,26 +8,27 @@ use futures::FutureExt as _;
 use futures::future::join_all;
 use jiff::Timestamp;
 use multibeam_kubernetes::Cluster;
-use multibeam_kubernetes::snapshot::{INDEX, JOURNAL, Settings};
+use multibeam_kubernetes::snapshot::{INDEX_FILE, JOURNAL_FILE, SnapshotSettings};
 use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_model::secrets::Redactor;
-use multibeam_results::layout::{RunDirectory, is_plain_name};
+use multibeam_results::layout::{RunDirectory, is_single_path_component};
 use multibeam_results::{RunJson, TargetJson};
 use serde::{Deserialize, Serialize};
 
 use crate::addons::plugins::plan::PluginPlan;
+pub use crate::compat::addons_snapshot_names::*;
 use crate::services::secrets::{decrypt_text, encrypt_text};
 use crate::setup::run_file::clusters::open_cluster;
 use crate::setup::suites::repo_list::busybox_image;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{MAX_TEXT, read, write_error, write_json};
+use crate::support::files::{MAX_TEXT, read_limited, write_error, write_json};
 use crate::support::notice::Notices;
 
 /// A run's snapshot directory, with a subdirectory for each cluster. No target can have this name.
 #[doc(hidden)]
 pub const SNAPSHOTS_DIR: &str = "_snapshot";
 
-/// The file in a run's hidden directory that says which snapshots to take at its end.
+/// The file in a run's `.multibeam` directory that says which snapshots to take when the run ends.
 const PLAN_FILE: &str = "snapshot.json";
 
 /// The format version of [`PLAN_FILE`].
@@ -39,11 +40,12 @@ const MAX_GAPS_SHOWN: usize = 5;
 /// How to get the journals of nodes whose kubelets do not serve them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Journals {
+#[serde(rename = "Journals")]
+pub enum JournalAccess {
     /// Omit these journals.
     #[default]
     KubeletOnly,
-    /// Start a privileged pod with this image, or else with the suite's busybox.
+    /// Read the journals from a privileged pod. The pod uses the given image, or else the suite's busybox image.
     Pod(Option<String>),
 }
 
@@ -53,30 +55,31 @@ pub enum Journals {
 pub(crate) struct SnapshotPlan {
     format: u32,
     clusters: Vec<ClusterSpec>,
-    journals: Journals,
-    /// The suite's registry list, which determines the busybox image.
+    journals: JournalAccess,
+    /// The suite's image registry overrides (`KUBE_TEST_REPO_LIST`), which determine where busybox is pulled from.
     repo_list: Option<String>,
-    /// The encrypted secrets of suites and plugins. They may appear anywhere in a cluster, and must be redacted.
+    /// The secret values of suites and plugins, stored encrypted. The plain values may appear anywhere in a cluster,
+    /// and must be redacted from the snapshot.
     #[serde(default)]
     secrets: Vec<String>,
 }
 
-impl Journals {
+impl JournalAccess {
     async fn snapshot_settings(
         &self,
         cluster: &Cluster,
         since: Timestamp,
         repo_list: Option<&str>,
-    ) -> Settings {
+    ) -> SnapshotSettings {
         let journal_image = match self {
             Self::KubeletOnly => None,
             Self::Pod(Some(image)) => Some(image.clone()),
             Self::Pod(None) => Some(busybox_image(
-                cluster.identify().await.ok().and_then(|identity| identity.minor()),
+                cluster.identify().await.ok().and_then(|identity| identity.major_minor()),
                 repo_list,
             )),
         };
-        Settings { since, journal_image, redactor: Redactor::default() }
+        SnapshotSettings { since, journal_image, redactor: Redactor::default() }
     }
 }
 
@@ -88,7 +91,7 @@ impl SnapshotPlan {
     pub(crate) fn new(
         run: &RunSpec,
         plugins: Option<&PluginPlan>,
-        journals: Journals,
+        journals: JournalAccess,
         notices: &Notices,
     ) -> Result<Self, Error> {
         let mut clusters = run.clusters.clone();
@@ -110,7 +113,7 @@ impl SnapshotPlan {
 
     /// Saves the plan, because another process may finish the run.
     pub(crate) fn save(&self, run: &RunDirectory) -> Result<(), Error> {
-        write_json(&run.hidden().join(PLAN_FILE), self)
+        write_json(&run.internal_dir().join(PLAN_FILE), self)
     }
 }
 
@@ -121,7 +124,7 @@ pub(crate) async fn take_planned_snapshots(
     stop: impl Future<Output = ()>,
     notices: &Notices,
 ) {
-    let Ok(plan_json) = read(&run.hidden().join(PLAN_FILE), MAX_TEXT) else { return };
+    let Ok(plan_json) = read_limited(&run.internal_dir().join(PLAN_FILE), MAX_TEXT) else { return };
     if summary.ended.is_none() || summary.cancelled_by.is_some() {
         return;
     }
@@ -147,7 +150,7 @@ pub(crate) async fn take_planned_snapshots(
     let snapshots = clusters.iter().map(|spec| async {
         let cluster = open_cluster(&*spec).await.or_fail(ErrorKind::Environment)?;
         let settings = journals.snapshot_settings(&cluster, since, repo_list.as_deref()).await;
-        let settings = Settings { redactor: redactor.clone(), ..settings };
+        let settings = SnapshotSettings { redactor: redactor.clone(), ..settings };
         snapshot_cluster(&cluster, &directory.join(&spec.name), &settings, stop.clone(), notices)
             .await
     });
@@ -156,16 +159,16 @@ pub(crate) async fn take_planned_snapshots(
     }
 }
 
-/// Takes a snapshot of one cluster into `directory`. With `use_subdirs`, each cluster gets its own subdirectory.
+/// Takes a snapshot of each cluster into `directory`. With `use_subdirs`, each cluster gets its own subdirectory.
 /// Journals cover the last hour. Returns `false` if `stop` resolved first.
 ///
 /// # Errors
 /// When the directory is not empty, or cannot be written.
-pub async fn take(
+pub async fn take_snapshots(
     clusters: &[&Cluster],
     use_subdirs: bool,
     directory: &Path,
-    journals: &Journals,
+    journals: &JournalAccess,
     stop: impl Future<Output = ()>,
     notices: &Notices,
 ) -> Result<bool, Error> {
@@ -188,13 +191,13 @@ pub async fn take(
 async fn snapshot_cluster(
     cluster: &Cluster,
     directory: &Path,
-    settings: &Settings,
+    settings: &SnapshotSettings,
     stop: impl Future<Output = ()>,
     notices: &Notices,
 ) -> Result<(), Error> {
     let (name, path) = (cluster.name(), directory.display());
     let work = multibeam_kubernetes::snapshot::take(cluster, directory, settings, stop);
-    let gaps = notices.while_waiting(&format!("taking a snapshot of {name}"), work).await;
+    let gaps = notices.with_progress(&format!("taking a snapshot of {name}"), work).await;
     let gaps = gaps.map_err(|error| write_error(directory, error))?;
     notices.info(format_args!("the snapshot of {name} is in {path}"));
     for gap in gaps.iter().take(MAX_GAPS_SHOWN) {
@@ -202,7 +205,7 @@ async fn snapshot_cluster(
     }
     if gaps.len() > MAX_GAPS_SHOWN {
         notices.note(format_args!(
-            "it lacks {} more, see {path}/{INDEX}",
+            "it lacks {} more, see {path}/{INDEX_FILE}",
             gaps.len() - MAX_GAPS_SHOWN
         ));
     }
@@ -210,17 +213,22 @@ async fn snapshot_cluster(
 }
 
 /// The finished snapshots of a target's clusters, with their names.
-pub(crate) fn list_for_target<'a>(run: &Path, target: &'a TargetJson) -> Vec<(&'a str, PathBuf)> {
-    let names = target.clusters.iter().map(String::as_str).filter(|name| is_plain_name(name));
+pub(crate) fn snapshots_of_target<'a>(
+    run: &Path,
+    target: &'a TargetJson,
+) -> Vec<(&'a str, PathBuf)> {
+    let names =
+        target.clusters.iter().map(String::as_str).filter(|name| is_single_path_component(name));
     let snapshots = names.map(|name| (name, run.join(SNAPSHOTS_DIR).join(name)));
-    snapshots.filter(|(_, directory)| directory.join(INDEX).is_file()).collect()
+    snapshots.filter(|(_, directory)| directory.join(INDEX_FILE).is_file()).collect()
 }
 
 /// The journals in a snapshot, with the names of their nodes.
 pub(crate) fn node_journals(snapshot: &Path) -> Vec<(String, PathBuf)> {
     let nodes = fs::read_dir(snapshot.join("hosts")).into_iter().flatten().flatten();
-    let candidates = nodes
-        .map(|node| (node.file_name().to_string_lossy().into_owned(), node.path().join(JOURNAL)));
+    let candidates = nodes.map(|node| {
+        (node.file_name().to_string_lossy().into_owned(), node.path().join(JOURNAL_FILE))
+    });
     let mut existing = Vec::from_iter(
         candidates.filter(|(_, file)| file.symlink_metadata().is_ok_and(|meta| meta.is_file())),
     );

@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
 
-use multibeam_conformance::catalog::Lists;
+use multibeam_conformance::catalog::KnownCatalogs;
 use multibeam_conformance::input::{self, InputError};
 use multibeam_conformance::log::Component;
 use multibeam_conformance::rules::Rule;
 use multibeam_conformance::{
-    Evidence, Release, Request, Verdict, VerificationReport, claim, verify_with,
+    Evidence, Release, Request, Verdict, VerificationReport, claimed_release, verify_with,
 };
 use multibeam_model::SpecState;
 use multibeam_model::outcome;
 use multibeam_reader::RunResults;
 use multibeam_results::compat::REQUIRED_TESTS_UNKNOWN_NOTE;
-use multibeam_results::layout::{JUNIT, LOG, REQUIRED_TESTS};
+use multibeam_results::layout::{E2E_LOG, JUNIT, REQUIRED_TESTS};
 use multibeam_results::run_json::SpecsJson;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_shards::Shard;
@@ -37,7 +37,7 @@ pub enum CertificationObstacle {
     /// The run had `--repeat`.
     Repeated,
     /// The target had `--skip-idle-waits`, which shortens fixed waits in some specs.
-    IdleWaits,
+    SkippedIdleWaits,
     /// The run repeats the failures of the run with this id.
     Rerun(String),
     /// The mode with this name omits required tests.
@@ -49,9 +49,9 @@ impl CertificationObstacle {
     #[must_use]
     pub fn find(run: &RunJson, target: &TargetJson) -> Option<Self> {
         let mode = run.mode.as_ref().filter(|mode| mode.cannot_certify.is_some());
-        (Shard::of(&target.labels).map(Self::Shard))
+        (Shard::from_labels(&target.labels).map(Self::Shard))
             .or(run.is_repeated().then_some(Self::Repeated))
-            .or(run.skips_idle_waits_in(target).then_some(Self::IdleWaits))
+            .or(run.skips_idle_waits_in(target).then_some(Self::SkippedIdleWaits))
             .or_else(|| run.rerun_of.clone().map(Self::Rerun))
             .or_else(|| mode.map(|mode| Self::Mode(mode.name.clone())))
     }
@@ -60,34 +60,38 @@ impl CertificationObstacle {
 impl fmt::Display for CertificationObstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Shard(shard) => f.write_str(&shard.warning()),
+            Self::Shard(shard) => f.write_str(&shard.not_certifiable_reason()),
             Self::Repeated => f.write_str("it runs its specs several times"),
-            Self::IdleWaits => f.write_str("it had --skip-idle-waits"),
+            Self::SkippedIdleWaits => f.write_str("it had --skip-idle-waits"),
             Self::Rerun(other) => write!(f, "it repeats the failures of run {other}"),
             Self::Mode(name) => write!(f, "it has the mode {name}"),
         }
     }
 }
 
-/// Checks whether a target's log and JUnit file (`evidence`) can be certified. `lists` has the required tests of each
-/// release.
+/// Checks whether a target's log and JUnit file (`evidence`) can be certified. `required_lists` has the required tests
+/// of each release.
+///
+/// An obstacle that only the run's summary shows, such as sharding, is reported under `Rule::RunDry`, the rule that
+/// also rejects dry runs.
 #[must_use]
 pub fn verify_certifiability(
     run: &RunJson,
     target: &TargetJson,
     evidence: &Evidence,
     request: &Request,
-    lists: &Lists,
+    required_lists: &KnownCatalogs,
 ) -> VerificationReport {
     let mut request = request.clone();
-    if claim(evidence, &request).is_none() {
+    if claimed_release(evidence, &request).is_none() {
         request.version = suite_release(target);
     }
-    let mut verification = verify_with(evidence, &request, lists);
-    // A target that did not pass usually fails the file checks too, and the failure must not be reported twice.
+    let mut verification = verify_with(evidence, &request, required_lists);
+    // If the target did not pass, `verify_with` has usually rejected its files already. Add the target's verdict as an
+    // obstacle only if it has not, so that the failure is reported once.
     let obstacle = match (CertificationObstacle::find(run, target), target.verdict) {
         (Some(obstacle), _) => Some(obstacle.to_string()),
-        _ if !run.asks_for_certificate() && has_mixed_builds(evidence) => {
+        _ if !run.requests_certification() && has_mixed_builds(evidence) => {
             Some("its clusters run different builds".to_owned())
         }
         (None, Some(outcome::Verdict::Passed)) => None,
@@ -101,7 +105,8 @@ pub fn verify_certifiability(
     verification
 }
 
-/// Whether a log names several versions of the API server. A run that asks for certification refuses such clusters.
+/// Whether the log names several versions of the API server. This cannot happen in a run that requests certification,
+/// because such a run rejects clusters with different builds.
 fn has_mixed_builds(evidence: &Evidence) -> bool {
     let Some((_, Ok(log))) = &evidence.log else { return false };
     let servers = log.versions.iter().filter(|line| line.component == Component::ApiServer);
@@ -114,16 +119,18 @@ pub fn suite_release(target: &TargetJson) -> Option<Release> {
     Release::parse(target.suite.as_ref()?.version.as_deref()?)
 }
 
-/// Whether the number that `count_specs` returns exceeds half of the required tests. This distinguishes a conformance
-/// run from a smoke test. `None` if the target's release is unknown.
+/// Whether a target covers more than half of the required tests, which distinguishes a conformance run from a smoke
+/// test. `count_specs` chooses which specs count, such as the passed ones. `None` if the target's release is unknown.
 #[must_use]
 pub fn covers_most_required_tests(
     target: &TargetJson,
     count_specs: fn(&SpecsJson) -> u32,
-    lists: &Lists,
+    required_lists: &KnownCatalogs,
 ) -> Option<bool> {
     let (specs, minor) = (target.specs.as_ref()?, suite_release(target)?.minor);
-    let list = lists.get(minor).or_else(|| lists.get(lists.newest_with_list()))?;
+    let list = required_lists
+        .get(minor)
+        .or_else(|| required_lists.get(required_lists.newest_with_list()))?;
     Some(count_specs(specs) as usize * 2 > list.len().min(specs.total as usize))
 }
 
@@ -131,9 +138,9 @@ pub fn covers_most_required_tests(
 ///
 /// # Errors
 /// When its log or its JUnit file cannot be read.
-pub fn read_evidence(directory: &Path) -> Result<Evidence, InputError> {
+pub fn read_certification_files(directory: &Path) -> Result<Evidence, InputError> {
     let list = Some(directory.join(REQUIRED_TESTS)).filter(|path| path.is_file());
-    let files = [LOG, JUNIT].map(|name| directory.join(name)).into_iter().chain(list);
+    let files = [E2E_LOG, JUNIT].map(|name| directory.join(name)).into_iter().chain(list);
     let not_found = || InputError::Nothing { path: directory.display().to_string() };
     input::collect(&Vec::from_iter(files))?.pop().ok_or_else(not_found)
 }
@@ -179,32 +186,33 @@ impl CertificationAnswer {
                 [vec![verification.describe_passed_tests()], verification.rejection_reasons()]
                     .concat()
             }
-            None => vec![format!("its {LOG} or {JUNIT} cannot be read")],
+            None => vec![format!("its {E2E_LOG} or {JUNIT} cannot be read")],
         }
     }
 }
 
 /// Whether a run requests certification, or has a target that may qualify for it.
-pub(crate) fn is_certification_candidate(run: &RunJson, lists: &Lists) -> bool {
+pub(crate) fn is_certification_candidate(run: &RunJson, required_lists: &KnownCatalogs) -> bool {
     let may_qualify = |target: &TargetJson| {
         let passed = |specs: &SpecsJson| specs.states.get(&SpecState::Passed).copied().unwrap_or(0);
         target.verdict == Some(outcome::Verdict::Passed)
             && CertificationObstacle::find(run, target).is_none()
-            && covers_most_required_tests(target, passed, lists) == Some(true)
+            && covers_most_required_tests(target, passed, required_lists) == Some(true)
     };
-    run.asks_for_certificate() || run.targets.iter().any(may_qualify)
+    run.requests_certification() || run.targets.iter().any(may_qualify)
 }
 
-/// The answers for the finished targets, if the run requests certification or qualifies for it. `precomputed` has the
-/// existing results of [`verify_certifiability`], by target index.
+/// Determines for each finished target whether it can be certified. Returns an empty list unless the run requests
+/// certification or a target is certifiable. `precomputed` has existing results of [`verify_certifiability`], by target
+/// index.
 pub(crate) fn certification_answers(
     run: &RunJson,
     directory: &Path,
     precomputed: Vec<Option<VerificationReport>>,
 ) -> Vec<CertificationAnswer> {
-    let (lists, request, is_requested) =
-        (required_test_lists(), default_verification_request(), run.asks_for_certificate());
-    if !is_certification_candidate(run, &lists) {
+    let (required_lists, request, is_requested) =
+        (required_test_lists(), default_verification_request(), run.requests_certification());
+    if !is_certification_candidate(run, &required_lists) {
         return Vec::new();
     }
     let targets = run.targets.iter().zip(precomputed.into_iter().chain(std::iter::repeat(None)));
@@ -212,8 +220,8 @@ pub(crate) fn certification_answers(
         targets.filter(|(target, _)| target.suite.is_some() && target.ended.is_some());
     let answers = Vec::from_iter(ended_targets.map(|(target, precomputed)| {
         let verification = precomputed.or_else(|| {
-            let evidence = read_evidence(&directory.join(&target.dir)).ok()?;
-            Some(verify_certifiability(run, target, &evidence, &request, &lists))
+            let evidence = read_certification_files(&directory.join(&target.dir)).ok()?;
+            Some(verify_certifiability(run, target, &evidence, &request, &required_lists))
         });
         CertificationAnswer { target: target.name.clone(), verification }
     }));
@@ -224,17 +232,17 @@ pub(crate) fn certification_answers(
     }
 }
 
-/// The answers for the run in a directory. Plugin results do not affect them.
+/// Calls [`certification_answers`] for the run in `directory`. Plugin results do not affect certification.
 pub(crate) fn read_certification_answers(directory: &Path) -> Vec<CertificationAnswer> {
-    let results = RunResults::of(directory);
+    let results = RunResults::try_in_directory(directory);
     results
         .map(|results| certification_answers(&results.summary, directory, Vec::new()))
         .unwrap_or_default()
 }
 
-/// Records the answers in a run's summary. Earlier ones are replaced, because a better list of required tests may be
-/// available now.
-pub(crate) fn record_answers(run: &mut RunJson, directory: &Path) {
+/// Records in a run's summary which targets cannot be certified, and why. Reasons from an earlier call are replaced,
+/// because a more accurate list of required tests may be available now.
+pub(crate) fn record_certification_answers(run: &mut RunJson, directory: &Path) {
     let answers = certification_answers(run, directory, Vec::new());
     run.require_certification_request(!answers.iter().any(CertificationAnswer::is_certifiable));
     run.not_certifiable.retain(|reason| {
@@ -242,16 +250,17 @@ pub(crate) fn record_answers(run: &mut RunJson, directory: &Path) {
     });
     run.notes.retain(|note| !note.ends_with(REQUIRED_TESTS_UNKNOWN_NOTE));
     for answer in answers {
-        let line = |text: &str| format!("{}: {text}", answer.target);
-        // The target may already be listed because of its verdict or a setting.
+        let with_target_prefix = |text: &str| format!("{}: {text}", answer.target);
+        // `not_certifiable` may already have a reason for this target, from its verdict or a setting.
         if !answer.is_certifiable()
-            && !run.not_certifiable.iter().any(|reason| reason.starts_with(&line("")))
+            && !run.not_certifiable.iter().any(|reason| reason.starts_with(&with_target_prefix("")))
         {
             let details = answer.details().join("; ");
-            run.not_certifiable.push(line(&format!("{}: {details}", answer.headline())));
+            run.not_certifiable
+                .push(with_target_prefix(&format!("{}: {details}", answer.headline())));
         }
         if answer.verification.as_ref().is_some_and(VerificationReport::uses_suite_list) {
-            run.notes.push(line(REQUIRED_TESTS_UNKNOWN_NOTE));
+            run.notes.push(with_target_prefix(REQUIRED_TESTS_UNKNOWN_NOTE));
         }
     }
 }
@@ -269,16 +278,16 @@ mod tests {
         for (builds, is_mixed) in [(["gke.1", "gke.1"], false), (["gke.1", "gke.2"], true)] {
             let directory = tempfile::tempdir().unwrap();
             let log = builds.map(|build| format!("kube-apiserver version: v1.36.2-{build}\n"));
-            std::fs::write(directory.path().join(LOG), log.concat()).unwrap();
+            std::fs::write(directory.path().join(E2E_LOG), log.concat()).unwrap();
             std::fs::write(directory.path().join(JUNIT), "<testsuites/>").unwrap();
             let (evidence, target) =
-                (read_evidence(directory.path()).unwrap(), TargetJson::default());
+                (read_certification_files(directory.path()).unwrap(), TargetJson::default());
             let verification = verify_certifiability(
                 &run,
                 &target,
                 &evidence,
                 &Request::default(),
-                &Lists::default(),
+                &KnownCatalogs::default(),
             );
             assert_eq!(format!("{verification:?}").contains("run different builds"), is_mixed);
         }

@@ -5,7 +5,7 @@ mod local;
 
 use std::path::Path;
 
-pub use import::{DurationImport, ImportError, import};
+pub use import::{DurationImport, ImportError, import_spec_durations};
 pub use local::LocalHistory;
 pub(crate) use local::build_history;
 use multibeam_history::History;
@@ -37,12 +37,16 @@ impl HistoryStore {
     ///
     /// # Errors
     /// When the coordinator cannot be reached.
-    pub async fn at(location: &Location, results: &Path, notices: &Notices) -> Result<Self, Error> {
+    pub async fn open(
+        location: &Location,
+        results: &Path,
+        notices: &Notices,
+    ) -> Result<Self, Error> {
         let Some(urls) = &location.endpoint else {
             return Ok(Self::Here(LocalHistory::new(results)));
         };
         let channel = connect::coordinators(urls, &location.tls, notices).await?;
-        Ok(Self::There(Box::new(RunClient::over(channel, String::new()).coordinator)))
+        Ok(Self::There(Box::new(RunClient::from_endpoints(channel, String::new()).coordinator)))
     }
 
     /// Reads the durations. Invalid lines in a file are skipped.
@@ -66,7 +70,7 @@ impl HistoryStore {
     ///
     /// # Errors
     /// When they cannot be stored.
-    pub async fn learn(&mut self, new_durations: &History) -> Result<(), Error> {
+    pub async fn add_durations(&mut self, new_durations: &History) -> Result<(), Error> {
         match self {
             Self::Here(local) => local
                 .add_measurements(&new_durations.measurements())
@@ -93,7 +97,7 @@ pub fn load_history_blocking(
         return Ok(LocalHistory::new(results_dir).load(notices));
     }
     let history = block_on(async {
-        HistoryStore::at(location, results_dir, notices).await?.load(notices).await
+        HistoryStore::open(location, results_dir, notices).await?.load(notices).await
     });
     history.or_fail(ErrorKind::Environment)?
 }

@@ -9,12 +9,12 @@ mod run_data;
 use std::path::{Path, PathBuf};
 
 pub use html_report::{HtmlReport, KnownCause};
-use multibeam_reader::own::is_foreign;
+use multibeam_reader::own::is_from_other_tool;
 #[doc(hidden)]
 pub use multibeam_report::clusters::ClusterBreakdown;
 use multibeam_report::page::render_standalone;
-use multibeam_results::layout::PAGE;
-use multibeam_state::Owner;
+use multibeam_results::layout::HTML_REPORT;
+use multibeam_state::RunDirOwner;
 pub(crate) use run_data::failed_suite_nodes;
 
 pub use crate::compat::results_page_names::*;
@@ -23,7 +23,7 @@ use crate::results::runs::checksums::{add_missing_checksums, has_final_checksums
 pub use crate::results::runs::compat::without_phase::add;
 use crate::results::runs::paste::RunAt;
 use crate::results::runs::read::RunResults;
-use crate::results::runs::summary::add_failure_causes;
+use crate::results::runs::run_json::add_failure_causes;
 use crate::support::error::Error;
 use crate::support::files::write_file;
 use crate::support::notice::Notices;
@@ -33,39 +33,42 @@ use crate::support::notice::Notices;
 ///
 /// # Errors
 /// When the results are missing or unreadable, or the report cannot be written.
-pub fn write(
+pub fn write_html_report(
     results_dir: &Path,
     run: Option<&str>,
     output: Option<&Path>,
     notices: &Notices,
 ) -> Result<PathBuf, Error> {
-    let (html, default_path) = match run.map(Path::new).filter(|path| is_foreign(results_dir, path))
-    {
-        Some(path) => {
-            let (run, details) = other_tools::load(path, notices)?;
-            (render_standalone(&run, &[], &details), foreign_report_path(path))
-        }
-        None => {
-            let run_results = RunResults::open(results_dir, run)?;
-            (render_local_run(&run_results.directory)?, run_results.directory.join(PAGE))
-        }
-    };
+    let (html, default_path) =
+        match run.map(Path::new).filter(|path| is_from_other_tool(results_dir, path)) {
+            Some(path) => {
+                let (run, details) = other_tools::load_report_data(path, notices)?;
+                (render_standalone(&run, &[], &details), foreign_report_path(path))
+            }
+            None => {
+                let run_results = RunResults::open(results_dir, run)?;
+                (render_local_run(&run_results.directory)?, run_results.directory.join(HTML_REPORT))
+            }
+        };
     let path = output.map_or(default_path, Path::to_owned);
     write_file(&path, html.as_bytes())?;
     Ok(path)
 }
 
 /// Writes the HTML report and the file checksums of a run that has just finished. A failure does not affect the run,
-/// and is only reported. `location` is used in suggested commands, and `results_dir` contains earlier runs.
+/// and is only reported. `location` says where the run is stored, for the commands that the report suggests.
+/// `results_dir` contains earlier runs to compare with.
 pub(crate) fn write_report_and_checksums(
-    owner: &Owner,
+    dir_lock: &RunDirOwner,
     results_dir: &Path,
     location: RunAt<'_>,
     notices: &Notices,
 ) -> HtmlReport {
-    let directory = owner.path();
-    let path = directory.join(PAGE);
-    let Some(run_results) = RunResults::of(directory) else { return HtmlReport::default() };
+    let directory = dir_lock.path();
+    let path = directory.join(HTML_REPORT);
+    let Some(run_results) = RunResults::try_in_directory(directory) else {
+        return HtmlReport::default();
+    };
     let report_data =
         run_data::load(run_results.clone(), results_dir, location).and_then(|report_data| {
             write_file(&path, run_data::render_html(&report_data, directory, false).as_bytes())
@@ -77,20 +80,20 @@ pub(crate) fn write_report_and_checksums(
             let certification =
                 certification_answers(&run_results.summary, directory, verifications);
             let report = HtmlReport::new(run, details.omissions, certification, path);
-            if !has_checksums && let Err(error) = add_failure_causes(owner, &report) {
+            if !has_checksums && let Err(error) = add_failure_causes(dir_lock, &report) {
                 tracing::warn!(%error, "the summary of the run lacks its causes");
             }
             report
         }
         Err(error) => {
-            let _ = notices.announce(error);
+            let _ = notices.announce_error(error);
             notices.note("the run has no HTML report (hint: `multibeam report` generates it)");
             HtmlReport::read(&run_results.clone().with_plugins(), None)
         }
     };
     if !has_checksums
         && run_results.summary.ended.is_some()
-        && let Err(error) = add_missing_checksums(owner, &run_results)
+        && let Err(error) = add_missing_checksums(dir_lock, &run_results)
     {
         notices.note(format_args!("the files of the run have no checksums: {error}"));
     }
@@ -98,24 +101,25 @@ pub(crate) fn write_report_and_checksums(
 }
 
 /// Rewrites the HTML report of a run, and no other file.
-pub(crate) fn rewrite_html_report(owner: &Owner) -> Result<(), Error> {
-    write_file(&owner.path().join(PAGE), render_local_run(owner.path())?.as_bytes())
+pub(crate) fn rewrite_html_report(dir_lock: &RunDirOwner) -> Result<(), Error> {
+    write_file(&dir_lock.path().join(HTML_REPORT), render_local_run(dir_lock.path())?.as_bytes())
 }
 
-/// Renders the HTML report of a run, treating its parent as the results directory.
+/// Renders the HTML report of the run in `directory`, whose parent is taken as the local results directory
+/// (`RunAt::Here`).
 fn render_local_run(directory: &Path) -> Result<String, Error> {
     let results_dir = directory
         .parent()
         .filter(|parent| !parent.as_os_str().is_empty())
         .unwrap_or(Path::new("."));
-    text(directory, results_dir, RunAt::Here(results_dir))
+    render_run_html(directory, results_dir, RunAt::Here(results_dir))
 }
 
 /// Reads the HTML report's path, the failures, and their causes for a run that another process has finished.
 pub fn read_report(run_results: &RunResults) -> HtmlReport {
     HtmlReport::read(
         run_results,
-        Some(run_results.directory.join(PAGE)).filter(|path| path.is_file()),
+        Some(run_results.directory.join(HTML_REPORT)).filter(|path| path.is_file()),
     )
 }
 
@@ -123,7 +127,11 @@ pub fn read_report(run_results: &RunResults) -> HtmlReport {
 ///
 /// # Errors
 /// When its results cannot be read.
-pub fn text(directory: &Path, results_dir: &Path, location: RunAt<'_>) -> Result<String, Error> {
+pub fn render_run_html(
+    directory: &Path,
+    results_dir: &Path,
+    location: RunAt<'_>,
+) -> Result<String, Error> {
     render_html(directory, results_dir, location, false)
 }
 

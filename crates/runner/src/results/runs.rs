@@ -5,20 +5,21 @@ pub mod access;
 pub(crate) mod checksums;
 pub(crate) mod compat;
 pub mod conclusion;
-pub(crate) mod earlier;
-pub(crate) mod expected;
+mod control_socket;
+pub(crate) mod earlier_run;
+pub(crate) mod expected_results;
 pub mod export;
 pub mod fetch;
 pub mod files;
 pub mod find;
-mod hidden_failures;
 pub mod list;
 pub mod log;
+mod masked_failures;
 pub mod past;
 pub mod paste;
-mod process;
 pub mod read;
 pub mod report_file;
+pub(crate) mod run_json;
 #[doc(hidden)]
 pub mod running_log;
 pub mod scrub;
@@ -27,7 +28,6 @@ pub mod stop;
 pub mod stored;
 #[doc(hidden)]
 pub mod summarize;
-pub(crate) mod summary;
 pub mod timeline;
 #[doc(hidden)]
 pub mod write;

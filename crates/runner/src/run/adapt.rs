@@ -3,25 +3,25 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use multibeam_ginkgo::argv::given::take;
-use multibeam_kubernetes::pods::objects::docker_config;
+use multibeam_ginkgo::argv::given::take_flag_values;
+use multibeam_kubernetes::pods::objects::docker_config_path;
 use multibeam_model::compat::{idle_waits, repeat_mode};
 use multibeam_model::run::{PodSpec, RunSpec};
 use multibeam_worker::discover::inspect_blocking;
 
-use super::options::{Options, StoredProbeMode};
-use crate::services::inputs;
+use super::options::{RunOptions, StoredProbeMode};
+use crate::services::pod_input_files;
 use crate::support::error::Error;
 
 /// Copies the options that affect the coordinator and the workers into the specification.
-pub(super) fn apply_options(options: &Options, spec: &mut RunSpec) {
+pub(super) fn apply_options(options: &RunOptions, spec: &mut RunSpec) {
     spec.seed = options.seed.or(spec.seed);
     for suite in spec.targets.iter_mut().map(|target| &mut target.suite) {
         if let Some(StoredProbeMode(mode)) = options.probe {
             mode.set(&mut suite.env);
         }
         if options.skip_idle_waits {
-            idle_waits::skip(suite);
+            idle_waits::enable_skipping(suite);
         }
     }
     idle_waits::set_run_mode(spec);
@@ -53,12 +53,12 @@ pub(super) fn adapt_to_pods(spec: &mut RunSpec) -> Result<(), Error> {
                 .hint("only a run file can name a suite at another path of the image: set `pods.image` and `pods.suite`"));
         }
         if let Some(path) = &mut suite.images.docker_config {
-            // A rerun already has the host path in `pods.docker_config`, which must not be overwritten with the path in
-            // the pod.
-            pods.docker_config.get_or_insert(std::mem::replace(path, docker_config()));
+            // Move the host path to `pods.docker_config`, and give the suite the path inside the pod. In a rerun this
+            // has already happened, so an existing `pods.docker_config` is kept.
+            pods.docker_config.get_or_insert(std::mem::replace(path, docker_config_path()));
         }
-        take(&mut suite.args, &["kubectl-path"]);
-        inputs::redirect_file_arguments(suite);
+        take_flag_values(&mut suite.args, &["kubectl-path"]);
+        pod_input_files::redirect_file_arguments(suite);
         suite.working_dir = None;
     }
     Ok(())

@@ -3,19 +3,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_conformance::Minor;
-use multibeam_conformance::catalog::{self, Lists, Origin, RequiredTests, Test};
+use multibeam_conformance::MinorRelease;
+use multibeam_conformance::catalog::{self, CatalogOrigin, KnownCatalogs, RequiredTests, Test};
 use multibeam_conformance::rules::{Status, check_release_qualifies};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::run::RunSpec;
-use multibeam_model::spec_text::squeeze;
+use multibeam_model::spec_text::collapse_white_space;
 use multibeam_text::sanitize_line;
 
 use crate::results::certification::default_verification_request;
 use crate::setup::suites::required::required_test_lists;
 use crate::support::notice::Notices;
 
-/// How many missing tests are named.
+/// The maximum number of missing tests that a warning lists by name.
 const MAX_NAMED_TESTS: usize = 5;
 
 /// The prefix of the warnings.
@@ -36,36 +36,42 @@ pub(super) fn warn_if_not_certifiable(
 
 /// The reasons why a suite's results could not be certified. `lists` has the required tests of each release. A suite
 /// that reports no Kubernetes release is not checked.
-pub(super) fn certification_gaps(suite: &Catalog, lists: &Lists) -> Vec<String> {
+pub(super) fn certification_gaps(suite: &Catalog, lists: &KnownCatalogs) -> Vec<String> {
     let version = suite.suite_version.as_deref().unwrap_or_default();
-    let Some(minor) = Minor::parse(version) else { return Vec::new() };
-    let mut gaps =
-        match check_release_qualifies(minor, &default_verification_request(), lists.newest()) {
-            Status::Broken(violations) => violations
-                .iter()
-                .map(|reason| format!("{NOT_CERTIFIABLE}: {}", reason.message))
-                .collect(),
-            Status::CouldNotTell(reason) => {
-                vec![format!("these results may not qualify: {reason}")]
-            }
-            Status::Holds | Status::NotChecked(_) => Vec::new(),
-        };
+    let Some(minor) = MinorRelease::parse(version) else { return Vec::new() };
+    let mut gaps = match check_release_qualifies(
+        minor,
+        &default_verification_request(),
+        lists.newest_release(),
+    ) {
+        Status::Broken(violations) => violations
+            .iter()
+            .map(|reason| format!("{NOT_CERTIFIABLE}: {}", reason.message))
+            .collect(),
+        Status::CouldNotTell(reason) => {
+            vec![format!("these results may not qualify: {reason}")]
+        }
+        Status::Holds | Status::NotChecked(_) => Vec::new(),
+    };
     let suite_list = suite.required_tests.iter();
     let suite_list =
         suite_list.map(|test| Test { text: test.text.clone(), release: test.release.clone() });
-    let suite_list = catalog::Catalog::new(Origin::Binary(version.to_owned()), suite_list);
-    let Some(RequiredTests { catalog: list, .. }) =
-        lists.choose(Some(minor), None, Some(&suite_list))
+    let suite_list = catalog::Catalog::new(CatalogOrigin::Binary(version.to_owned()), suite_list);
+    let Some(RequiredTests { catalog: required_list, .. }) =
+        lists.choose_authoritative(Some(minor), None, Some(&suite_list))
     else {
         return gaps;
     };
     let mut is_selected_by_text: BTreeMap<String, bool> = BTreeMap::new();
     for spec in &suite.specs {
-        *is_selected_by_text.entry(squeeze(&spec.match_text())).or_default() |= spec.is_selected();
+        *is_selected_by_text.entry(collapse_white_space(&spec.match_text())).or_default() |=
+            spec.is_selected();
     }
-    let required = list.required(Some(minor)).filter(|test| list.dropped_by(test).is_none());
-    let required = Vec::from_iter(required.map(|test| squeeze(&test.text)));
-    let total_phrase = format!("of the {} tests in {}", required.len(), list.origin);
+    let required = required_list
+        .required_tests(Some(minor))
+        .filter(|test| required_list.dropped_by(test).is_none());
+    let required = Vec::from_iter(required.map(|test| collapse_white_space(&test.text)));
+    let total_phrase = format!("of the {} tests in {}", required.len(), required_list.origin);
     let missing = Vec::from_iter(
         required.iter().filter(|text| !is_selected_by_text.contains_key(*text)).cloned(),
     );
@@ -79,7 +85,7 @@ pub(super) fn certification_gaps(suite: &Catalog, lists: &Lists) -> Vec<String> 
     }
     let unselected =
         required.iter().filter(|text| is_selected_by_text.get(*text) == Some(&false)).count();
-    // A user who selects only a few tests does so on purpose, and needs no warning.
+    // Warn only if most required tests are selected. A smaller selection is assumed to be deliberate.
     if unselected > 0 && unselected * 2 < required.len() {
         gaps.push(format!(
             "{NOT_CERTIFIABLE}: {unselected} {total_phrase} are not selected (hint: `focus: ['\\[Conformance\\]']` selects all)"
@@ -97,7 +103,7 @@ mod tests {
 
     /// A suite that reports a version, and has the tests of a release.
     fn suite(version: &str, release: &str) -> Catalog {
-        let list = Lists::default()
+        let list = KnownCatalogs::default()
             .get(release.parse::<multibeam_conformance::Release>().unwrap())
             .unwrap();
         let mut suite = sample::catalog(list.tests().map(|test| test.text.as_str()));
@@ -106,7 +112,7 @@ mod tests {
     }
 
     fn warnings(suite: &Catalog) -> String {
-        certification_gaps(suite, &Lists::default()).join("\n")
+        certification_gaps(suite, &KnownCatalogs::default()).join("\n")
     }
 
     #[test]

@@ -7,15 +7,15 @@ use multibeam_ginkgo::argv::given::take_switch;
 use multibeam_results::layout::RunDirectory;
 use serde::Deserialize;
 
-use super::describe::{Run, RunSource};
-use super::dry::{DRY_RUN_FLAGS, dry_runs_dir};
-use super::options::Options;
+use super::builder::{Run, RunSource};
+use super::dry_run::{DRY_RUN_FLAGS, dry_runs_dir};
+use super::options::RunOptions;
 use super::request::RunRequest;
 use crate::addons::report_dir::ReportDir;
-use crate::addons::triage::examine::requests_certification;
+use crate::addons::triage::classify::requests_certification;
 use crate::results::runs::find;
 use crate::setup::suites::selection::Selection;
-use crate::support::files::{MAX_TEXT, read};
+use crate::support::files::{MAX_TEXT, read_limited};
 
 /// The version of `report-dir.json`.
 const FORMAT: u32 = 1;
@@ -60,8 +60,9 @@ pub(super) fn reconstruct_request(directory: &RunDirectory) -> RunRequest {
         path: PathBuf,
         prefix: String,
     }
-    let json = read(&directory.hidden().join("report-dir.json"), MAX_TEXT).unwrap_or_default();
-    let mut request = RunRequest::new(Options::default());
+    let json = read_limited(&directory.internal_dir().join("report-dir.json"), MAX_TEXT)
+        .unwrap_or_default();
+    let mut request = RunRequest::new(RunOptions::default());
     if let Ok(ReportDirFile { format: FORMAT, path, prefix }) = serde_json::from_slice(&json) {
         request.options.set_report_dir(Some(ReportDir { path, prefix }));
     }

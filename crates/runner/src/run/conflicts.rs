@@ -1,11 +1,11 @@
 //! Rejects incompatible run options, whether they come from flags, a run file, or the API.
 
 use multibeam_probe::Mode as ProbeMode;
-use multibeam_runfile::bounds::{MAX_CONFIRM_SPECS, MAX_TARGETS};
+use multibeam_runfile::bounds::{MAX_ISOLATED_RETRY_SPECS, MAX_TARGETS};
 use multibeam_text::count;
 
-use super::options::{Options, StoredProbeMode};
-use crate::services::limits::ServiceLimitation;
+use super::options::{RunOptions, StoredProbeMode};
+use crate::services::limitations::ServiceLimitation;
 use crate::support::error::Error;
 
 /// The properties of a run that determine which options it accepts.
@@ -14,7 +14,7 @@ pub(super) struct RunProperties {
     pub(super) is_certified: bool,
     pub(super) is_on_service: bool,
     pub(super) is_detached: bool,
-    pub(super) is_dry: bool,
+    pub(super) is_dry_run: bool,
     pub(super) is_rerun: bool,
     /// Whether the specs to run are already fixed, so that `--mode` cannot select them.
     pub(super) has_fixed_specs: bool,
@@ -31,13 +31,13 @@ pub(crate) fn certified_run_with_notes_error() -> Error {
 
 /// Fails with an error that names the first option that could not take effect.
 pub(super) fn reject_conflicting_options(
-    options: &Options,
+    options: &RunOptions,
     run: RunProperties,
 ) -> Result<(), Error> {
     let is_shard = options.shard.is_some();
     let repeats = options.repeat.is_some();
     let confirms_failures = options.confirm_failures;
-    let has_reports = options.report_dir.is_some();
+    let has_report_dir = options.report_dir.is_some();
     if run.is_certified && !repeats && options.notes.is_some() {
         return Err(certified_run_with_notes_error());
     }
@@ -51,10 +51,10 @@ pub(super) fn reject_conflicting_options(
         )));
     }
     if let Some(specs) =
-        options.confirm_specs.filter(|specs| !(1..=MAX_CONFIRM_SPECS).contains(specs))
+        options.confirm_specs.filter(|specs| !(1..=MAX_ISOLATED_RETRY_SPECS).contains(specs))
     {
         return Err(Error::input(format!(
-            "--confirm-specs: expected 1 to {MAX_CONFIRM_SPECS}, got {specs}"
+            "--confirm-specs: expected 1 to {MAX_ISOLATED_RETRY_SPECS}, got {specs}"
         )));
     }
     let service_limitations = [
@@ -62,10 +62,11 @@ pub(super) fn reject_conflicting_options(
         (options.snapshot, ServiceLimitation::Snapshot),
         (options.pods.is_some(), ServiceLimitation::InCluster),
         (is_shard, ServiceLimitation::Shard),
-        (run.is_detached && has_reports, ServiceLimitation::DetachedReports),
+        (run.is_detached && has_report_dir, ServiceLimitation::DetachedReportDir),
     ];
-    if let Some((_, limitation)) =
-        service_limitations.into_iter().find(|(is_met, _)| *is_met && run.is_on_service)
+    if let Some((_, limitation)) = service_limitations
+        .into_iter()
+        .find(|(applies_to_run, _)| *applies_to_run && run.is_on_service)
     {
         return Err(limitation.into_error());
     }
@@ -87,17 +88,17 @@ pub(super) fn reject_conflicting_options(
             "run them in a separate job",
         ),
         (
-            run.is_dry && (is_shard || has_reports),
+            run.is_dry_run && (is_shard || has_report_dir),
             "a dry run has no shards and no report directory",
             "`multibeam list` shows the specs of a shard",
         ),
         (
-            run.is_dry && (confirms_failures || options.notes.is_some()),
+            run.is_dry_run && (confirms_failures || options.notes.is_some()),
             "a dry run has no failures",
             "leave out --notes and --confirm-failures",
         ),
         (
-            repeats && (is_shard || run.has_plugins || run.is_dry),
+            repeats && (is_shard || run.has_plugins || run.is_dry_run),
             "--repeat does not work with shards, plugins, or a dry run",
             "use a separate run for --repeat",
         ),
@@ -113,7 +114,7 @@ pub(super) fn reject_conflicting_options(
             "add it",
         ),
         (
-            !has_reports && options.report_prefix.is_some(),
+            !has_report_dir && options.report_prefix.is_some(),
             "--report-prefix needs --report-dir",
             "add it",
         ),

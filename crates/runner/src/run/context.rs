@@ -7,7 +7,7 @@ use multibeam_model::run::{ClusterSpec, PodSpec, RunSpec};
 use multibeam_results::context::{ClusterFacts, TargetContext};
 use multibeam_results::layout::RunDirectory;
 
-use crate::results::runs::files::write_context;
+use crate::results::runs::files::write_target_context;
 use crate::setup::run_file::clusters::open_cluster;
 use crate::setup::run_file::load::LoadedRunFile;
 use crate::support::error::Error;
@@ -22,12 +22,14 @@ impl TargetContexts {
         let clusters = join_all(spec.clusters.iter().map(read_facts)).await;
         let defaults = PodSpec::default();
         let contexts = spec.targets.iter().map(|target| {
-            let skips =
-                file.and_then(|file| file.skips.get(&target.name)).cloned().unwrap_or_default();
+            let skips = file
+                .and_then(|file| file.skip_reasons.get(&target.name))
+                .cloned()
+                .unwrap_or_default();
             let mut context = TargetContext::new(skips);
             context.has_official_suite = match &spec.pods {
                 Some(pods) => (&pods.image, &pods.suite) == (&defaults.image, &defaults.suite),
-                None => file.is_some_and(|file| file.official_suites.contains(&target.name)),
+                None => file.is_some_and(|file| file.official_suite_targets.contains(&target.name)),
             };
             let target_facts =
                 target.clusters.iter().filter_map(|index| clusters.get(*index as usize));
@@ -38,11 +40,13 @@ impl TargetContexts {
     }
 
     pub(super) fn save(&self, run: &RunDirectory) -> Result<(), Error> {
-        self.0.iter().try_for_each(|(dir, context)| write_context(&run.path().join(dir), context))
+        self.0
+            .iter()
+            .try_for_each(|(dir, context)| write_target_context(&run.path().join(dir), context))
     }
 }
 
 async fn read_facts(cluster: &ClusterSpec) -> Option<ClusterFacts> {
     cluster.kubeconfig.as_ref()?;
-    Some(components::read(&open_cluster(cluster).await.ok()?).await)
+    Some(components::read_component_facts(&open_cluster(cluster).await.ok()?).await)
 }

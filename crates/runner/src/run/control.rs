@@ -1,4 +1,5 @@
-//! Lets a caller stop, cancel, or stop following a run.
+//! Lets a caller stop a run, cancel it, or stop following it (that is, stop receiving its events and waiting for its
+//! end).
 
 use tokio::sync::watch;
 
@@ -17,16 +18,15 @@ struct Requests {
     /// Who has cancelled the run.
     cancelled_by: Option<String>,
     abort_teardown: bool,
-    /// Whether the caller wants to stop following the run.
-    leave: bool,
+    stop_following: bool,
     /// The connection to the coordinator, once it has accepted the run.
     client: Option<RunClient>,
 }
 
 impl Control {
-    /// Stops a run in this process, so that it can be resumed. Running specs are interrupted, the suite is torn down,
-    /// and a resume runs them again. A run on a coordinator service cannot be stopped, so this acts like
-    /// [`Self::leave`].
+    /// Stops a run in this process, so that it can be resumed. Running specs are interrupted, and the suite is torn
+    /// down. Resuming runs the interrupted specs again. For a run on a coordinator service, which cannot be stopped,
+    /// this acts like [`Self::stop_following`].
     pub fn stop(&self) {
         self.0.send_modify(|requests| {
             requests.is_stop_repeated |= std::mem::replace(&mut requests.stop, true)
@@ -40,8 +40,8 @@ impl Control {
         self.0.send_modify(|requests| requests.abort_teardown = true);
     }
 
-    /// Cancels the run permanently, as soon as it has started. With `force`, running specs are killed. Returns when the
-    /// cancel has been recorded; the run finishes afterwards.
+    /// Cancels the run permanently. If the run has not started yet, first waits for its start. With `force`, running
+    /// specs are killed. Returns when the cancel has been recorded; the run finishes afterwards.
     ///
     /// # Errors
     /// When the coordinator refuses, or does not answer.
@@ -70,8 +70,8 @@ impl Control {
 
     /// Stops following the run. A run on a coordinator service continues. A run in this process has its specs killed,
     /// and can be resumed. The handle finishes with [`ErrorKind::Interrupted`].
-    pub fn leave(&self) {
-        self.0.send_modify(|requests| requests.leave = true);
+    pub fn stop_following(&self) {
+        self.0.send_modify(|requests| requests.stop_following = true);
     }
 
     pub(super) fn mark_started(&self, client: &RunClient) {
@@ -90,22 +90,23 @@ impl Control {
         self.0.borrow().abort_teardown
     }
 
-    pub(super) async fn teardown_abort_requested(&self) {
+    pub(super) async fn wait_for_teardown_abort(&self) {
         self.wait_until(|requests| requests.abort_teardown).await;
     }
 
-    pub(super) async fn stop_requested(&self) {
+    pub(super) async fn wait_for_stop_request(&self) {
         self.wait_until(|requests| requests.stop).await;
     }
 
-    /// Waits for a call of [`Self::leave`] or, if `includes_stop` is set, of [`Self::stop`]. Returns the error to
+    /// Waits for a call of [`Self::stop_following`] or, if `includes_stop` is set, of [`Self::stop`]. Returns the error to
     /// finish with.
-    pub(crate) async fn leave_requested(&self, includes_stop: bool) -> Error {
-        self.wait_until(|requests| requests.leave || (includes_stop && requests.stop)).await;
+    pub(crate) async fn wait_for_stop_following(&self, includes_stop: bool) -> Error {
+        self.wait_until(|requests| requests.stop_following || (includes_stop && requests.stop))
+            .await;
         Error::new(ErrorKind::Interrupted, "interrupted before the run has ended")
     }
 
-    /// Runs a startup step, unless [`Self::stop`] or [`Self::leave`] is called first.
+    /// Runs a startup step, unless [`Self::stop`] or [`Self::stop_following`] is called first.
     pub(super) async fn unless_stopped<T>(
         &self,
         step: impl Future<Output = Result<T, Error>>,
@@ -113,24 +114,25 @@ impl Control {
         tokio::select! {
             biased;
             result = Box::pin(step) => result,
-            () = self.wait_until(|requests| requests.stop || requests.leave) => {
+            () = self.wait_until(|requests| requests.stop || requests.stop_following) => {
                 Err(Error::new(ErrorKind::Interrupted, "interrupted before the first spec"))
             }
         }
     }
 
     /// Waits until the run is asked to end in any way.
-    pub(crate) async fn end_requested(&self) {
+    pub(crate) async fn wait_for_end_request(&self) {
         self.wait_until(|requests| {
-            requests.stop || requests.cancelled_by.is_some() || requests.leave
+            requests.stop || requests.cancelled_by.is_some() || requests.stop_following
         })
         .await;
     }
 
-    /// Waits until the user wants to exit even if the result files stay unwritten.
-    pub(crate) async fn forced_exit_requested(&self) {
+    /// Waits for a request to exit without writing the result files: a second stop, a teardown abort, or
+    /// [`Self::stop_following`].
+    pub(crate) async fn wait_for_forced_exit(&self) {
         self.wait_until(|requests| {
-            requests.is_stop_repeated || requests.abort_teardown || requests.leave
+            requests.is_stop_repeated || requests.abort_teardown || requests.stop_following
         })
         .await;
     }

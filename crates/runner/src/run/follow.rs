@@ -21,7 +21,7 @@ use crate::support::notice::Notices;
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Follows a run in another process. The handle returns the final status, and may be dropped at any time.
-pub fn watch(client: RunClient) -> Handle<RunStatus> {
+pub fn watch_run(client: RunClient) -> Handle<RunStatus> {
     Handle::new(Control::default(), |caller| async move {
         let result = follow_run(&client, None, &caller).await;
         caller.send(Event::Ended).await;
@@ -39,11 +39,12 @@ pub(super) async fn follow_run(
     let control = &caller.control;
     let stopped = async {
         let Some(embedded) = embedded else { return std::future::pending().await };
-        control.stop_requested().await;
-        // The user may abandon this wait if the disk stalls. The next steps then fail too, and report the reason.
+        control.wait_for_stop_request().await;
+        // If the disk stalls, the user can abort this wait. That error is ignored here, because the next steps then
+        // fail too and report it.
         let _ = embedded.await_disk_work(stop_workers(embedded, caller)).await;
         if control.is_cancelled() {
-            // A cancelled run ends by itself.
+            // The run was also cancelled, so the coordinator will end it. Keep relaying its events until then.
             std::future::pending().await
         }
     };
@@ -60,12 +61,12 @@ pub(super) async fn follow_run(
     tokio::select! {
         relayed = relay_updates(client, embedded.is_none(), updates, &mut status, caller) => relayed?,
         () = stopped => caller.send(Event::Stopped).await,
-        interruption = control.leave_requested(embedded.is_none()) => return Err(interruption),
+        interruption = control.wait_for_stop_following(embedded.is_none()) => return Err(interruption),
     }
     Ok(status)
 }
 
-/// Stops the workers, and shows that their suites are cleaning up.
+/// Stops the workers, and sends a `Stopping` event each second while their suites clean up.
 async fn stop_workers(embedded: &EmbeddedServices, caller: &CallerChannel) {
     let limit = embedded.spec().map(|spec| spec.limits).unwrap_or_default().teardown_timeout();
     let progress = async {
@@ -75,7 +76,7 @@ async fn stop_workers(embedded: &EmbeddedServices, caller: &CallerChannel) {
         }
     };
     let abort_teardown = async {
-        caller.control.teardown_abort_requested().await;
+        caller.control.wait_for_teardown_abort().await;
         // Repeat the request, because a worker in a pod may not have received the stop yet.
         loop {
             embedded.abort_teardown().await;
@@ -98,7 +99,8 @@ async fn relay_updates(
     status: &mut RunStatus,
     caller: &CallerChannel,
 ) -> Result<(), Error> {
-    // When the run's process exits, its coordinator may drop the run before its server closes the connection.
+    // The exit of the run's process usually appears as `Unavailable`. It appears as `Aborted` if the coordinator drops
+    // the run before the gRPC server closes the connection.
     let has_exited = |error: &Status| {
         error.code() == Code::Unavailable || is_other_process && error.code() == Code::Aborted
     };
@@ -130,8 +132,8 @@ async fn relay_updates(
     }
 }
 
-/// Sends the final status of a run that cannot be watched because it ended under another coordinator. Otherwise returns
-/// `error`.
+/// Handles `error` from watching a run. If the coordinator does not know the run because it already ended under a
+/// previous coordinator, sends the run's final status to the caller. Otherwise returns `error`.
 async fn send_final_status(
     client: &RunClient,
     error: Status,
@@ -158,7 +160,7 @@ async fn open_watch(client: &RunClient) -> Result<Streaming<WatchResponse>, Stat
 
 /// Watches the run at the coordinator that has taken over.
 async fn open_after_takeover(client: &RunClient) -> Result<Streaming<WatchResponse>, Status> {
-    client.endpoints.next();
+    client.endpoints.switch_to_next();
     let mut last_error = None;
     let deadline = tokio::time::Instant::now() + TAKEOVER_TIMEOUT;
     while tokio::time::Instant::now() < deadline {
@@ -187,7 +189,7 @@ fn parse_update(update: Option<Update>) -> Result<Option<Event>, Error> {
     parsed.map(Some).map_err(|error| invalid_update_error(&error.to_string()))
 }
 
-/// Whether the kind of an event is unknown. serde has no other way to tell.
+/// Whether parsing failed because the event's kind is unknown. serde exposes this only in the error message.
 fn is_of_unknown_kind(error: &serde_json::Error) -> bool {
     error.is_data() && error.to_string().starts_with("unknown variant")
 }

@@ -1,16 +1,16 @@
-//! Compares the flags of a resume with those that started the run. Repeating them is allowed, because users add
-//! `--resume` to their last command.
+//! Compares the flags given with `--resume` with the flags that started the run. Repeating the original flags is
+//! allowed, because users often just add `--resume` to their last command.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use multibeam_model::run::RunSpec;
-use multibeam_model::secrets::{ENCRYPTED, mask_line};
+use multibeam_model::secrets::{ENCRYPTED_PREFIX, mask_line};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::describe::{Run, RunSource};
-use crate::addons::plugins::Plugins;
+use super::builder::{Run, RunSource};
+use crate::addons::plugins::PluginOptions;
 use crate::services::secrets::{decrypt_text, encrypt_text};
 use crate::setup::run_file::clusters::ClusterSelection;
 use crate::setup::suites::selection::Selection;
@@ -45,13 +45,13 @@ impl GivenFlags {
             RunSource::Resume { repeated_flags: repeated, .. } => return repeated.clone(),
             RunSource::Spec(_) | RunSource::Retries(_) => {}
         }
-        flags.add("--target", &run.target);
-        flags.add_clusters(&run.clusters);
-        let Plugins { paths, env, timeout, sidecar_image: _ } = &run.plugins;
+        flags.add("--target", &run.only_target);
+        flags.add_clusters(&run.cluster_overrides);
+        let PluginOptions { paths, env, timeout, sidecar_image: _ } = &run.plugins;
         flags.add_paths("--plugin", paths);
-        let env = env
-            .iter()
-            .flat_map(|variable| [variable.plugin.clone(), pair(&variable.name, &variable.value)]);
+        let env = env.iter().flat_map(|variable| {
+            [variable.plugin.clone(), format_pair(&variable.name, &variable.value)]
+        });
         flags.add("--plugin-env", env);
         flags.add("--plugin-timeout", timeout.map(|time| time.as_millis()));
         flags
@@ -80,14 +80,16 @@ impl GivenFlags {
         } = selection;
         if let Some(path) = file {
             self.0.entry("--file").or_default();
-            // A pipe can be read only once.
+            // Compare the content only of a regular file. A pipe can be read only once, so reading it here would
+            // consume the run file.
             if let Some(text) = path.is_file().then(|| read_text(path).ok()).flatten() {
                 self.add("--file", text.lines());
                 self.add_paths("--file", &[path.to_owned()]);
             }
         }
         self.add_clusters(clusters);
-        // A release or a registry is compared as if it were a path.
+        // These values may be paths, so make them absolute. That is harmless for a release or a registry name, because
+        // the result is only compared.
         self.add_paths("--suite", &Vec::from_iter(suite.iter().map(PathBuf::from)));
         self.add_paths("--registry", &Vec::from_iter(registry.iter().map(PathBuf::from)));
         self.add("--focus", BTreeSet::from_iter(focus));
@@ -149,7 +151,7 @@ impl GivenFlags {
     /// The flags whose values do not match the original command's digests, or cannot be compared.
     pub(super) fn differing_from(&self, original: &FlagDigests) -> Vec<String> {
         let original = |flag: &str| match original.0.get(flag)? {
-            stored if stored.starts_with(ENCRYPTED) => decrypt_text(stored).ok(),
+            stored if stored.starts_with(ENCRYPTED_PREFIX) => decrypt_text(stored).ok(),
             stored => Some(stored.clone()),
         };
         let differing =
@@ -173,10 +175,12 @@ impl FlagDigests {
 
 /// Formats sorted `name=value` pairs. If a name is repeated, its last value wins.
 fn sorted_pairs(pairs: &[(String, String)]) -> impl Iterator<Item = String> {
-    BTreeMap::from_iter(pairs.iter().cloned()).into_iter().map(|(name, value)| pair(&name, &value))
+    BTreeMap::from_iter(pairs.iter().cloned())
+        .into_iter()
+        .map(|(name, value)| format_pair(&name, &value))
 }
 
-fn pair(name: &str, value: &str) -> String {
+fn format_pair(name: &str, value: &str) -> String {
     format!("{name}={value}")
 }
 

@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures::{Stream, StreamExt as _};
-use multibeam_aggregator::render::Feed;
+use multibeam_aggregator::render::SpecReportFeed;
 use multibeam_model::event;
 use multibeam_model::status::RunStatus;
 use tokio::sync::mpsc;
@@ -26,7 +26,7 @@ pub enum Event {
     },
     /// For a run in this process: a feed of full spec reports for each target. The feeds can be read until
     /// [`Self::Ended`] is handled, and must be dropped then.
-    Reports(Vec<Feed>),
+    Reports(Vec<SpecReportFeed>),
     /// The coordinator has accepted the run, and its events follow.
     Following,
     /// [`Handle::status`] was replaced, because events were missed.

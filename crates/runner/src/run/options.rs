@@ -1,7 +1,7 @@
 //! The options of a run: all user settings other than its suites and clusters.
 //!
-//! A field's name is also its key in the run file and in `options.json`, and the name of its flag. So a new option
-//! needs no extra code for reading, saving, or resuming.
+//! Each field's name determines its key in the run file and in `options.json` (in camelCase), and its flag (in
+//! kebab-case). So a new option needs no extra code for reading, saving, or resuming.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -11,24 +11,25 @@ use multibeam_runfile::{HumanDuration, Mode};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::describe::{InCluster, Run};
+use super::builder::{InCluster, Run};
 use crate::addons::report_dir::ReportDir;
 use crate::addons::shards::{Shard, Sharding};
-use crate::addons::snapshot::Journals;
+use crate::addons::snapshot::JournalAccess;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
-/// The options that a resume may change. They concern only what happens after the specs.
+/// The options that may be changed when a run is resumed. They affect only the work that follows the last spec.
 const CHANGEABLE_ON_RESUME: [&str; 6] =
     ["notes", "confirmFailures", "confirmSpecs", "confirmTimeout", "reportDir", "reportPrefix"];
 
 /// The options of a run. `None` and `false` mean unset.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(crate) struct Options {
+pub(crate) struct RunOptions {
     pub(crate) mode: Option<Mode>,
     pub(crate) seed: Option<i64>,
     pub(crate) skip_idle_waits: bool,
     pub(super) probe: Option<StoredProbeMode>,
+    /// Run the suite as `ginkgo` would, without adding flags.
     pub(super) keep_arguments: bool,
     pub(super) pods: Option<PodOverrides>,
     pub(super) shard: Option<Shard>,
@@ -38,9 +39,11 @@ pub(crate) struct Options {
     pub(super) snapshot: bool,
     /// The image of the pod that reads node journals; empty for the suite's busybox.
     pub(super) journal_pod: Option<String>,
+    /// The file that lists known failures.
     pub(crate) notes: Option<PathBuf>,
     pub(super) repeat: Option<u32>,
     pub(crate) confirm_failures: bool,
+    /// The maximum number of failed specs to retry.
     pub(super) confirm_specs: Option<u32>,
     pub(super) confirm_timeout: Option<HumanDuration>,
 }
@@ -106,8 +109,8 @@ impl Run {
         self
     }
 
-    /// Runs only one shard of the specs, and plans with the durations in a file. A rerun of earlier failures is never
-    /// sharded.
+    /// Runs only one shard of the specs. `sharding` may also name a file of spec durations, which is used to balance
+    /// the shards and schedule the specs. A rerun of earlier failures is never sharded.
     pub fn shard(mut self, sharding: Sharding) -> Self {
         self.options.shard = sharding.shard;
         self.options.durations = sharding.durations;
@@ -121,11 +124,11 @@ impl Run {
     }
 
     /// Makes a new run in this process take a [snapshot](crate::snapshot) of each cluster at its end.
-    pub fn snapshot(mut self, snapshot: Option<Journals>) -> Self {
+    pub fn snapshot(mut self, snapshot: Option<JournalAccess>) -> Self {
         self.options.snapshot = snapshot.is_some();
         self.options.journal_pod = match snapshot {
-            Some(Journals::Pod(image)) => Some(image.unwrap_or_default()),
-            Some(Journals::KubeletOnly) | None => None,
+            Some(JournalAccess::Pod(image)) => Some(image.unwrap_or_default()),
+            Some(JournalAccess::KubeletOnly) | None => None,
         };
         self
     }
@@ -143,7 +146,8 @@ impl Run {
         self
     }
 
-    /// After the run, retries each failed spec three times in isolation. This changes no result.
+    /// After the run, retries each failed spec three times in isolation. The retries are only informative, and do not
+    /// change the run's results.
     pub fn confirm_failures(mut self, confirms: bool) -> Self {
         self.options.confirm_failures = confirms;
         self
@@ -171,7 +175,7 @@ impl Run {
     }
 }
 
-impl Options {
+impl RunOptions {
     /// Reads options from key-value pairs. Unknown keys are ignored.
     pub(crate) fn from_entries(
         entries: impl IntoIterator<Item = (String, Value)>,
@@ -181,10 +185,10 @@ impl Options {
 
     /// The options that are set.
     fn entries(&self) -> Result<Map<String, Value>, Error> {
-        let keys = serde_json::to_value(self).and_then(serde_json::from_value);
-        let mut keys: Map<String, Value> = keys.or_fail(ErrorKind::Input)?;
-        keys.retain(|_, value| !matches!(value, Value::Null | Value::Bool(false)));
-        Ok(keys)
+        let entries = serde_json::to_value(self).and_then(serde_json::from_value);
+        let mut entries: Map<String, Value> = entries.or_fail(ErrorKind::Input)?;
+        entries.retain(|_, value| !matches!(value, Value::Null | Value::Bool(false)));
+        Ok(entries)
     }
 
     /// Fills in unset options from `defaults`.
@@ -239,10 +243,11 @@ impl Options {
     }
 
     /// How cluster snapshots get node journals; `None` if no snapshot is requested.
-    pub(super) fn snapshot_journals(&self) -> Option<Journals> {
-        let pod =
-            |image: &String| Journals::Pod(Some(image.clone()).filter(|image| !image.is_empty()));
-        self.snapshot.then(|| self.journal_pod.as_ref().map_or(Journals::KubeletOnly, pod))
+    pub(super) fn snapshot_journals(&self) -> Option<JournalAccess> {
+        let pod = |image: &String| {
+            JournalAccess::Pod(Some(image.clone()).filter(|image| !image.is_empty()))
+        };
+        self.snapshot.then(|| self.journal_pod.as_ref().map_or(JournalAccess::KubeletOnly, pod))
     }
 }
 
@@ -264,7 +269,7 @@ mod tests {
     #[test]
     fn each_option_has_a_key_in_the_run_file() {
         let schema = multibeam_runfile::schema();
-        let all_options = serde_json::to_value(Options::default()).unwrap();
+        let all_options = serde_json::to_value(RunOptions::default()).unwrap();
         let keys = all_options.as_object().unwrap().keys();
         let missing: Vec<_> = keys.filter(|key| schema["properties"].get(key).is_none()).collect();
         assert_eq!(missing, ["mode"], "a mode is saved as its filters");

@@ -6,7 +6,7 @@ use multibeam_results::layout::RunDirectory;
 use multibeam_results::{Conclusion, RunJson};
 
 use crate::results::page::HtmlReport;
-use crate::results::runs::conclusion::conclude;
+use crate::results::runs::conclusion::read_conclusion;
 use crate::support::error::Error;
 
 /// A run that was handed to another process.
@@ -38,7 +38,7 @@ impl Outcome {
     /// # Errors
     /// When the files of the run are damaged.
     pub fn conclusion(&self) -> Result<Conclusion, Error> {
-        conclude(&RunResults {
+        read_conclusion(&RunResults {
             directory: self.directory.path().to_owned(),
             summary: self.summary.clone(),
         })

@@ -5,61 +5,66 @@ use std::path::Path;
 
 use multibeam_model::run::RunSpec;
 use multibeam_proto::coordinator::v1::SubmitRequest;
-use multibeam_state::Owner;
+use multibeam_state::RunDirOwner;
 
 use super::compat;
 use super::control::Control;
-use super::options::Options;
+use super::options::RunOptions;
 use super::request::RunRequest;
 use super::resolve::ResolvedRun;
 use crate::addons::plugins::stage;
 use crate::addons::shards::ShardJob;
-use crate::results::runs::access::{ensure_no_other_host_writes, take_over_directory};
+use crate::results::runs::access::{ensure_no_other_host_writes, take_over_run_directory};
 use crate::results::runs::find;
-use crate::services::claim::RunClaim;
 use crate::services::embedded::StartKind;
-use crate::services::limits::ServiceLimitation;
+use crate::services::limitations::ServiceLimitation;
+use crate::services::locked_run::LockedRun;
 use crate::services::served::RunClient;
 use crate::support::error::Error;
 
 /// Where a run is about to start.
 pub(super) enum PreparedRun {
-    InThisProcess(Box<RunClaim>),
+    InThisProcess(Box<LockedRun>),
     OnService(Box<RunClient>, SubmitRequest),
 }
 
+/// Prepares a new or resumed run. For a local run, locks its directory and saves its options. For a run on a
+/// coordinator service, connects and builds the request to submit. A resumed run first restores its original options.
 pub(super) async fn prepare_run(
     run: &mut ResolvedRun,
     control: &Control,
 ) -> Result<PreparedRun, Error> {
     let (location, resume_id, notices) = (&run.location, &run.resume_id, &run.notices);
-    Ok(match (&run.start, &location.endpoint) {
+    Ok(match (&run.start_kind, &location.endpoint) {
         (StartKind::New(spec), None) => {
-            let claim = match run.startup.claim.take() {
-                Some(claim) => claim,
-                None => Box::new(RunClaim::create(location.results(), &spec.name, control).await?),
+            let locked_run = match run.startup.locked_run.take() {
+                Some(locked_run) => locked_run,
+                None => {
+                    Box::new(LockedRun::create(location.results_dir(), &spec.name, control).await?)
+                }
             };
-            if let Err(error) = save_for_resume(run, spec, &claim.owner) {
-                claim.release(Some(&error)).await;
+            if let Err(error) = save_for_resume(run, spec, &locked_run.dir_lock) {
+                locked_run.release(Some(&error)).await;
                 return Err(error);
             }
-            PreparedRun::InThisProcess(claim)
+            PreparedRun::InThisProcess(locked_run)
         }
         (&StartKind::Resume { force }, None) => {
-            let directory = find::find_resumable_run(location.results(), resume_id.as_deref())?;
+            let directory = find::find_resumable_run(location.results_dir(), resume_id.as_deref())?;
             if !force {
                 ensure_no_other_host_writes(&directory)?;
             }
-            let owner = control.unless_stopped(take_over_directory(&directory, notices)).await?;
-            ShardJob::ensure_same_shard(run.shards.shard, &directory)?;
+            let dir_lock =
+                control.unless_stopped(take_over_run_directory(&directory, notices)).await?;
+            ShardJob::ensure_same_shard(run.shard_settings.shard, &directory)?;
             let stored_request = RunRequest::load(&directory)?;
             let has_stored_options = stored_request.is_some();
             run.adopt_original_options(
                 stored_request.unwrap_or_else(|| compat::reconstruct_request(&directory)),
                 has_stored_options,
             )?;
-            run.request.save(&owner)?;
-            PreparedRun::InThisProcess(Box::new(RunClaim::resume(owner, force, control).await?))
+            run.request.save(&dir_lock)?;
+            PreparedRun::InThisProcess(Box::new(LockedRun::resume(dir_lock, force, control).await?))
         }
         (StartKind::New(spec), Some(urls)) => {
             // The run has no id yet.
@@ -88,29 +93,31 @@ pub(super) async fn prepare_run(
     })
 }
 
-/// Restores the options with which a run was submitted to a service. Options given on resume apply only to this
-/// process.
+/// Restores the options with which a run was submitted to a service. Options given with `--resume` are not sent to the
+/// service, and so affect only this process.
 fn restore_service_options(
     run: &mut ResolvedRun,
     stored_request: Option<RunRequest>,
 ) -> Result<(), Error> {
     let has_stored_options = stored_request.is_some();
-    let mut original = stored_request.unwrap_or_else(|| RunRequest::new(Options::default()));
-    let notes = &run.request.criteria.notes;
-    let changes_notes = notes.is_some() && *notes != original.criteria.notes;
+    let mut original = stored_request.unwrap_or_else(|| RunRequest::new(RunOptions::default()));
+    let known_failures = &run.request.triage_criteria.known_failures_text;
+    let changes_known_failures =
+        known_failures.is_some() && *known_failures != original.triage_criteria.known_failures_text;
     let given_options = &run.request.options;
-    let retry_options = |options: &Options| {
+    let retry_options = |options: &RunOptions| {
         (options.confirm_failures, options.confirm_specs, options.confirm_timeout)
     };
     let changes_retries = retry_options(&given_options.with_defaults(&original.options)?)
         != retry_options(&original.options);
-    if run.is_detached && (changes_notes || changes_retries) {
-        return Err(ServiceLimitation::DetachedChange.into_error());
+    if run.is_detached && (changes_known_failures || changes_retries) {
+        return Err(ServiceLimitation::DetachedOptionChange.into_error());
     }
     if changes_retries && original.options.confirm_failures {
-        return Err(ServiceLimitation::RetryChange.into_error());
+        return Err(ServiceLimitation::RetryOptionChange.into_error());
     }
-    // The run's submitter must not control where this process writes.
+    // Ignore the stored report directory. Another user may have submitted the run, and must not be able to choose where
+    // this process writes files.
     if original.options.report_destination().is_some()
         && run.request.options.report_destination().is_none()
     {
@@ -122,14 +129,14 @@ fn restore_service_options(
 }
 
 /// Saves the options and the plans derived from them, for a process that resumes the run.
-fn save_for_resume(run: &ResolvedRun, spec: &RunSpec, owner: &Owner) -> Result<(), Error> {
-    let directory = owner.directory();
-    run.request.save(owner)?;
+fn save_for_resume(run: &ResolvedRun, spec: &RunSpec, dir_lock: &RunDirOwner) -> Result<(), Error> {
+    let directory = dir_lock.directory();
+    run.request.save(dir_lock)?;
     save_coverage_sources(run, directory.path())?;
-    run.shards.save(spec, directory)?;
-    run.changing_names.save(directory)?;
-    run.contexts.save(directory)?;
-    stage::save_plugin_plan(run.plugins.as_ref(), spec, owner, &run.notices)?;
+    run.shard_settings.save(spec, directory)?;
+    run.changing_spec_names.save(directory)?;
+    run.target_contexts.save(directory)?;
+    stage::save_plugin_plan(run.plugins.as_ref(), spec, dir_lock, &run.notices)?;
     run.snapshot.as_ref().map_or(Ok(()), |snapshot| snapshot.save(directory))
 }
 

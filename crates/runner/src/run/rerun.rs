@@ -1,25 +1,25 @@
 //! `--rerun-failed`: selects the specs that must pass to clear the failures of an earlier run.
 //!
-//! Settings come from the earlier run only if its ledger (database) is available. Other results supply only spec names:
-//! a downloaded file must not choose the binary that runs, or its arguments.
+//! The rerun reuses the earlier run's settings only if that run's ledger (database) is available. Plain result files
+//! supply only spec names, because a downloaded file must not be able to choose the binary that runs, or its arguments.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_ginkgo::argv::given::take;
+use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_ginkgo::compat::is_multibeam_reason;
 use multibeam_ginkgo::dryrun::Selection;
 use multibeam_model::run::RunSpec;
 use multibeam_model::spec_id::{NameSource, SpecId, SpecList};
 use multibeam_reader::plugins::is_plugin_test;
-use multibeam_reader::{End, Reason, Role, Run, TargetRun, Test};
+use multibeam_reader::{IncompleteReason, Run, TargetRun, TargetRunStatus, Test, TestRole};
 use multibeam_results::problem::{Problem, ProblemKind};
 use multibeam_text::count;
 
 use super::follow_up::focus_on_specs;
-use crate::addons::triage::examine::{RerunExpectations, describe_failed_specs};
-use crate::results::runs::earlier::focus_regex;
-use crate::setup::run_file::origin::Origin;
+use crate::addons::triage::classify::{RerunExpectations, describe_failed_specs};
+use crate::results::runs::earlier_run::focus_regex;
+use crate::setup::run_file::origin::RunOrigin;
 use crate::setup::suites::discovery::discover_catalogs;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
@@ -27,15 +27,16 @@ use crate::support::notice::Notices;
 /// The specs and problems that an earlier run left unresolved.
 #[derive(Debug)]
 pub(super) struct Rerun {
-    /// The id of the run, or the name of its file.
+    /// The id of the earlier run, or the name of its results file.
     run: String,
     /// The specs to rerun, by target name in the new run.
     targets: BTreeMap<String, SpecsToRerun>,
-    /// Problems that no passing spec can clear.
+    /// Problems that keep the rerun from passing even if all its specs pass, such as a failed plugin.
     problems: Vec<Problem>,
     /// The user's `--spec`.
     name_filter: Option<String>,
-    /// The user's `--focus` values. `Some` if any filter on the command line may exclude failed specs.
+    /// `None` if the command line has no spec filter. Otherwise the user's `--focus` values, which are empty if only
+    /// other filters were given.
     user_focus: Option<Vec<String>>,
 }
 
@@ -50,7 +51,8 @@ struct SpecsToRerun {
 impl SpecsToRerun {
     fn add(&mut self, earlier: &TargetRun) {
         let has_non_spec_failure = earlier.tests.iter().any(is_failed_suite_node);
-        let is_incomplete = matches!(earlier.end, End::Incomplete(_) | End::Running);
+        let is_incomplete =
+            matches!(earlier.end, TargetRunStatus::Incomplete(_) | TargetRunStatus::Running);
         for test in earlier.tests.iter().filter(|test| is_spec(test)) {
             let list = match test.outcome.failed() {
                 Some(true) => &mut self.failed,
@@ -80,7 +82,8 @@ impl Rerun {
             .flat_map(|target| &target.tests)
             .filter(|test| test.has_failed());
         let failed: SpecList = failed.map(|test| test.name.as_str()).collect();
-        // A name that includes labels can only be resolved later, against the suite.
+        // A filter that matches nothing here may include spec labels, which only the suite knows. Ignore it for now:
+        // `apply_name_filter` applies it later.
         let matching = name_filter
             .map(|name_filter| failed.find_by_name(name_filter))
             .filter(|matching| !matching.is_empty());
@@ -136,17 +139,18 @@ impl Rerun {
         Ok(Self { run, targets, problems, name_filter, user_focus })
     }
 
-    /// Sets each target's focus to the specs to rerun, and returns what the results must contain.
-    pub(super) async fn select(
+    /// Sets each target's focus to the specs to rerun. Returns the specs for which the rerun must have results.
+    pub(super) async fn focus_on_failures(
         mut self,
         spec: &mut RunSpec,
         is_local: bool,
         notices: &Notices,
     ) -> Result<RerunExpectations, Error> {
-        // Without any focus, Kubernetes' suite skips its `[Feature:...]` specs.
+        // Default to a focus that matches everything, because with no focus Kubernetes' suite skips its `[Feature:...]`
+        // specs.
         let user_focus = self.user_focus.clone().filter(|focus| !focus.is_empty());
         for target in &mut spec.targets {
-            take(&mut target.suite.args, &["ginkgo.focus"]);
+            take_flag_values(&mut target.suite.args, &["ginkgo.focus"]);
             target.suite.focus = user_focus.clone().unwrap_or_else(|| vec![".".to_owned()]);
         }
         let specs = if is_local && spec.pods.is_none() {
@@ -157,7 +161,8 @@ impl Rerun {
         spec.targets.retain(|target| !target.suite.focus.is_empty());
         if spec.targets.is_empty() {
             return Err(
-                if self.problems.iter().any(|problem| problem.kind == ProblemKind::Missing) {
+                if self.problems.iter().any(|problem| problem.kind == ProblemKind::RerunSpecMissing)
+                {
                     Error::input("none of the failed specs can run again")
                         .hint("name the suite of the earlier run with --suite")
                 } else {
@@ -165,10 +170,11 @@ impl Rerun {
                 },
             );
         }
-        Ok(RerunExpectations { specs, problems: self.problems })
+        Ok(RerunExpectations { specs_by_target: specs, problems: self.problems })
     }
 
-    /// Selects specs by name, for pods and services, whose suites cannot be listed before the run.
+    /// Builds each target's focus directly from the earlier spec names. This is for runs in pods or on a coordinator
+    /// service, whose suites cannot be listed before the run.
     fn select_by_names(
         &mut self,
         spec: &mut RunSpec,
@@ -192,14 +198,15 @@ impl Rerun {
         Ok(expected)
     }
 
-    /// Finds the specs in the suites on this host, which may be of another release.
+    /// Builds each target's focus by looking up the earlier spec names in the suite on this host, which may be from a
+    /// different release. Adds the specs that share an Ordered container with them.
     async fn select_in_suites(
         &mut self,
         spec: &mut RunSpec,
         notices: &Notices,
     ) -> Result<BTreeMap<String, BTreeSet<String>>, Error> {
         let seed = *spec.seed.get_or_insert_with(multibeam_coordinator::random_seed);
-        let discovered = discover_catalogs(spec, seed, Origin::EarlierRun, notices).await?;
+        let discovered = discover_catalogs(spec, seed, RunOrigin::EarlierRun, notices).await?;
         let per_target = discovered
             .iter()
             .flat_map(|(targets, suite)| targets.iter().map(move |index| (*index, suite)));
@@ -269,7 +276,8 @@ impl Rerun {
                 describe_failed_specs(&missing)
             ));
         }
-        let problem = Problem { target: target.to_owned(), ..Problem::new(ProblemKind::Missing) };
+        let problem =
+            Problem { target: target.to_owned(), ..Problem::new(ProblemKind::RerunSpecMissing) };
         self.problems.extend(missing.into_iter().map(|name| problem.clone().with_subject(name)));
         indexes
     }
@@ -308,13 +316,13 @@ impl Rerun {
 }
 
 fn is_spec(test: &Test) -> bool {
-    test.role == Role::Test && !is_plugin_test(&test.name)
+    test.role == TestRole::Test && !is_plugin_test(&test.name)
 }
 
-/// Whether a suite node, such as `[BeforeSuite]`, or a suite process has failed. Their names start with a bracket,
-/// unlike those of CI job steps.
+/// Whether `test` is a failed suite node, such as `[BeforeSuite]`, or a failed suite process. The leading bracket
+/// distinguishes these from CI job steps, which also have the role `Setup`.
 fn is_failed_suite_node(test: &Test) -> bool {
-    test.role == Role::Setup
+    test.role == TestRole::Setup
         && test.has_failed()
         && test.name.starts_with('[')
         && !is_plugin_test(&test.name)
@@ -341,12 +349,12 @@ fn inherited_problems(target: &TargetRun, notices: &Notices) -> Vec<Problem> {
     }
     reasons
         .into_iter()
-        .map(|reason| Problem::new(ProblemKind::Inherited).with_subject(reason))
+        .map(|reason| Problem::new(ProblemKind::FromOriginalRun).with_subject(reason))
         .collect()
 }
 
-/// Whether the results identify every selected spec. They may not, because a spec that Ginkgo never reached looks the
-/// same as an unselected spec.
+/// Whether the results name every spec that was selected. If the suite ended early, they may not: Ginkgo reports a spec
+/// that it never reached in the same way as an unselected spec.
 fn identifies_all_specs(target: &TargetRun) -> bool {
     let spec_count = target.tests.iter().filter(|test| is_spec(test)).count();
     let selected_count: i64 = target
@@ -355,14 +363,20 @@ fn identifies_all_specs(target: &TargetRun) -> bool {
         .map(|suite| suite.pre_run_stats.specs_that_will_run)
         .fold(0, i64::saturating_add);
     match &target.end {
-        End::Passed | End::NoFailure | End::Incomplete(Reason::NothingRan) => true,
-        End::Failed if target.suites.is_empty() => !target.may_hide_specs,
-        End::Failed => {
+        TargetRunStatus::Passed
+        | TargetRunStatus::NoFailure
+        | TargetRunStatus::Incomplete(IncompleteReason::NothingRan) => true,
+        TargetRunStatus::Failed if target.suites.is_empty() => !target.may_hide_specs,
+        TargetRunStatus::Failed => {
             spec_count as i64 >= selected_count
                 || target.suites.iter().all(|suite| !suite.suite_config.fail_fast)
         }
-        End::Running | End::Incomplete(Reason::NotAllRan(_)) => spec_count > 0,
-        End::Incomplete(Reason::OutsideOfTests(Some(reason))) => is_multibeam_reason(reason),
-        End::Incomplete(_) => false,
+        TargetRunStatus::Running | TargetRunStatus::Incomplete(IncompleteReason::NotAllRan(_)) => {
+            spec_count > 0
+        }
+        TargetRunStatus::Incomplete(IncompleteReason::OutsideOfTests(Some(reason))) => {
+            is_multibeam_reason(reason)
+        }
+        TargetRunStatus::Incomplete(_) => false,
     }
 }

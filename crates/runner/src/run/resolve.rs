@@ -5,32 +5,32 @@ use std::path::Path;
 
 use multibeam_model::compat::idle_waits;
 use multibeam_model::run::RunSpec;
-use multibeam_text::list;
+use multibeam_text::join_with_and;
 
+use super::builder::{Run, RunSource};
 use super::conflicts::{self, RunProperties};
 use super::context::TargetContexts;
-use super::describe::{Run, RunSource};
 use super::given_flags::GivenFlags;
-use super::options::Options;
+use super::options::RunOptions;
 use super::request::RunRequest;
 use super::rerun::Rerun;
-use super::startup::{Startup, expected_record};
+use super::startup::{RunStartup, expected_targets_record};
 use super::{adapt, compat};
 use crate::addons::coverage::sources::AuditSources;
-use crate::addons::plugins::Plugins;
+use crate::addons::plugins::PluginOptions;
 use crate::addons::plugins::plan::PluginPlan;
 use crate::addons::report_dir::ReportDir;
-use crate::addons::shards::names::ChangingNames;
-use crate::addons::shards::{Settings, env_digests};
+use crate::addons::shards::changing_names::ChangingSpecNames;
+use crate::addons::shards::{ShardSettings, env_digests};
 use crate::addons::snapshot::SnapshotPlan;
 use crate::results::runs::find::has_results_without_ledger;
-use crate::results::runs::{earlier, past, scrub};
+use crate::results::runs::{earlier_run, past, scrub};
 use crate::services::embedded::StartKind;
-use crate::services::limits::ServiceLimitation;
-use crate::setup::run_file::cell::MatrixCell;
+use crate::services::limitations::ServiceLimitation;
 use crate::setup::run_file::disk::PathChecks;
-use crate::setup::run_file::load::load as load_file;
+use crate::setup::run_file::load::load_run_file;
 use crate::setup::run_file::load::{LoadedRunFile, load_single_target};
+use crate::setup::run_file::single_target::SingleTarget;
 use crate::setup::suites::selection::{self, RunFilePurpose, Selection};
 use crate::setup::suites::{releases, repo_list};
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -41,9 +41,9 @@ use crate::support::notice::Notices;
 #[derive(Debug)]
 #[must_use = "a run does nothing until it is started"]
 pub struct ResolvedRun {
-    pub(super) start: StartKind,
+    pub(super) start_kind: StartKind,
     /// The run file, for diagnostics that point to its lines.
-    pub(super) file: Option<LoadedRunFile>,
+    pub(super) run_file: Option<LoadedRunFile>,
     /// For `--rerun-failed`, the earlier failures.
     pub(super) rerun: Option<Rerun>,
     pub(super) request: RunRequest,
@@ -51,26 +51,28 @@ pub struct ResolvedRun {
     pub(super) resume_id: Option<String>,
     pub(super) flags: GivenFlags,
     pub(super) coverage_sources: Option<AuditSources>,
-    pub(super) changing_names: ChangingNames,
-    pub(super) contexts: TargetContexts,
-    pub(super) shards: Settings,
+    pub(super) changing_spec_names: ChangingSpecNames,
+    pub(super) target_contexts: TargetContexts,
+    pub(super) shard_settings: ShardSettings,
     /// The plugins of a new run.
     pub(super) plugins: Option<PluginPlan>,
     pub(super) snapshot: Option<SnapshotPlan>,
     pub(super) location: Location,
     pub(super) is_detached: bool,
-    pub(super) is_dry: bool,
+    pub(super) is_dry_run: bool,
     pub(super) notices: Notices,
-    pub(super) startup: Startup,
+    pub(super) startup: RunStartup,
 }
 
-/// Resolves a run. If `startup` is given, the run's directory is created as soon as its targets are known.
+/// Loads the run's source (a run file, flags, a specification, or an earlier run), merges the options, and rejects
+/// conflicting ones. For a new run, also plans its shard, plugins, and snapshots. If `startup` is given, the run's
+/// directory is created as soon as its targets are known.
 pub(super) async fn resolve(
     mut run: Run,
-    startup: Option<&mut Startup>,
+    startup: Option<&mut RunStartup>,
 ) -> Result<ResolvedRun, Error> {
     let flags = GivenFlags::from_run(&run);
-    let is_dry = compat::take_dry_run_flag(&mut run);
+    let is_dry_run = compat::take_dry_run_flag(&mut run);
     run.normalize_options()?;
     run.check_target()?;
     let mut location = run.location.clone();
@@ -78,9 +80,9 @@ pub(super) async fn resolve(
     let mut file = None;
     let mut rerun = None;
     let mut resume_id = None;
-    let mut start = match &run.source {
+    let mut start_kind = match &run.source {
         RunSource::FileOrFlags(path, selection) => {
-            let startup = startup.filter(|_| !is_dry && location.endpoint.is_none());
+            let startup = startup.filter(|_| !is_dry_run && location.endpoint.is_none());
             let run_file = load_run_file_and_suites(
                 &run,
                 path.as_deref(),
@@ -91,7 +93,7 @@ pub(super) async fn resolve(
             .await?;
             let run_file = file.insert(run_file);
             options = options.with_defaults(&run_file.options)?;
-            location.results = Some(run_file.results_at(&location).to_owned());
+            location.results = Some(run_file.results_dir_for(&location).to_owned());
             if selection.save.is_some() {
                 note_unsaved_flags(&run);
             }
@@ -111,7 +113,7 @@ pub(super) async fn resolve(
             )?);
             StartKind::New(Box::new(spec))
         }
-        RunSource::Resume { .. } if run.plugins != Plugins::default() => {
+        RunSource::Resume { .. } if run.plugins != PluginOptions::default() => {
             return Err(cannot_change_error("--plugin"));
         }
         RunSource::Resume { run: id, force, .. } => {
@@ -119,19 +121,19 @@ pub(super) async fn resolve(
             StartKind::Resume { force: *force }
         }
     };
-    let shards = match run.source {
+    let shard_settings = match run.source {
         RunSource::FileOrFlags(..) | RunSource::Spec(_) => options.sharding().read(&run.notices)?,
         RunSource::FailuresOf { .. } => options.sharding().read_ignoring_env(&run.notices)?,
         RunSource::Retries(_) | RunSource::Resume { .. } => {
-            Settings { shard: options.shard, ..Settings::default() }
+            ShardSettings { shard: options.shard, ..ShardSettings::default() }
         }
     };
-    options.shard = shards.shard;
-    scrub::scrub(location.results(), &run.notices);
+    options.shard = shard_settings.shard;
+    scrub::scrub_old_secrets(location.results_dir(), &run.notices);
     let mut request = RunRequest::new(options);
     let mut plugins = None;
     let mut snapshot = None;
-    if let StartKind::New(spec) = &mut start {
+    if let StartKind::New(spec) = &mut start_kind {
         let options = &mut request.options;
         let is_local = location.endpoint.is_none();
         let file_plugins = file.as_ref().map(|file| &file.plugins);
@@ -141,7 +143,7 @@ pub(super) async fn resolve(
             is_certified: spec.certified,
             is_on_service: !is_local,
             is_detached: run.is_detached,
-            is_dry,
+            is_dry_run,
             is_rerun: spec.rerun_of.is_some(),
             has_fixed_specs: file.is_none(),
             has_plugins: !run.plugins.paths.is_empty()
@@ -154,39 +156,39 @@ pub(super) async fn resolve(
             warn_of_service_limitations(&run, spec, file.as_ref());
         }
         adapt::apply_options(options, spec);
-        shards.label_targets(spec);
+        shard_settings.apply_shard_label_and_seed(spec);
         is_local.then(|| repo_list::apply_environment(spec, &run.notices)).transpose()?;
-        plugins = PluginPlan::read(spec, file.as_ref(), &run.plugins, &run.notices)?;
+        plugins = PluginPlan::from_definitions(spec, file.as_ref(), &run.plugins, &run.notices)?;
         let plan = |journals| SnapshotPlan::new(spec, plugins.as_ref(), journals, &run.notices);
         snapshot = options.snapshot_journals().map(plan).transpose()?;
-        if !is_dry && spec.rerun_of.is_none() {
-            request.expected =
-                expected_record(&run, options, &spec.name, &spec.targets, file.as_ref());
+        if !is_dry_run && spec.rerun_of.is_none() {
+            request.expected_targets =
+                expected_targets_record(&run, options, &spec.name, &spec.targets, file.as_ref());
         }
         request.is_certified = spec.certified;
-        request.variables = env_digests(spec);
-        request.flags = flags.digests(spec, &run.notices);
+        request.env_digests = env_digests(spec);
+        request.flag_digests = flags.digests(spec, &run.notices);
     }
-    request.criteria.notes =
-        request.options.notes.as_deref().map(past::read_notes_text).transpose()?;
+    request.triage_criteria.known_failures_text =
+        request.options.notes.as_deref().map(past::read_known_failures_text).transpose()?;
     Ok(ResolvedRun {
-        start,
-        file,
+        start_kind,
+        run_file: file,
         rerun,
         request,
         resume_id,
         flags,
         coverage_sources: None,
-        changing_names: ChangingNames::default(),
-        contexts: TargetContexts::default(),
-        shards,
+        changing_spec_names: ChangingSpecNames::default(),
+        target_contexts: TargetContexts::default(),
+        shard_settings,
         plugins,
         snapshot,
         location,
         is_detached: run.is_detached,
-        is_dry,
+        is_dry_run,
         notices: run.notices,
-        startup: Startup::default(),
+        startup: RunStartup::default(),
     })
 }
 
@@ -199,7 +201,7 @@ impl Run {
     pub async fn preview(
         self,
         path_checks: PathChecks,
-    ) -> Result<(LoadedRunFile, Settings), Error> {
+    ) -> Result<(LoadedRunFile, ShardSettings), Error> {
         self.preview_for(RunFilePurpose::Run, path_checks).await
     }
 
@@ -212,7 +214,7 @@ impl Run {
     pub async fn preview_specs(
         self,
         path_checks: PathChecks,
-    ) -> Result<(LoadedRunFile, Settings), Error> {
+    ) -> Result<(LoadedRunFile, ShardSettings), Error> {
         self.preview_for(RunFilePurpose::List, path_checks).await
     }
 
@@ -220,7 +222,7 @@ impl Run {
         mut self,
         purpose: RunFilePurpose,
         path_checks: PathChecks,
-    ) -> Result<(LoadedRunFile, Settings), Error> {
+    ) -> Result<(LoadedRunFile, ShardSettings), Error> {
         self.normalize_options()?;
         let RunSource::FileOrFlags(path, selection) = &self.source else {
             return Err(Error::input("expected a run file or a selection"));
@@ -241,7 +243,7 @@ impl Run {
         purpose: RunFilePurpose,
         path_checks: PathChecks,
     ) -> Result<LoadedRunFile, Error> {
-        let Some((path, target)) = path.zip(self.target.clone()) else {
+        let Some((path, target)) = path.zip(self.only_target.clone()) else {
             return selection::load_or_generate(
                 path,
                 selection_flags,
@@ -252,8 +254,8 @@ impl Run {
             )
             .await;
         };
-        let cell = MatrixCell { target, clusters: self.clusters.clone() };
-        load_single_target(path, &cell, self.options.mode, path_checks, &self.notices)
+        let single_target = SingleTarget { target, clusters: self.cluster_overrides.clone() };
+        load_single_target(path, &single_target, self.options.mode, path_checks, &self.notices)
     }
 
     /// Rejects `--target` without a run file, and cluster flags that would be ignored.
@@ -262,9 +264,9 @@ impl Run {
             self.source,
             RunSource::FileOrFlags(Some(_), _) | RunSource::FailuresOf { file: Some(_), .. }
         );
-        let has_clusters =
-            !self.clusters.kubeconfig.is_empty() || !self.clusters.context.is_empty();
-        match &self.target {
+        let has_clusters = !self.cluster_overrides.kubeconfig.is_empty()
+            || !self.cluster_overrides.context.is_empty();
+        match &self.only_target {
             Some(_) if !has_file => {
                 Err(Error::input("--target needs a run file").hint("name one with -f"))
             }
@@ -273,7 +275,7 @@ impl Run {
                     .hint("with --target, they replace the clusters of that target"))
             }
             _ if has_clusters && self.location.endpoint.is_some() => {
-                Err(ServiceLimitation::OtherClusters.into_error())
+                Err(ServiceLimitation::ClusterOverrides.into_error())
             }
             _ => Ok(()),
         }
@@ -283,7 +285,7 @@ impl Run {
     fn normalize_options(&mut self) -> Result<(), Error> {
         if let RunSource::FileOrFlags(_, flags) | RunSource::FailuresOf { flags, .. } = &self.source
         {
-            self.options.set_report_dir(ReportDir::combine(
+            self.options.set_report_dir(ReportDir::from_flags_and_suite_args(
                 self.options.report_destination(),
                 &flags.args,
             )?);
@@ -295,20 +297,21 @@ impl Run {
 }
 
 impl ResolvedRun {
-    /// Adopts the options with which a resumed run started, and rejects forbidden changes. `has_stored_options` is
-    /// false for runs of older releases, which did not store all options.
+    /// For a resumed run: restores the options with which the run originally started, and rejects changes that a resume
+    /// may not make. `has_stored_options` is false for runs of older releases, which did not store all options; a
+    /// changed option is then only a warning.
     pub(super) fn adopt_original_options(
         &mut self,
         mut original: RunRequest,
         has_stored_options: bool,
     ) -> Result<(), Error> {
         let given_options = &self.request.options;
-        let forbidden_flags = Options { shard: None, ..given_options.clone() }
+        let forbidden_flags = RunOptions { shard: None, ..given_options.clone() }
             .forbidden_changes(&original.options)?;
-        let mut refused_flags = self.flags.differing_from(&original.flags);
+        let mut refused_flags = self.flags.differing_from(&original.flag_digests);
         refused_flags.extend(forbidden_flags.iter().filter(|_| has_stored_options).cloned());
         if !refused_flags.is_empty() {
-            return Err(cannot_change_error(&list(&refused_flags)));
+            return Err(cannot_change_error(&join_with_and(&refused_flags)));
         }
         for flag in forbidden_flags {
             self.notices.warn(format_args!(
@@ -316,7 +319,12 @@ impl ResolvedRun {
             ));
         }
         original.options = given_options.with_defaults(&original.options)?;
-        original.criteria.notes = self.request.criteria.notes.take().or(original.criteria.notes);
+        original.triage_criteria.known_failures_text = self
+            .request
+            .triage_criteria
+            .known_failures_text
+            .take()
+            .or(original.triage_criteria.known_failures_text);
         let properties = RunProperties {
             is_certified: original.is_certified,
             is_on_service: self.location.endpoint.is_some(),
@@ -335,21 +343,25 @@ fn cannot_change_error(flags: &str) -> Error {
     )
 }
 
-/// Warns about settings that have no effect on services.
+/// Warns about settings that have no effect when the run executes on a coordinator service.
 fn warn_of_service_limitations(run: &Run, spec: &RunSpec, file: Option<&LoadedRunFile>) {
     let flags = match &run.source {
         RunSource::FileOrFlags(None, flags) | RunSource::FailuresOf { flags, .. } => Some(flags),
         _ => None,
     };
-    // Without --suite, the flags select each cluster's release, which is also what workers use.
+    // Flags without `--suite` select the suite of each cluster's release. The service's workers do the same, so that
+    // case needs no warning.
     let chooses_suite = flags.is_none_or(|flags| flags.suite.is_some());
     let limitations = [
         (spec.pods.is_some(), ServiceLimitation::Pods),
-        (chooses_suite && file.is_some_and(|file| file.names_release), ServiceLimitation::Release),
+        (
+            chooses_suite && file.is_some_and(|file| file.has_release_or_registry),
+            ServiceLimitation::SuiteRelease,
+        ),
         (flags.is_some_and(|flags| flags.processes.is_some()), ServiceLimitation::Processes),
         (repo_list::is_set_in_environment(), ServiceLimitation::Registries),
     ];
-    for (_, limitation) in limitations.into_iter().filter(|(is_met, _)| *is_met) {
+    for (_, limitation) in limitations.into_iter().filter(|(applies, _)| *applies) {
         run.notices.warn(limitation.into_warning());
     }
 }
@@ -364,7 +376,7 @@ fn note_unsaved_flags(run: &Run) {
     let given: Vec<&str> =
         flags.into_iter().filter_map(|(is_given, flag)| is_given.then_some(flag)).collect();
     if !given.is_empty() {
-        run.notices.note(format_args!("the saved file does not have {}", list(&given)));
+        run.notices.note(format_args!("the saved file does not have {}", join_with_and(&given)));
     }
 }
 
@@ -375,29 +387,30 @@ async fn load_rerun(
     name_filter: Option<&str>,
     file: Option<&Path>,
     flags: &Selection,
-) -> Result<(RunSpec, Options, multibeam_reader::Run), Error> {
+) -> Result<(RunSpec, RunOptions, multibeam_reader::Run), Error> {
     let Run { location, notices, .. } = run;
-    // Downloaded results may include the earlier run's settings, which must not decide what runs against the user's
-    // clusters.
-    let results_dir = location.results().canonicalize().ok();
+    // Results from outside the results directory may have been downloaded, so their stored settings are untrusted. If
+    // the user supplies settings, read only the result files.
+    let results_dir = location.results_dir().canonicalize().ok();
     let is_outside_results = Path::new(id)
         .canonicalize()
         .is_ok_and(|path| results_dir.is_none_or(|results_dir| !path.starts_with(results_dir)));
-    let has_settings = file.is_some() || flags.names_cluster_or_suite()?;
-    let earlier =
-        if has_results_without_ledger(location, Some(id)) || is_outside_results && has_settings {
-            earlier::read_run_from_files(location, id, notices)?
-        } else {
-            let (mut spec, earlier) = earlier::read_run_from_ledger(location, id, notices).await?;
-            Rerun::retain_targets_to_rerun(&earlier, name_filter, &mut spec);
-            if file.is_none() && !flags.replaces_settings_of(&spec)? {
-                flags.apply_to(&mut spec)?;
-                return Ok((spec, Options::default(), earlier));
-            }
-            earlier
-        };
+    let has_settings = file.is_some() || flags.specifies_cluster_or_suite()?;
+    let earlier = if has_results_without_ledger(location, Some(id))
+        || is_outside_results && has_settings
+    {
+        earlier_run::read_run_from_files(location, id, notices)?
+    } else {
+        let (mut spec, earlier) = earlier_run::read_run_from_ledger(location, id, notices).await?;
+        Rerun::retain_targets_to_rerun(&earlier, name_filter, &mut spec);
+        if file.is_none() && !flags.replaces_settings_of(&spec)? {
+            flags.apply_to(&mut spec)?;
+            return Ok((spec, RunOptions::default(), earlier));
+        }
+        earlier
+    };
     if file.is_none() {
-        if !flags.names_cluster_or_suite()? {
+        if !flags.specifies_cluster_or_suite()? {
             return Err(Error::input(format!("expected a cluster, a run file, or a suite for the failed specs of {id}"))
                 .hint("name a cluster with --kubeconfig, a run file with -f, or a test binary with --suite"));
         }
@@ -409,13 +422,14 @@ async fn load_rerun(
     Ok((run_file.run, run_file.options, earlier))
 }
 
-/// Reads a run file, or generates one from the selection, and fetches the suites of its releases.
+/// Reads a run file, or generates one from the selection. Then fetches the suite of each Kubernetes release that it
+/// names, unless the run is on a service, uses pods, or has only plugins (`is_alone`).
 async fn load_run_file_and_suites(
     run: &Run,
     path: Option<&Path>,
     selection: &Selection,
     purpose: RunFilePurpose,
-    startup: Option<&mut Startup>,
+    startup: Option<&mut RunStartup>,
 ) -> Result<LoadedRunFile, Error> {
     let Run { location, options, notices, .. } = run;
     let in_cluster = &options.pods;
@@ -427,11 +441,12 @@ async fn load_run_file_and_suites(
         PathChecks { suites: checks_suites, kubeconfigs: is_local, results: checks_results_dir };
     let run_file = run.read_run_file(path, selection, purpose, path_checks).await;
     if matches!(run.source, RunSource::FileOrFlags(..)) && !compat::asks_for_dry_run(selection) {
-        // Create the run's directory before anything else that is slow or can fail. If loading failed, read the targets
-        // again without checking the files that they name.
+        // Create the run's directory before anything else that is slow or can fail, so that a failed start is recorded
+        // with its targets. If loading failed, get the targets by reading the run file again without checking the paths
+        // in it.
         let unchecked_file = match (&run_file, path) {
             (Err(_), Some(path)) => {
-                load_file(path, options.mode, PathChecks::NOTHING, &Notices::default()).ok()
+                load_run_file(path, options.mode, PathChecks::NOTHING, &Notices::default()).ok()
             }
             _ => None,
         };
@@ -439,14 +454,19 @@ async fn load_run_file_and_suites(
         let options =
             file.map_or(Ok(options.clone()), |file| options.with_defaults(&file.options))?;
         let creation_result = match (startup, file, &run_file) {
-            (Some(startup), Some(file), _) => startup.create_for_file(run, &options, file).await,
+            (Some(startup), Some(file), _) => {
+                startup.create_dir_from_run_file(run, &options, file).await
+            }
             (Some(startup), None, Err(error)) if path.is_none() => {
-                startup.create_like_last_run(run, selection, error).await
+                startup.create_dir_like_last_run(run, selection, error).await
             }
             _ => Ok(()),
         };
-        let spec = file.filter(|_| run_file.is_ok() || run.target.is_none()).map(|file| &file.run);
-        options.report_destination().map_or(Ok(()), |reports| reports.clear(spec))?;
+        let spec =
+            file.filter(|_| run_file.is_ok() || run.only_target.is_none()).map(|file| &file.run);
+        options
+            .report_destination()
+            .map_or(Ok(()), |reports| reports.delete_stale_reports(spec))?;
         if run_file.is_ok() {
             creation_result?;
         }
@@ -459,7 +479,7 @@ async fn load_run_file_and_suites(
         let has_image = in_cluster.as_ref().is_some_and(|pods| pods.image.is_some());
         releases::use_pod_images(&mut run_file, has_image)?;
     } else {
-        releases::fetch(&mut run_file, notices).await?;
+        releases::fetch_release_suites(&mut run_file, notices).await?;
     }
     Ok(run_file)
 }

@@ -1,7 +1,8 @@
 //! Implements `--confirm-failures`, which retries failed specs, for runs on a coordinator service.
 //!
-//! The retries are a separate run, whose id is derived from the first run's id. So they start only once, even if the
-//! coordinator and several waiting clients all submit them, and their results can be looked up at any time.
+//! The retries are a separate run, whose id is derived from the id of the first (original) run. The coordinator and
+//! several waiting clients may all submit the retries, but the fixed id makes them start only once. It also lets any
+//! client look up their results later.
 
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use multibeam_proto::aggregator::v1::{RunState, Verdict};
 use multibeam_proto::coordinator::v1::{ListRunsRequest, SubmitRequest};
 use multibeam_reader::RunResults;
 use multibeam_results::RunJson;
-use multibeam_results::run_json::timestamp;
+use multibeam_results::run_json::timestamp_from_go;
 use multibeam_results::triage::PassFailTally;
 use multibeam_rt::backoff::{Backoff, random, retry};
 use tokio::sync::broadcast::Receiver;
@@ -21,15 +22,15 @@ use tokio::task::JoinSet;
 use tonic::Code;
 
 use super::adapt;
-use super::confirm::{RetryPlan, has_retryable_failures};
+use super::confirm_failures::{RetryPlan, has_retryable_failures};
 use super::control::Control;
-use super::follow::watch;
+use super::follow::watch_run;
 use super::follow_up::{FollowUpRun, UnfinishedReason};
 use super::handle::Event;
-use super::options::{Options, StoredProbeMode};
+use super::options::{RunOptions, StoredProbeMode};
 use super::request::RunRequest;
-use crate::addons::triage::examine::triage_results;
-use crate::results::runs::fetch::{self, FetchError, fetch_all};
+use crate::addons::triage::classify::triage_results;
+use crate::results::runs::fetch::{self, FetchError, fetch_all_result_files};
 use crate::results::runs::files;
 use crate::services::served::RunClient;
 use crate::support::clock::now;
@@ -37,25 +38,26 @@ use crate::support::error::{Error, ErrorKind};
 use crate::support::files::private_temp_dir;
 use crate::support::notice::Notices;
 
-/// How long after a run ends its retries may still start. Later, its clusters may have changed.
+/// How long after a run ends its retries may still start. After that, the clusters may have changed too much for
+/// retries to be meaningful.
 const MAX_START_DELAY: Duration = Duration::from_secs(60 * 60);
 
-/// The longest backoff after an error. Each attempt fetches the reports of the run.
+/// The longest pause after an error. It is long because each attempt downloads the run's reports.
 const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
 /// How many of the newest runs a coordinator checks for pending retries when it becomes active.
 const RECENT_RUNS_TO_CHECK: usize = 32;
 
-/// Starts the retries of each run that ends, until this coordinator is no longer active. `client` is connected to this
-/// coordinator.
+/// Runs in the active coordinator's process, and starts the retries of each run that ends. Returns when the coordinator
+/// is no longer active, which closes `ended_runs`. `client` is connected to that coordinator.
 pub async fn retry_failures_of_ended_runs(client: RunClient, mut ended_runs: Receiver<RunId>) {
-    let list = || async { client.coordinator.clone().list_runs(ListRunsRequest {}).await };
-    let response = retry(Backoff::SERVICE, random, list).await;
+    let list_runs = || async { client.coordinator.clone().list_runs(ListRunsRequest {}).await };
+    let response = retry(Backoff::SERVICE, random, list_runs).await;
     let rows = response.map(|response| response.into_inner().runs).unwrap_or_default();
     let recent_runs = rows.into_iter().rev().take(RECENT_RUNS_TO_CHECK);
     let recent_runs = recent_runs
         .filter(|row| row.state() == RunState::Ended && row.verdict() != Verdict::Passed);
-    let confirm = |run| {
+    let retry_failures = |run| {
         let client = client.with_run(run);
         async move {
             let notices = Notices::default();
@@ -64,10 +66,10 @@ pub async fn retry_failures_of_ended_runs(client: RunClient, mut ended_runs: Rec
             }
         }
     };
-    let mut tasks = JoinSet::from_iter(recent_runs.map(|row| confirm(row.run)));
+    let mut tasks = JoinSet::from_iter(recent_runs.map(|row| retry_failures(row.run)));
     loop {
         match ended_runs.recv().await {
-            Ok(run) => drop(tasks.spawn(confirm(run.0))),
+            Ok(run) => drop(tasks.spawn(retry_failures(run.0))),
             Err(RecvError::Lagged(_)) => {}
             Err(RecvError::Closed) => return,
         }
@@ -97,7 +99,7 @@ where
 /// Waits for the retries of a finished run, if it was submitted with `--confirm-failures`.
 ///
 /// # Errors
-/// When they cannot be started or followed.
+/// When the retries cannot be started or followed.
 pub async fn await_retries(client: &RunClient, notices: &Notices) -> Result<(), Error> {
     let request = RunRequest::fetch(client).await?;
     let Some(request) = request.filter(|request| request.options.confirm_failures) else {
@@ -111,7 +113,7 @@ pub async fn await_retries(client: &RunClient, notices: &Notices) -> Result<(), 
     }
     let scratch = private_temp_dir(&std::env::temp_dir())?;
     let directory = scratch.path().to_owned();
-    let summary = fetch_all(&client.results, &client.run, &directory).await?;
+    let summary = fetch_all_result_files(&client.results, &client.run, &directory).await?;
     let results = RunResults { directory, summary };
     ServiceRetries { client, first_run: &results, request: &request }
         .start_and_wait(&Control::default(), notices)
@@ -140,19 +142,20 @@ impl<'a> ServiceRetries<'a> {
         if plan.is_empty() || !are_retries_pending(&retry_run, &self.first_run.summary).await? {
             return Ok(());
         }
-        plan.announce(notices);
+        plan.announce_retries(notices);
         let submitted =
             retry_run.coordinator.submit(self.submission(&follow_up, &plan, &retry_run.run)?).await;
         if let Some(error) = submitted.err().filter(|error| error.code() != Code::AlreadyExists) {
             return Err(error.into());
         }
-        let mut handle = watch(retry_run.clone());
-        let end = tokio::time::timeout(plan.timeout, control.end_requested());
-        tokio::pin!(end);
+        let mut handle = watch_run(retry_run.clone());
+        let end_request_or_timeout =
+            tokio::time::timeout(plan.timeout, control.wait_for_end_request());
+        tokio::pin!(end_request_or_timeout);
         let mut is_cancelled = false;
         loop {
             tokio::select! {
-                end_request = &mut end, if !is_cancelled => {
+                end_request = &mut end_request_or_timeout, if !is_cancelled => {
                     if end_request.is_ok() && !control.is_cancelled() {
                         return Ok(());
                     }
@@ -180,7 +183,10 @@ impl<'a> ServiceRetries<'a> {
     }
 
     /// The retry results so far. The logs of failed retries are added to the first run's files.
-    pub(crate) async fn findings(&self, notices: &Notices) -> Result<Vec<PassFailTally>, Error> {
+    pub(crate) async fn fetch_tallies(
+        &self,
+        notices: &Notices,
+    ) -> Result<Vec<PassFailTally>, Error> {
         if !(self.request.options.confirm_failures
             && has_retryable_failures(&self.first_run.summary))
         {
@@ -189,26 +195,27 @@ impl<'a> ServiceRetries<'a> {
         let control = Control::default();
         let (follow_up, plan) = self.plan(&control, notices).await?;
         if plan.is_empty() {
-            return Ok(plan.tallies(None));
+            return Ok(plan.into_tallies(None));
         }
         let retry_run = retry_run_client(self.client, &self.first_run.summary);
         let summary = summary_if_exists(&retry_run).await?;
         let Some((summary, ended)) = summary.as_ref().and_then(|run| Some((run, run.ended?)))
         else {
             let is_pending = summary.is_some() || has_ended_recently(&self.first_run.summary);
-            return Ok(plan.tallies(is_pending.then_some(UnfinishedReason::InProgress)));
+            return Ok(plan.into_tallies(is_pending.then_some(UnfinishedReason::InProgress)));
         };
         if summary.targets.len() != plan.targets().len() {
             return Err(Error::input(format!("run {} has tried other specs", retry_run.run)));
         }
-        let elapsed = timestamp(&ended).0.abs_diff(timestamp(&summary.started).0);
+        let elapsed = timestamp_from_go(&ended).0.abs_diff(timestamp_from_go(&summary.started).0);
         let timed_out = Duration::from_nanos(elapsed) >= plan.timeout;
         let unfinished_reason =
             if timed_out { UnfinishedReason::OutOfTime } else { UnfinishedReason::Interrupted };
         let unfinished_reason = summary.cancelled_by.as_ref().map(|_| unfinished_reason);
-        let directory = follow_up.scratch.clone();
-        let summary = fetch_all(&retry_run.results, &retry_run.run, &directory).await?;
-        files::fetch(&retry_run, &summary, &directory, notices).await;
+        let directory = follow_up.scratch_dir.clone();
+        let summary =
+            fetch_all_result_files(&retry_run.results, &retry_run.run, &directory).await?;
+        files::fetch_worker_files(&retry_run, &summary, &directory, notices).await;
         Ok(plan.evaluate_results(
             &follow_up,
             Ok(RunResults { directory, summary }),
@@ -224,9 +231,10 @@ impl<'a> ServiceRetries<'a> {
         let spec = fetch::submitted_spec(&self.client.results, &self.client.run).await?;
         let mut follow_up =
             FollowUpRun::with_service(Some(self.client), spec, self.first_run, control, notices)?;
-        let notes =
-            triage_results(self.first_run, &self.request.criteria, &Notices::default())?.notes;
-        let known_failures = notes.unwrap_or_default().known;
+        let comparison =
+            triage_results(self.first_run, &self.request.triage_criteria, &Notices::default())?
+                .known_failures;
+        let known_failures = comparison.unwrap_or_default().matched;
         let plan = RetryPlan::new(&mut follow_up, &self.request.options, &known_failures).await?;
         Ok((follow_up, plan))
     }
@@ -237,14 +245,17 @@ impl<'a> ServiceRetries<'a> {
         plan: &RetryPlan,
         id: &str,
     ) -> Result<SubmitRequest, Error> {
-        let mut spec = follow_up.spec_for(&plan.targets());
+        let mut spec = follow_up.run_spec_for(&plan.targets());
         spec.name = format!("{} (tries)", spec.name);
         let seed = Some(self.first_run.summary.seed);
-        let options =
-            Options { seed, probe: Some(StoredProbeMode(ProbeMode::Off)), ..Options::default() };
+        let options = RunOptions {
+            seed,
+            probe: Some(StoredProbeMode(ProbeMode::Off)),
+            ..RunOptions::default()
+        };
         adapt::apply_options(&options, &mut spec);
         let mut request = RunRequest::new(options);
-        request.tries_of = Some(self.client.run.clone());
+        request.retried_run_id = Some(self.client.run.clone());
         let spec_json = request.to_submission_json(&spec)?.into();
         Ok(SubmitRequest { spec_json, run: id.to_owned(), ..SubmitRequest::default() })
     }
@@ -263,7 +274,8 @@ async fn are_retries_pending(retry_run: &RunClient, first_run: &RunJson) -> Resu
 }
 
 fn has_ended_recently(first_run: &RunJson) -> bool {
-    let nanos_since_end = first_run.ended.map(|ended| now().0.saturating_sub(timestamp(&ended).0));
+    let nanos_since_end =
+        first_run.ended.map(|ended| now().0.saturating_sub(timestamp_from_go(&ended).0));
     nanos_since_end
         .is_some_and(|nanos| i128::from(nanos) < MAX_START_DELAY.as_nanos().cast_signed())
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use multibeam_model::status::RunStatus;
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
-use multibeam_state::{Activity, Owner, Phase, Step};
+use multibeam_state::{Activity, FinishingStep, Phase, RunDirOwner};
 
 use super::handle::CallerChannel;
 use super::resolve::ResolvedRun;
@@ -13,10 +13,10 @@ use crate::addons::coverage::spool::AuditSpool;
 use crate::addons::snapshot;
 use crate::results::history::LocalHistory;
 use crate::results::runs::fetch::{FetchError, RunSummaries, fetch_into_run_dir};
-use crate::results::runs::summary::compose_run_summary;
+use crate::results::runs::run_json::compose_run_summary;
 use crate::results::runs::{files, timeline};
-use crate::services::directory::enter_phase;
 use crate::services::embedded::EmbeddedServices;
+use crate::services::run_directory::enter_phase;
 use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind};
 
@@ -35,11 +35,12 @@ pub(super) struct StartedRun {
 
 /// A run whose suite has ended or was stopped, and whose files are written.
 pub(super) struct EndedRun {
-    pub(super) owner: Owner,
+    /// The lock on the run's directory.
+    pub(super) dir_lock: RunDirOwner,
     pub(super) status: RunStatus,
     pub(super) summary: RunJson,
-    /// The result of copying to `--report-dir`. After a failure, plugins still run and the HTML report is still
-    /// written.
+    /// The result of copying to `--report-dir`. An error is held here and reported last, so that plugins still run and
+    /// the HTML report is still written.
     pub(super) report_copy_result: Result<(), Error>,
 }
 
@@ -47,7 +48,7 @@ pub(super) struct EndedRun {
 pub(super) async fn collect_results(
     run: &ResolvedRun,
     started: &mut StartedRun,
-    owner: Owner,
+    dir_lock: RunDirOwner,
     follow_result: Result<RunStatus, Error>,
     caller: &CallerChannel,
 ) -> Result<EndedRun, Error> {
@@ -55,10 +56,11 @@ pub(super) async fn collect_results(
     let client = started.client.clone();
     let (id, path) = (&client.run, started.directory.path().to_owned());
     let reports = async {
-        let RunSummaries { suite, full } =
-            fetch_into_run_dir(&client.results, id, &owner.phase(), &owner).await?;
-        // `full` gives a stopped target a verdict, but the next steps and the caller expect none. So compose the
-        // summary as if the run were still active.
+        let RunSummaries { suite_only: suite, full } =
+            fetch_into_run_dir(&client.results, id, &dir_lock.phase(), &dir_lock).await?;
+        // If the suite has no verdict, it was stopped. `full` gives a stopped run a verdict anyway, but later steps
+        // recognize a stop by the missing verdict. So in that case, compose the summary as if the run were still
+        // active.
         Ok::<_, FetchError>(match suite.verdict {
             Some(_) => full,
             None => compose_run_summary(suite, &Phase::Active(Activity::Running), &path),
@@ -68,25 +70,25 @@ pub(super) async fn collect_results(
         Ok(status) => status,
         Err(error) => {
             let is_interrupted = error.kind() == ErrorKind::Interrupted;
-            let error = if is_interrupted { error } else { notices.announce(error) };
-            // Write partial results. This does not work if the ledger itself has failed.
+            let error = if is_interrupted { error } else { notices.announce_error(error) };
+            // Try to write partial results. That is impossible if the ledger itself has failed, so errors are ignored.
             let _ = tokio::time::timeout(SALVAGE_TIMEOUT, reports).await;
             return Err(error);
         }
     };
-    enter_phase(&owner, Step::Reports.into());
+    enter_phase(&dir_lock, FinishingStep::Reports.into());
     timeline::fetch(&client, &path).await;
     let summary_result = started.unless_service_fails(started.await_disk_work(reports));
     let summary_result = summary_result.await.flatten().map_err(|error| {
         let hint = "the run has ended: fix this, then write its files with";
-        notices.announce(error.hint(format!("{hint} `multibeam results {id}`")))
+        notices.announce_error(error.hint(format!("{hint} `multibeam results {id}`")))
     })?;
     // The many rounds of a `--repeat` run would push all other runs out of the timing history.
     if let Some(embedded) = &started.embedded
         && !summary_result.as_ref().is_ok_and(RunJson::is_repeated)
     {
         LocalHistory::new(started.directory.results())
-            .add_or_warn(&embedded.durations().await, notices);
+            .add_or_warn(&embedded.measured_durations().await, notices);
     }
     // The run may have finished before a stop took effect.
     if let Ok(RunJson { ended: Some(_), verdict, .. }) = &summary_result {
@@ -98,12 +100,12 @@ pub(super) async fn collect_results(
         ))
     })?;
     if started.embedded.is_none() {
-        files::fetch(&client, &summary, &path, notices).await;
+        files::fetch_worker_files(&client, &summary, &path, notices).await;
     }
     let spool = std::mem::take(&mut started.audit_spool);
     spool.close(status.verdict.is_some(), caller.control.next_request(), notices).await;
-    crate::addons::coverage::collect::collect(&path, notices);
-    // A run with plugins has not ended yet, and takes its snapshots after them.
+    crate::addons::coverage::collect::collect_api_coverage(&path, notices);
+    // This does nothing for a run with plugins, whose snapshots are taken after the plugins have finished.
     snapshot::take_planned_snapshots(
         &started.directory,
         &summary,
@@ -114,7 +116,7 @@ pub(super) async fn collect_results(
     let reports = run.request.options.report_destination();
     let report_copy_result =
         reports.map_or(Ok(()), |report_dir| report_dir.copy_reports(&started.directory, &summary));
-    Ok(EndedRun { owner, status, summary, report_copy_result })
+    Ok(EndedRun { dir_lock, status, summary, report_copy_result })
 }
 
 impl StartedRun {
@@ -126,6 +128,7 @@ impl StartedRun {
         }
     }
 
+    /// Awaits `work`, but returns an error if the coordinator, the ledger, or a worker in this process fails first.
     pub(super) async fn unless_service_fails<T>(
         &self,
         work: impl Future<Output = T>,

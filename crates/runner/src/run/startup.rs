@@ -1,29 +1,29 @@
-//! Creates a new run's directory as early as possible, so that the run can be stopped, and so that `grid --gate` sees
-//! it even if it fails to start.
+//! Creates a new run's directory as early as possible. Other commands need the directory to stop the run, and the CI
+//! check `multibeam grid --gate` needs it to notice a run that failed to start.
 
 use std::path::Path;
 
 use multibeam_model::run::TargetSpec;
 use multibeam_results::expected::{ExpectedResults, MatrixScope};
-use multibeam_shards::LABEL;
+use multibeam_shards::SHARD_LABEL;
 
+use super::builder::{Run, RunSource};
 use super::control::Control;
-use super::describe::{Run, RunSource};
-use super::options::Options;
-use crate::results::runs::{expected, past};
-use crate::services::claim::RunClaim;
+use super::options::RunOptions;
+use crate::results::runs::{expected_results, past};
+use crate::services::locked_run::LockedRun;
 use crate::setup::run_file::load::LoadedRunFile;
 use crate::setup::suites::selection::Selection;
 use crate::support::error::{Error, ErrorKind};
 
 /// The state of a starting run: the handle for stopping it, and the lock on its directory once the directory exists.
 #[derive(Debug, Default)]
-pub(super) struct Startup {
+pub(super) struct RunStartup {
     pub(super) control: Control,
-    pub(super) claim: Option<Box<RunClaim>>,
+    pub(super) locked_run: Option<Box<LockedRun>>,
 }
 
-impl Startup {
+impl RunStartup {
     /// Creates the run's directory, unless it exists. `expected` lists the targets that should get results, if the run
     /// counts in the test history.
     pub(super) async fn create_directory(
@@ -32,54 +32,57 @@ impl Startup {
         name: &str,
         expected: Option<ExpectedResults>,
     ) -> Result<(), Error> {
-        if self.claim.is_some() {
+        if self.locked_run.is_some() {
             return Ok(());
         }
-        let claim = RunClaim::create(results_dir, name, &self.control).await?;
-        self.claim.insert(Box::new(claim)).record_expected(expected)
+        let locked_run = LockedRun::create(results_dir, name, &self.control).await?;
+        self.locked_run.insert(Box::new(locked_run)).record_expected_targets(expected)
     }
 
-    /// Creates the directory as soon as the run file is parsed. A run without targets gets none.
-    pub(super) async fn create_for_file(
+    /// Creates the run's directory as soon as the run file is parsed. Does nothing if no target is selected.
+    pub(super) async fn create_dir_from_run_file(
         &mut self,
         run: &Run,
-        options: &Options,
+        options: &RunOptions,
         file: &LoadedRunFile,
     ) -> Result<(), Error> {
         let is_selected =
-            |target: &&TargetSpec| run.target.as_ref().is_none_or(|name| *name == target.name);
+            |target: &&TargetSpec| run.only_target.as_ref().is_none_or(|name| *name == target.name);
         let mut targets = Vec::from_iter(file.run.targets.iter().filter(is_selected).cloned());
         if targets.is_empty() {
             return Ok(());
         }
-        let options = Options { shard: options.sharding().shard(), ..options.clone() };
+        let options = RunOptions { shard: options.sharding().shard(), ..options.clone() };
         for target in &mut targets {
-            target.labels.extend(options.shard.map(|shard| (LABEL.to_owned(), shard.to_string())));
+            target
+                .labels
+                .extend(options.shard.map(|shard| (SHARD_LABEL.to_owned(), shard.to_string())));
         }
-        // A pipe can be read only once.
-        let notes = options.notes.as_deref().filter(|path| path.is_file());
-        let expected =
-            expected_record(run, &options, &file.run.name, &targets, Some(file)).map(|record| {
-                ExpectedResults {
-                    notes: notes.and_then(|path| past::read_notes_text(path).ok()),
-                    ..record
-                }
+        // Read the known failures here only from a regular file. They are read again later, and a pipe can be read only
+        // once.
+        let known_failures_path = options.notes.as_deref().filter(|path| path.is_file());
+        let expected = expected_targets_record(run, &options, &file.run.name, &targets, Some(file))
+            .map(|record| ExpectedResults {
+                known_failures_text: known_failures_path
+                    .and_then(|path| past::read_known_failures_text(path).ok()),
+                ..record
             });
-        self.create_directory(file.results_at(&run.location), &file.run.name, expected).await
+        self.create_directory(file.results_dir_for(&run.location), &file.run.name, expected).await
     }
 
     /// Creates the directory for a run whose targets are unknown, because it has no run file and its suite or cluster
     /// is unavailable. The previous run's targets are assumed. A run with invalid flags gets no directory.
-    pub(super) async fn create_like_last_run(
+    pub(super) async fn create_dir_like_last_run(
         &mut self,
         run: &Run,
         selection: &Selection,
         error: &Error,
     ) -> Result<(), Error> {
         let is_unavailable =
-            error.kind() == ErrorKind::Environment || selection.names_missing_files();
-        let results_dir = run.location.results();
-        let previous_record = expected::copy_of_latest(results_dir, selection.name.as_deref());
+            error.kind() == ErrorKind::Environment || selection.refers_to_missing_files();
+        let results_dir = run.location.results_dir();
+        let previous_record =
+            expected_results::copy_from_latest_run(results_dir, selection.name.as_deref());
         match previous_record.filter(|_| is_unavailable && run.options.repeat.is_none()) {
             Some(record) => {
                 self.create_directory(
@@ -94,9 +97,9 @@ impl Startup {
     }
 
     /// Records that the run failed to start, releases its directory, and returns `error`.
-    pub(super) async fn fail(&mut self, error: Error) -> Error {
-        if let Some(claim) = self.claim.take() {
-            claim.release(Some(&error)).await;
+    pub(super) async fn record_failure(&mut self, error: Error) -> Error {
+        if let Some(locked_run) = self.locked_run.take() {
+            locked_run.release(Some(&error)).await;
         }
         error
     }
@@ -104,9 +107,9 @@ impl Startup {
 
 /// Builds the record of a run's expected targets, without known failures; `None` if the run does not count in the test
 /// history.
-pub(super) fn expected_record(
+pub(super) fn expected_targets_record(
     run: &Run,
-    options: &Options,
+    options: &RunOptions,
     name: &str,
     targets: &[TargetSpec],
     file: Option<&LoadedRunFile>,
@@ -114,7 +117,7 @@ pub(super) fn expected_record(
     if options.repeat.is_some() || matches!(run.source, RunSource::Retries(_)) {
         return None;
     }
-    let scope = match (options.shard, &run.target) {
+    let scope = match (options.shard, &run.only_target) {
         (Some(shard), _) if shard.count() > 1 => MatrixScope::Shard,
         (_, Some(_)) => MatrixScope::Target,
         _ => MatrixScope::Whole,
@@ -122,6 +125,6 @@ pub(super) fn expected_record(
     let file = file.filter(|_| matches!(run.source, RunSource::FileOrFlags(Some(_), _)));
     Some(ExpectedResults {
         name: Some(name.to_owned()),
-        ..expected::new_record(scope, targets, file)
+        ..expected_results::new_record(scope, targets, file)
     })
 }

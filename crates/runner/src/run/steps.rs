@@ -9,7 +9,7 @@
 //! 6. [`collect_results`] writes the result files, saves the durations and the API coverage, and takes snapshots.
 //! 7. [`EmbeddedServices::shutdown`] deletes worker pods and closes the ledger, even after an error.
 //! 8. [`run_plugins`] runs the plugins, if there are any, and then takes the snapshots in place of step 6.
-//! 9. [`examine_results`] compares the results with known and earlier failures.
+//! 9. [`classify_failures`] compares the results with known and earlier failures.
 //! 10. [`add_html_report`] generates the HTML report from the run's files.
 //! 11. [`confirm_failures`] retries failed specs, if requested.
 //!
@@ -27,39 +27,39 @@ use multibeam_reader::checksums::ERROR_MARKER_FILE;
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::problem::ProblemKind;
-use multibeam_results::status::status_of;
-use multibeam_state::{Activity, Owner, Phase, Step};
+use multibeam_results::status::status_from_run_json;
+use multibeam_state::{Activity, FinishingStep, Phase, RunDirOwner};
 
+use super::builder::Run;
 use super::context::TargetContexts;
 use super::control::Control;
-use super::describe::Run;
 use super::handle::{CallerChannel, Event, Handle};
 use super::outcome::{DetachedRun, Outcome};
 use super::prepare::{PreparedRun, prepare_run, save_coverage_sources};
 use super::resolve::{ResolvedRun, resolve};
 use super::started::{EndedRun, StartedRun, collect_results};
-use super::startup::Startup;
-use super::submit::submit;
-use super::triage::{confirm_failures, examine_results};
-use super::{checks, dry, follow, masked};
+use super::startup::RunStartup;
+use super::submit::submit_run;
+use super::triage::{classify_failures, confirm_failures};
+use super::{dry_run, follow, masked_failures, preflight};
 use crate::addons::coverage::sources::AuditSources;
 use crate::addons::coverage::spool::AuditSpool;
 use crate::addons::plugins::stage::PluginStage;
 use crate::addons::report_dir::ReportDir;
 use crate::addons::snapshot;
-use crate::addons::triage::{repeat, stored};
+use crate::addons::triage::{repeat, triage_file};
 use crate::results::history::LocalHistory;
 use crate::results::page;
 use crate::results::runs::checksums::{clear_checksums_and_error_marker, write_with_checksum};
 use crate::results::runs::paste::{RunAt, format_command};
-use crate::results::runs::write::{ResultsWriter, claim_output_dir};
-use crate::results::runs::{expected, fetch, find, summary};
-use crate::services::claim::RunClaim;
-use crate::services::directory::enter_phase;
+use crate::results::runs::write::{ResultsWriter, lock_output_dir};
+use crate::results::runs::{expected_results, fetch, find, run_json};
 use crate::services::embedded::{self, EmbeddedServices, StartKind};
+use crate::services::locked_run::LockedRun;
+use crate::services::run_directory::enter_phase;
 use crate::services::served::RunClient;
 use crate::services::site;
-use crate::setup::run_file::origin::Origin;
+use crate::setup::run_file::origin::RunOrigin;
 use crate::support::clock::now;
 use crate::support::error::{Error, ErrorKind, combine_results};
 use crate::support::location::Location;
@@ -80,10 +80,10 @@ impl Run {
     /// As for [`Self::resolve`], and when the run is stopped.
     #[doc(hidden)]
     pub async fn resolve_for_start(self, control: &Control) -> Result<ResolvedRun, Error> {
-        let mut startup = Startup { control: control.clone(), claim: None };
+        let mut startup = RunStartup { control: control.clone(), locked_run: None };
         match control.unless_stopped(resolve(self, Some(&mut startup))).await {
             Ok(run) => Ok(ResolvedRun { startup, ..run }),
-            Err(error) => Err(startup.fail(error).await),
+            Err(error) => Err(startup.record_failure(error).await),
         }
     }
 
@@ -108,15 +108,16 @@ impl ResolvedRun {
         Handle::new(self.startup.control.clone(), |caller| execute(self, caller))
     }
 
-    /// Locks the local directory of a run on services. The user can interrupt the wait for the lock.
-    pub(super) async fn claim_output_dir(
+    /// Locks the local directory that receives the result files of a run on a coordinator service. The user can
+    /// interrupt the wait for the lock.
+    pub(super) async fn lock_output_dir(
         &self,
         directory: &RunDirectory,
         control: &Control,
-    ) -> Result<Owner, Error> {
+    ) -> Result<RunDirOwner, Error> {
         tokio::select! {
             biased;
-            owner = claim_output_dir(directory.path(), &self.notices) => owner,
+            dir_lock = lock_output_dir(directory.path(), &self.notices) => dir_lock,
             () = control.next_request() => {
                 let results = format_command(&["results", &directory.name()], run_location(self));
                 Err(Error::new(ErrorKind::Interrupted, "interrupted before the files were written").hint(format!("`{results}` writes them")))
@@ -130,13 +131,13 @@ impl ResolvedRun {
     /// When it cannot start.
     pub async fn detach(mut self) -> Result<DetachedRun, Error> {
         match check_and_prepare(&mut self).await? {
-            PreparedRun::InThisProcess(claim) => {
+            PreparedRun::InThisProcess(locked_run) => {
                 let saved = self
                     .startup
                     .control
-                    .unless_stopped(save_for_background(&self, &claim.owner))
+                    .unless_stopped(save_for_background(&self, &locked_run.dir_lock))
                     .await;
-                claim.release(saved.as_ref().err()).await;
+                locked_run.release(saved.as_ref().err()).await;
                 saved
             }
             PreparedRun::OnService(client, request) => {
@@ -148,54 +149,59 @@ impl ResolvedRun {
 }
 
 /// Saves a run for a background process. A dry run without plugins finishes here instead.
-async fn save_for_background(run: &ResolvedRun, owner: &Owner) -> Result<DetachedRun, Error> {
-    let (directory, notices) = (owner.directory(), &run.notices);
-    if let StartKind::New(spec) = &run.start {
-        if !run.is_dry {
+async fn save_for_background(
+    run: &ResolvedRun,
+    dir_lock: &RunDirOwner,
+) -> Result<DetachedRun, Error> {
+    let (directory, notices) = (dir_lock.directory(), &run.notices);
+    if let StartKind::New(spec) = &run.start_kind {
+        if !run.is_dry_run {
             embedded::save_spec(directory, spec, notices)?;
         } else if let (summary, None) =
-            (dry::write_dry_run_results(spec, owner, notices).await?, &run.plugins)
+            (dry_run::write_dry_run_results(spec, dir_lock, notices).await?, &run.plugins)
         {
             snapshot::take_planned_snapshots(directory, &summary, pending(), notices).await;
-            enter_phase(owner, Phase::Ended);
+            enter_phase(dir_lock, Phase::Ended);
             return Ok(DetachedRun::Submitted(summary.run));
         }
-        enter_phase(owner, Phase::Prepared);
+        enter_phase(dir_lock, Phase::Prepared);
     }
     Ok(DetachedRun::Saved(directory.clone()))
 }
 
 async fn execute(mut run: ResolvedRun, caller: CallerChannel) -> Result<Outcome, Error> {
-    if run.is_dry {
+    if run.is_dry_run {
         return Err(Error::input("a dry run can only be detached"));
     }
-    let claim = match check_and_prepare(&mut run).await? {
-        PreparedRun::InThisProcess(claim) => claim,
+    let locked_run = match check_and_prepare(&mut run).await? {
+        PreparedRun::InThisProcess(locked_run) => locked_run,
         PreparedRun::OnService(client, request) => {
             return Box::pin(run_on_service(&run, *client, request, &caller)).await;
         }
     };
-    let outcome = Box::pin(run_in_this_process(run, &claim, &caller)).await;
-    let has_started = claim.owner.phase() != Phase::Active(Activity::Resuming);
-    // Mark the error, so that the job fails even if its summary shows only passes and known failures.
-    if outcome.is_err() && has_started && has_complete_results(claim.directory()) {
-        let _ = write_with_checksum(&claim.owner, ERROR_MARKER_FILE, b"");
+    let outcome = Box::pin(run_in_this_process(run, &locked_run, &caller)).await;
+    let has_started = locked_run.dir_lock.phase() != Phase::Active(Activity::Resuming);
+    // Write the error marker file, so that the CI job counts as failed even if its summary shows only passes and known
+    // failures.
+    if outcome.is_err() && has_started && has_complete_results(locked_run.directory()) {
+        let _ = write_with_checksum(&locked_run.dir_lock, ERROR_MARKER_FILE, b"");
     }
-    claim.release(outcome.as_ref().err()).await;
+    locked_run.release(outcome.as_ref().err()).await;
     outcome
 }
 
-/// Checks the run, then claims its directory or connects to its service.
+/// Checks the run, then locks its directory or connects to its service.
 async fn check_and_prepare(run: &mut ResolvedRun) -> Result<PreparedRun, Error> {
     let control = run.startup.control.clone();
     let checked = control.unless_stopped(async {
-        // A run given as a `RunSpec` is part of another command, which records a failed start itself.
-        if let (StartKind::New(spec), None) = (&run.start, &run.location.endpoint)
-            && (run.file.is_some() || run.rerun.is_some())
+        // Create the directory now, so that a failed check is recorded in it. Skip this for a run built from a
+        // `RunSpec`, because the command that built it records a failed start itself.
+        if let (StartKind::New(spec), None) = (&run.start_kind, &run.location.endpoint)
+            && (run.run_file.is_some() || run.rerun.is_some())
         {
             run.startup
                 .create_directory(
-                    run.location.results(),
+                    run.location.results_dir(),
                     &spec.name,
                     run.request.expected_results(),
                 )
@@ -205,7 +211,7 @@ async fn check_and_prepare(run: &mut ResolvedRun) -> Result<PreparedRun, Error> 
     });
     match checked.await {
         Ok(()) => prepare_run(run, &control).await,
-        Err(error) => Err(run.startup.fail(error).await),
+        Err(error) => Err(run.startup.record_failure(error).await),
     }
 }
 
@@ -224,41 +230,44 @@ async fn run_on_service(
     let spool = AuditSpool::start(directory.path(), &run.notices).await?;
     let mut started = StartedRun { client, directory, embedded: None, audit_spool: spool };
     let status = follow(run, &started, caller).await?;
-    let owner = run.claim_output_dir(&started.directory, &caller.control).await?;
-    let mut ended = collect_results(run, &mut started, owner, Ok(status), caller).await?;
-    expected::write_record(&ended.owner, run.request.expected_results())?;
-    let triage_result = examine_results(run, &mut ended, &caller.control).await;
+    let dir_lock = run.lock_output_dir(&started.directory, &caller.control).await?;
+    let mut ended = collect_results(run, &mut started, dir_lock, Ok(status), caller).await?;
+    expected_results::write_record(&ended.dir_lock, run.request.expected_results())?;
+    let triage_result = classify_failures(run, &mut ended, &caller.control).await;
     let outcome = combine_results(add_html_report(run, ended), triage_result)?;
     confirm_failures(run, &outcome, None, &caller.control).await;
     Ok(outcome)
 }
 
+/// Performs steps 4 to 11 with a coordinator and workers in this process. Meanwhile, answers requests from other
+/// commands to write the run's files.
 async fn run_in_this_process(
     mut run: ResolvedRun,
-    claim: &RunClaim,
+    locked_run: &LockedRun,
     caller: &CallerChannel,
 ) -> Result<Outcome, Error> {
-    let (owner, control) = (&claim.owner, &caller.control);
-    let (plugins, run) = (PluginStage::new(run.plugins.take(), owner)?, &run);
+    let (dir_lock, control) = (&locked_run.dir_lock, &caller.control);
+    let (plugins, run) = (PluginStage::new(run.plugins.take(), dir_lock)?, &run);
     let existing_summary = plugins
         .as_ref()
-        .map(|plugins| plugins.summary_if_plugins_are_next(&claim.previous_phase))
+        .map(|plugins| plugins.summary_if_plugins_are_next(&locked_run.previous_phase))
         .transpose()?;
-    caller.send(Event::Starting { resume: resume_command(run, claim.directory()) }).await;
+    caller.send(Event::Starting { resume: resume_command(run, locked_run.directory()) }).await;
     let (suite_result, embedded) = match existing_summary.flatten() {
-        Some(summary) => (skip_suite(run, owner, summary, caller).await, None),
+        Some(summary) => (skip_suite(run, dir_lock, summary, caller).await, None),
         None => {
-            let mut started = start_in_this_process(run, claim, caller).await?;
-            (run_suite(run, &mut started, claim, caller).await, started.embedded)
+            let mut started = start_in_this_process(run, locked_run, caller).await?;
+            (run_suite(run, &mut started, locked_run, caller).await, started.embedded)
         }
     };
     let last_steps = async {
         if suite_result.is_ok() {
-            enter_phase(owner, Step::CleanUp.into());
+            enter_phase(dir_lock, FinishingStep::CleanUp.into());
         }
         let shutdown_result =
-            OptionFuture::from(embedded.map(|services| services.shutdown(claim))).await;
-        // If both fail, the error has both messages. An interrupted wait for the disk is reported only once.
+            OptionFuture::from(embedded.map(|services| services.shutdown(locked_run))).await;
+        // If both the suite and the shutdown fail, the error includes both messages. The exception is a user
+        // interrupting the wait for a stalled disk: that fails both steps, but is reported once.
         let is_duplicate = |shutdown_result: &Result<(), Error>| {
             suite_result.is_err()
                 && shutdown_result
@@ -269,16 +278,18 @@ async fn run_in_this_process(
             shutdown_result.filter(|shutdown_result| !is_duplicate(shutdown_result));
         let ended = combine_results(suite_result, shutdown_result.unwrap_or(Ok(())))?;
         let mut ended = run_plugins(run, plugins.as_ref(), ended, caller).await?;
-        let triage_result = examine_results(run, &mut ended, control).await;
+        let triage_result = classify_failures(run, &mut ended, control).await;
         let phase = final_phase(&mut ended, control)?;
         let outcome = combine_results(add_html_report(run, ended), triage_result)?;
-        confirm_failures(run, &outcome, Some(owner), control).await;
-        enter_phase(owner, phase);
+        confirm_failures(run, &outcome, Some(dir_lock), control).await;
+        enter_phase(dir_lock, phase);
         Ok(outcome)
     };
-    claim
+    locked_run
         .socket
-        .serve_writes_during(Box::pin(last_steps), || ready(page::rewrite_html_report(owner)))
+        .serve_file_requests_during(Box::pin(last_steps), || {
+            ready(page::rewrite_html_report(dir_lock))
+        })
         .await
 }
 
@@ -286,53 +297,56 @@ async fn run_in_this_process(
 async fn run_suite(
     run: &ResolvedRun,
     started: &mut StartedRun,
-    claim: &RunClaim,
+    locked_run: &LockedRun,
     caller: &CallerChannel,
 ) -> Result<EndedRun, Error> {
-    let (owner, client) = (&claim.owner, &started.client);
+    let (dir_lock, client) = (&locked_run.dir_lock, &started.client);
     let follow_result = async {
         let resumed_spec = started
             .embedded
             .as_ref()
-            .filter(|_| claim.previous_phase != Phase::Prepared)
+            .filter(|_| locked_run.previous_phase != Phase::Prepared)
             .and_then(EmbeddedServices::spec);
         let may_mask_failure =
-            OptionFuture::from(resumed_spec.as_ref().map(masked::can_test_main_fail)).await;
+            OptionFuture::from(resumed_spec.as_ref().map(masked_failures::can_test_main_fail))
+                .await;
         enter_phase_and_reset(
             run,
-            owner,
+            dir_lock,
             Phase::Active(Activity::Running),
             may_mask_failure == Some(true),
         )?;
-        // After a resume, the old summary still says that the run was stopped. If this update fails, the final summary
-        // replaces it.
-        if claim.directory().summary().exists()
+        // After a resume, `run.json` still says that the run was stopped, so update it. An error is ignored, because
+        // the file is rewritten when the run ends.
+        if locked_run.directory().run_json_path().exists()
             && let Ok(suite) = fetch::fetch_summary(&client.results, &client.run).await
         {
-            let _ = summary::update_run_json(owner, suite);
+            let _ = run_json::update_run_json(dir_lock, suite);
         }
         let writer = ResultsWriter { location: &run.location, notices: &Notices::default() };
-        let write = || async { Box::pin(writer.fetch_result_files(client, owner)).await.map(drop) };
-        claim.socket.serve_writes_during(follow(run, started, caller), write).await
+        let write =
+            || async { Box::pin(writer.fetch_result_files(client, dir_lock)).await.map(drop) };
+        locked_run.socket.serve_file_requests_during(follow(run, started, caller), write).await
     };
     let follow_result = follow_result.await;
-    collect_results(run, started, owner.clone(), follow_result, caller).await
+    collect_results(run, started, dir_lock.clone(), follow_result, caller).await
 }
 
 /// Uses the existing results of a run that has no suite, or whose suite had finished before the resume.
 async fn skip_suite(
     run: &ResolvedRun,
-    owner: &Owner,
+    dir_lock: &RunDirOwner,
     summary: RunJson,
     caller: &CallerChannel,
 ) -> Result<EndedRun, Error> {
-    let problems = stored::read_triage(owner.path()).unwrap_or_default().problems;
-    let is_triage_pending = problems.iter().any(|problem| problem.kind == ProblemKind::Unexamined);
-    enter_phase_and_reset(run, owner, Step::CleanUp.into(), is_triage_pending)?;
+    let problems = triage_file::read_triage(dir_lock.path()).unwrap_or_default().problems;
+    let is_triage_pending =
+        problems.iter().any(|problem| problem.kind == ProblemKind::TriageUnfinished);
+    enter_phase_and_reset(run, dir_lock, FinishingStep::CleanUp.into(), is_triage_pending)?;
     caller.send(Event::Ended).await;
     Ok(EndedRun {
-        owner: owner.clone(),
-        status: status_of(&summary),
+        dir_lock: dir_lock.clone(),
+        status: status_from_run_json(&summary),
         summary,
         report_copy_result: Ok(()),
     })
@@ -342,40 +356,42 @@ async fn skip_suite(
 /// `may_mask_failure` if the earlier stop may have masked a `TestMain` failure.
 fn enter_phase_and_reset(
     run: &ResolvedRun,
-    owner: &Owner,
+    dir_lock: &RunDirOwner,
     phase: Phase,
     may_mask_failure: bool,
 ) -> Result<(), Error> {
-    enter_phase(owner, phase);
-    clear_checksums_and_error_marker(owner);
-    stored::reset_triage(owner, may_mask_failure || !run.request.criteria.is_empty())
+    enter_phase(dir_lock, phase);
+    clear_checksums_and_error_marker(dir_lock);
+    triage_file::reset_triage(dir_lock, may_mask_failure || !run.request.triage_criteria.is_empty())
 }
 
-/// Determines the run's final phase. A cancel that the ledger has not recorded is added to the summary here.
+/// Determines the run's final phase. A cancellation that the ledger has not recorded is added to the summary here.
 fn final_phase(ended: &mut EndedRun, control: &Control) -> Result<Phase, Error> {
     if ended.status.verdict.is_some() {
         return Ok(Phase::Ended);
     }
     let Some(by) = control.cancelled_by() else { return Ok(Phase::Stopped) };
     let phase = Phase::Cancelled { by, at: now().0 };
-    let mut results = RunResults::in_directory(ended.owner.path().to_owned())?;
-    results.summary = summary::compose_run_summary(results.summary, &phase, &results.directory);
-    summary::write_run_json(&ended.owner, &results.summary)?;
+    let mut results = RunResults::in_directory(ended.dir_lock.path().to_owned())?;
+    results.summary = run_json::compose_run_summary(results.summary, &phase, &results.directory);
+    run_json::write_run_json(&ended.dir_lock, &results.summary)?;
     ended.summary = results.with_plugins().summary;
     ended.status.verdict = ended.summary.verdict;
     Ok(phase)
 }
 
+/// Runs the preflight checks of a new run, and completes its specification: the report directory, API coverage sources,
+/// the specs of a rerun, the seed, and `--repeat` rounds.
 async fn check_run(run: &mut ResolvedRun) -> Result<(), Error> {
     let options = &mut run.request.options;
     options.report_destination().map_or(Ok(()), |reports| reports.create())?;
     // A resumed run was checked when it first started, and a run with only plugins has no suite to check.
     let has_suite = run.plugins.as_ref().is_none_or(|plugins| plugins.has_suite);
-    let (StartKind::New(spec), true) = (&mut run.start, has_suite) else { return Ok(()) };
+    let (StartKind::New(spec), true) = (&mut run.start_kind, has_suite) else { return Ok(()) };
     if let Some(reports) = options.report_destination() {
-        // A rerun may use these reports as its input, so keep them until its flags are validated.
+        // A rerun may read its failed specs from these reports, so delete them only after all checks have passed.
         if run.rerun.is_none() {
-            reports.clear(Some(spec))?;
+            reports.delete_stale_reports(Some(spec))?;
         }
         ReportDir::pass_to_suites(spec).await;
     }
@@ -384,7 +400,7 @@ async fn check_run(run: &mut ResolvedRun) -> Result<(), Error> {
     if let Some(warning) = spec.mode.as_ref().and_then(|mode| mode.warning()) {
         notices.note(warning);
     }
-    let coverage = run.file.as_ref().and_then(|file| file.coverage.as_ref());
+    let coverage = run.run_file.as_ref().and_then(|file| file.coverage.as_ref());
     if coverage.is_some() && options.repeat.is_some() {
         notices.note("`coverage` is not measured with --repeat");
     } else if let Some(coverage) = coverage {
@@ -392,47 +408,57 @@ async fn check_run(run: &mut ResolvedRun) -> Result<(), Error> {
         run.coverage_sources =
             Some(AuditSources::resolve(coverage, spec, is_attached, notices).await?);
     }
-    let origin = run.file.as_ref().map_or(Origin::EarlierRun, Origin::RunFile);
+    let origin = run.run_file.as_ref().map_or(RunOrigin::EarlierRun, RunOrigin::RunFile);
     if let Some(rerun) = run.rerun.take() {
-        run.request.criteria.rerun = Some(rerun.select(spec, is_local, notices).await?);
+        run.request.triage_criteria.rerun =
+            Some(rerun.focus_on_failures(spec, is_local, notices).await?);
     }
     if run.location.endpoint.as_deref().and_then(site::directory_from_endpoint).is_some() {
-        // `deploy` has given these kubeconfigs to the workers, so do not warn that they are ignored.
+        // The endpoint refers to services set up by `multibeam deploy`, whose workers already have these kubeconfigs.
+        // Remove them here to avoid the warning that they are ignored.
         spec.clusters.iter_mut().for_each(|cluster| cluster.kubeconfig = None);
     }
     if is_local {
         // The context (cluster versions and skip reasons) is only for the test history, which excludes dry runs,
         // reruns, and repeated runs.
-        let counts_in_history = !run.is_dry && spec.rerun_of.is_none() && options.repeat.is_none();
+        let counts_in_history =
+            !run.is_dry_run && spec.rerun_of.is_none() && options.repeat.is_none();
         let context_spec = counts_in_history.then(|| spec.clone());
         let contexts =
-            context_spec.as_ref().map(|spec| TargetContexts::read(spec, run.file.as_ref()));
+            context_spec.as_ref().map(|spec| TargetContexts::read(spec, run.run_file.as_ref()));
         let contexts = async { Ok(OptionFuture::from(contexts).await.unwrap_or_default()) };
-        let preflight = checks::preflight_local_run(spec, origin, options.keep_arguments, notices);
-        (run.changing_names, run.contexts) = tokio::try_join!(preflight, contexts)?;
+        let preflight =
+            preflight::preflight_local_run(spec, origin, options.keep_arguments, notices);
+        (run.changing_spec_names, run.target_contexts) = tokio::try_join!(preflight, contexts)?;
     } else {
-        checks::preflight_service_run(spec, origin, options.keep_arguments, notices);
-        run.request.skips = run.file.as_ref().map(|file| file.skips.clone()).unwrap_or_default();
+        preflight::preflight_service_run(spec, origin, options.keep_arguments, notices);
+        run.request.skip_reasons =
+            run.run_file.as_ref().map(|file| file.skip_reasons.clone()).unwrap_or_default();
     }
     options.seed = spec.seed;
     if let Some(rounds) = options.repeat {
         repeat::expand_into_rounds(spec, rounds);
     }
-    options.report_destination().map_or(Ok(()), |reports| reports.clear(Some(spec)))
+    options.report_destination().map_or(Ok(()), |reports| reports.delete_stale_reports(Some(spec)))
 }
 
 async fn start_in_this_process(
     run: &ResolvedRun,
-    claim: &RunClaim,
+    locked_run: &LockedRun,
     caller: &CallerChannel,
 ) -> Result<StartedRun, Error> {
-    let (directory, notices) = (claim.directory().clone(), &run.notices);
+    let (directory, notices) = (locked_run.directory().clone(), &run.notices);
     let spool = AuditSpool::start(directory.path(), notices).await?;
     let durations = LocalHistory::new(directory.results()).load(notices);
-    let embedded =
-        EmbeddedServices::start(run.start.clone(), claim, durations, &caller.control, notices)
-            .await?;
-    caller.send(Event::Reports(embedded.feeds())).await;
+    let embedded = EmbeddedServices::start(
+        run.start_kind.clone(),
+        locked_run,
+        durations,
+        &caller.control,
+        notices,
+    )
+    .await?;
+    caller.send(Event::Reports(embedded.report_feeds())).await;
     Ok(StartedRun {
         client: embedded.client.clone(),
         directory,
@@ -446,14 +472,15 @@ async fn start_on_service(
     mut client: RunClient,
     request: SubmitRequest,
 ) -> Result<(RunClient, RunDirectory), Error> {
-    let submitted = run.startup.control.unless_stopped(submit(&mut client, request, &run.notices));
+    let submitted =
+        run.startup.control.unless_stopped(submit_run(&mut client, request, &run.notices));
     submitted.await.map_err(|error| match error.kind() {
         ErrorKind::Interrupted => {
             error.hint("`multibeam runs` shows whether the service has taken it")
         }
         _ => error,
     })?;
-    let directory = RunDirectory::new(run.location.results(), &client.run);
+    let directory = RunDirectory::new(run.location.results_dir(), &client.run);
     save_coverage_sources(run, directory.path())?;
     Ok((client, directory))
 }
@@ -485,9 +512,9 @@ async fn run_plugins(
     let Some(plugins) = plugins else { return Ok(ended) };
     let (control, notices) = (&caller.control, &run.notices);
     let (status, summary) =
-        plugins.run((ended.status, ended.summary), control.end_requested(), notices).await?;
+        plugins.run((ended.status, ended.summary), control.wait_for_end_request(), notices).await?;
     snapshot::take_planned_snapshots(
-        ended.owner.directory(),
+        ended.dir_lock.directory(),
         &summary,
         control.next_request(),
         notices,
@@ -497,20 +524,20 @@ async fn run_plugins(
 }
 
 fn add_html_report(run: &ResolvedRun, ended: EndedRun) -> Result<Outcome, Error> {
-    let EndedRun { owner, status, summary, report_copy_result } = ended;
-    let directory = owner.directory().clone();
-    let page = page::write_report_and_checksums(
-        &owner,
+    let EndedRun { dir_lock, status, summary, report_copy_result } = ended;
+    let directory = dir_lock.directory().clone();
+    let html_report = page::write_report_and_checksums(
+        &dir_lock,
         directory.results(),
         run_location(run),
         &run.notices,
     );
     // This error comes last, so that the HTML report is always written.
-    report_copy_result.map(|()| Outcome { status, summary, directory, page })
+    report_copy_result.map(|()| Outcome { status, summary, directory, page: html_report })
 }
 
 fn run_location(run: &ResolvedRun) -> RunAt<'_> {
-    RunAt::of(&run.location)
+    RunAt::from_location(&run.location)
 }
 
 fn resume_command(run: &ResolvedRun, directory: &RunDirectory) -> String {

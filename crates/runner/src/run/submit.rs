@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use multibeam_proto::STANDBY;
+use multibeam_proto::STANDBY_METADATA_KEY;
 use multibeam_proto::coordinator::v1::SubmitRequest;
 use tonic::Status;
 
@@ -15,7 +15,7 @@ use crate::support::notice::Notices;
 const WAIT_NOTICE_DELAY: Duration = Duration::from_secs(2);
 
 /// Submits a new run, or a run to resume, and stores its id in `client`.
-pub(super) async fn submit(
+pub(super) async fn submit_run(
     client: &mut RunClient,
     request: SubmitRequest,
     notices: &Notices,
@@ -23,7 +23,7 @@ pub(super) async fn submit(
     loop {
         match submit_once(client, request.clone(), notices).await {
             // The coordinator has just become a standby. It has not acted on the request, so retrying is safe.
-            Err(status) if status.metadata().contains_key(STANDBY) => {
+            Err(status) if status.metadata().contains_key(STANDBY_METADATA_KEY) => {
                 find_active_coordinator(&client.endpoints, 1, notices).await?;
             }
             result => {

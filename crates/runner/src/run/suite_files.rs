@@ -1,9 +1,9 @@
 //! Backs up and restores the files that a suite writes itself, such as a report, because retried specs would overwrite
 //! them.
 //!
-//! There is no record of which process wrote a file. So a file is restored only if it was last modified while a failed
-//! spec or a suite node (such as `AfterSuite`) ran, and no process has it open. The content from the retries is saved
-//! as `<name>.again`.
+//! There is no record of which process wrote a file. So a file is assumed to be the suite's, and is restored, only if
+//! it was last modified while a failed spec or a suite node (such as `AfterSuite`) ran, and no process has it open. The
+//! content from the retries is saved as `<name>.again`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -14,14 +14,14 @@ use std::path::{Path, PathBuf};
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::run::RunSpec;
 use multibeam_reader::RunResults;
-use multibeam_reader::own::is_run;
+use multibeam_reader::own::has_run_json;
 use multibeam_results::layout::RunDirectory;
-use multibeam_results::run_json::timestamp;
+use multibeam_results::run_json::timestamp_from_go;
 use multibeam_worker::agent::host::suite_working_dir;
 
 use crate::addons::triage::target_report::TargetSpecReport;
 use crate::support::error::Error;
-use crate::support::files::{read, write_file};
+use crate::support::files::{read_limited, write_file};
 use crate::support::notice::Notices;
 
 /// The limit on directory entries, which are scanned breadth-first.
@@ -33,7 +33,8 @@ const MAX_BACKUP_BYTES: usize = 64 << 20;
 /// How far a file's modification time may lag behind the clock.
 const MTIME_TOLERANCE_NANOS: i64 = 20_000_000;
 
-/// The files that were written during a run, in the working directories of its suites and at the paths in their settings.
+/// In-memory copies of the files that were modified during a run. They are searched for in the suites' working
+/// directories, and at absolute paths in the suites' arguments and environment variables.
 #[derive(Debug, Default)]
 pub(super) struct SuiteFileBackups(BTreeMap<PathBuf, FileBackup>);
 
@@ -51,12 +52,13 @@ impl SuiteFileBackups {
         let Some(ended) = results.summary.ended.filter(|_| spec.pods.is_none()) else {
             return Ok(Self(files));
         };
-        let mut spans = Vec::new();
+        let mut suite_write_spans = Vec::new();
         for target in &results.summary.targets {
             let target_report = TargetSpecReport::read(results, target)?;
             let failed = target_report.specs.iter().filter(|spec| spec.outcome.is_failure());
             let reports = failed.map(|spec| &spec.report).chain(&target_report.suite_nodes);
-            spans.extend(reports.map(|report| mtime_range(&report.start_time, &report.end_time)));
+            suite_write_spans
+                .extend(reports.map(|report| mtime_range(&report.start_time, &report.end_time)));
         }
         let run_span = mtime_range(&results.summary.started, &ended);
         let mut remaining_bytes = MAX_BACKUP_BYTES;
@@ -64,14 +66,16 @@ impl SuiteFileBackups {
             if let Some(modified_at) =
                 written_at(&path).filter(|modified_at| run_span.contains(modified_at))
             {
-                let content = read(&path, remaining_bytes).ok();
+                let content = read_limited(&path, remaining_bytes).ok();
                 remaining_bytes -= content.as_ref().map_or(0, Vec::len);
                 files.insert(
                     path,
                     FileBackup {
                         modified_at,
                         content,
-                        was_written_by_suite: spans.iter().any(|span| span.contains(&modified_at)),
+                        was_written_by_suite: suite_write_spans
+                            .iter()
+                            .any(|span| span.contains(&modified_at)),
                     },
                 );
             }
@@ -84,7 +88,7 @@ impl SuiteFileBackups {
         for (path, backup) in self.0.iter().filter(|(path, backup)| {
             written_at(path).is_some_and(|modified_at| modified_at != backup.modified_at)
         }) {
-            let contents = backup.content.as_ref().zip(read(path, MAX_BACKUP_BYTES).ok());
+            let contents = backup.content.as_ref().zip(read_limited(path, MAX_BACKUP_BYTES).ok());
             if contents.as_ref().is_some_and(|(old, new)| new.starts_with(old))
                 || is_open_in_any_process(path)
             {
@@ -109,7 +113,7 @@ impl SuiteFileBackups {
 }
 
 fn mtime_range(from: &GoTime, to: &GoTime) -> RangeInclusive<i64> {
-    timestamp(from).0.saturating_sub(MTIME_TOLERANCE_NANOS)..=timestamp(to).0
+    timestamp_from_go(from).0.saturating_sub(MTIME_TOLERANCE_NANOS)..=timestamp_from_go(to).0
 }
 
 /// When a regular file was last written, in nanoseconds since 1970.
@@ -139,8 +143,8 @@ fn candidate_paths(spec: &RunSpec) -> BTreeSet<PathBuf> {
         next += 1;
         if path.is_dir()
             && !path.is_symlink()
-            && !is_run(path)
-            && !RunDirectory::at(path).hidden().exists()
+            && !has_run_json(path)
+            && !RunDirectory::at(path).internal_dir().exists()
         {
             let entries = fs::read_dir(path).into_iter().flatten().flatten();
             let visible =

@@ -9,61 +9,63 @@ use multibeam_reader::RunResults;
 use multibeam_results::problem::{Problem, ProblemKind};
 use multibeam_results::triage::UncheckedSkips;
 use multibeam_results::{Conclusion, RunJson};
-use multibeam_state::{Owner, Step};
+use multibeam_state::{FinishingStep, RunDirOwner};
 
-use super::confirm::{has_retryable_failures, retry_failed_specs};
+use super::confirm_failures::{has_retryable_failures, retry_failed_specs};
 use super::conflicts::certified_run_with_notes_error;
 use super::control::Control;
 use super::follow_up::FollowUpRun;
-use super::masked;
+use super::masked_failures;
 use super::outcome::Outcome;
 use super::request::RunRequest;
 use super::resolve::ResolvedRun;
 use super::service_retries::ServiceRetries;
 use super::started::EndedRun;
-use crate::addons::triage::examine::{requests_certification, triage_results};
-use crate::addons::triage::stored;
+use crate::addons::triage::classify::{requests_certification, triage_results};
+use crate::addons::triage::triage_file;
 use crate::results::page;
 use crate::results::runs::checksums::clear_checksums_and_error_marker;
-use crate::results::runs::conclusion::add_triage;
+use crate::results::runs::conclusion::update_triage_file;
 use crate::results::runs::fetch;
 use crate::results::runs::paste::RunAt;
 use crate::results::runs::stored::OfflineLedger;
-use crate::services::directory::enter_phase;
 use crate::services::embedded::StartKind;
+use crate::services::run_directory::enter_phase;
 use crate::services::secrets::decrypt_secrets;
 use crate::services::served::RunClient;
 use crate::support::error::Error;
 
-/// Compares the results with the known failures, and writes `triage.json`, which helps decide whether the job passes.
-/// If the comparison is interrupted, the run counts as stopped.
-pub(super) async fn examine_results(
+/// Compares the results with the known failures, and writes `triage.json`, which helps decide whether the CI job
+/// passes. If the job would pass despite a known failure or an earlier stop, first reruns some specs to check that
+/// neither hid a failure of Go's `TestMain`. If that check is interrupted, the run counts as stopped.
+pub(super) async fn classify_failures(
     run: &ResolvedRun,
     ended: &mut EndedRun,
     control: &Control,
 ) -> Result<(), Error> {
-    let (criteria, owner) = (&run.request.criteria, &ended.owner);
-    enter_phase(owner, Step::Conclusion.into());
+    let (criteria, dir_lock) = (&run.request.triage_criteria, &ended.dir_lock);
+    enter_phase(dir_lock, FinishingStep::Conclusion.into());
     // Another command may have requested the files just as the suite finished. Delete any checksums from that write,
     // because the files are about to change.
-    clear_checksums_and_error_marker(owner);
-    let results = RunResults::in_directory(owner.path().to_owned())?;
+    clear_checksums_and_error_marker(dir_lock);
+    let results = RunResults::in_directory(dir_lock.path().to_owned())?;
     if ended.status.verdict.is_none() {
-        return add_triage(owner, &results, None).await;
+        return update_triage_file(dir_lock, &results, None).await;
     }
-    // A certified run must not list known failures. If an earlier release started the run, the resume could not check
-    // that.
-    if criteria.notes.is_some() && requests_certification(&results.summary) {
+    // A certified run must not list known failures. This was checked at the start, but for a resumed run from an
+    // earlier release, it may not have been known then that the run is certified.
+    if criteria.known_failures_text.is_some() && requests_certification(&results.summary) {
         return Err(certified_run_with_notes_error());
     }
     let mut triage = triage_results(&results, criteria, &run.notices)?;
     if fetch::has_multi_cluster_skips(&results.summary) {
-        triage.skips_unchecked = unchecked_skips(run, owner, &results.summary).await?;
+        triage.skips_unchecked = unchecked_skips(run, dir_lock, &results.summary).await?;
     }
     if !triage.test_main_unchecked.is_empty() && run.location.endpoint.is_none() {
-        let (spec, record) = spec_and_record(run, owner).await?;
+        let (spec, record) = spec_and_record(run, dir_lock).await?;
         if spec.pods.is_none() {
-            masked::retain_fallible_targets(&mut triage.test_main_unchecked, &spec).await;
+            masked_failures::retain_if_test_main_can_fail(&mut triage.test_main_unchecked, &spec)
+                .await;
             let conclusion = Conclusion::new(&results.summary, triage.clone());
             let is_resumed = conclusion.has_passed() && !results.summary.resumed.is_empty();
             if !triage.test_main_unchecked.is_empty()
@@ -71,26 +73,29 @@ pub(super) async fn examine_results(
             {
                 let follow_up = FollowUpRun::new(spec, &results, control, &run.notices)?;
                 let targets = std::mem::take(&mut triage.test_main_unchecked);
-                triage.problems = masked::find_failures(follow_up, &targets, &record).await?;
+                triage.problems =
+                    masked_failures::find_failures(follow_up, &targets, &record).await?;
             }
         }
     }
-    if triage.problems.iter().any(|problem| problem.kind == ProblemKind::Unexamined) {
+    if triage.problems.iter().any(|problem| problem.kind == ProblemKind::TriageUnfinished) {
         ended.status.verdict = None;
     }
-    let has_hidden_failures = triage.problems.iter().any(Problem::is_masked_failure);
-    stored::write_triage(owner, &results.summary, triage)?;
-    if has_hidden_failures { rewrite_reports(run, ended).await } else { Ok(()) }
+    let has_masked_failures = triage.problems.iter().any(Problem::is_masked_failure);
+    triage_file::write_triage(dir_lock, &results.summary, triage)?;
+    if has_masked_failures { rewrite_reports(run, ended).await } else { Ok(()) }
 }
 
 /// Rewrites the reports to include failures of Go's `TestMain` that a failed spec or a stop had masked.
 async fn rewrite_reports(run: &ResolvedRun, ended: &mut EndedRun) -> Result<(), Error> {
-    let ledger = OfflineLedger::open_with_owner(&ended.owner, &run.notices).await?;
-    let write_result = ledger.write(&ended.owner).await;
+    let ledger = OfflineLedger::open_with_lock(&ended.dir_lock, &run.notices).await?;
+    let write_result = ledger.write_result_files(&ended.dir_lock).await;
     ledger.close().await;
-    let results = RunResults { directory: ended.owner.path().to_owned(), summary: write_result? };
+    let results =
+        RunResults { directory: ended.dir_lock.path().to_owned(), summary: write_result? };
     if let Some(reports) = run.request.options.report_destination() {
-        ended.report_copy_result = reports.copy_reports(ended.owner.directory(), &results.summary);
+        ended.report_copy_result =
+            reports.copy_reports(ended.dir_lock.directory(), &results.summary);
     }
     ended.summary = results.with_plugins().summary;
     ended.status.verdict = ended.summary.verdict;
@@ -100,7 +105,7 @@ async fn rewrite_reports(run: &ResolvedRun, ended: &mut EndedRun) -> Result<(), 
 /// Reads the specs that were skipped on one cluster and could not be tried on another.
 async fn unchecked_skips(
     run: &ResolvedRun,
-    owner: &Owner,
+    dir_lock: &RunDirOwner,
     summary: &RunJson,
 ) -> Result<Vec<UncheckedSkips>, Error> {
     if let Some(urls) = &run.location.endpoint {
@@ -108,18 +113,18 @@ async fn unchecked_skips(
             RunClient::connect(urls, &run.location.tls, Some(&summary.run), false, &run.notices);
         return fetch::fetch_unchecked_skips(&client.await?.results, summary).await;
     }
-    let ledger = OfflineLedger::open_with_owner(owner, &run.notices).await?;
+    let ledger = OfflineLedger::open_with_lock(dir_lock, &run.notices).await?;
     let skips = fetch::fetch_unchecked_skips(&ledger.results, summary).await;
     ledger.close().await;
     skips
 }
 
-/// Retries failed specs for `--confirm-failures`. An error here does not fail the job. `owner` is the lock on the run's
-/// directory. A run on a coordinator service waits without the lock, so that other commands can write its files.
+/// Retries failed specs for `--confirm-failures`. An error here is only a warning. `dir_lock` is `None` for a run on a
+/// coordinator service: its directory stays unlocked during the retries, so that other commands can write its files.
 pub(super) async fn confirm_failures(
     run: &ResolvedRun,
     outcome: &Outcome,
-    owner: Option<&Owner>,
+    dir_lock: Option<&RunDirOwner>,
     control: &Control,
 ) {
     let Outcome { summary, status, directory, .. } = outcome;
@@ -129,14 +134,20 @@ pub(super) async fn confirm_failures(
     }
     let confirmation = async {
         let results = RunResults::in_directory(directory.path().to_owned())?;
-        let mut triage = stored::read_triage(&results.directory)?;
-        let owner = if let Some(owner) = owner {
-            enter_phase(owner, Step::Tries.into());
-            let follow_up =
-                FollowUpRun::new(spec_and_record(run, owner).await?.0, &results, control, notices)?;
-            let known_failures = triage.notes.as_ref().map_or(&[][..], |notes| &notes.known);
-            triage.alone = retry_failed_specs(follow_up, options, known_failures).await?;
-            owner.clone()
+        let mut triage = triage_file::read_triage(&results.directory)?;
+        let dir_lock = if let Some(dir_lock) = dir_lock {
+            enter_phase(dir_lock, FinishingStep::Retries.into());
+            let follow_up = FollowUpRun::new(
+                spec_and_record(run, dir_lock).await?.0,
+                &results,
+                control,
+                notices,
+            )?;
+            let known_failures =
+                triage.known_failures.as_ref().map_or(&[][..], |comparison| &comparison.matched);
+            triage.isolated_retries =
+                retry_failed_specs(follow_up, options, known_failures).await?;
+            dir_lock.clone()
         } else {
             let urls = run.location.endpoint.as_deref().unwrap_or_default();
             let client =
@@ -153,15 +164,15 @@ pub(super) async fn confirm_failures(
                 request: request.unwrap_or(&run.request),
             };
             retries.start_and_wait(control, notices).await?;
-            let owner = run.claim_output_dir(directory, control).await?;
-            triage.alone = retries.findings(notices).await?;
-            owner
+            let dir_lock = run.lock_output_dir(directory, control).await?;
+            triage.isolated_retries = retries.fetch_tallies(notices).await?;
+            dir_lock
         };
-        stored::write_triage(&owner, &results.summary, triage)?;
+        triage_file::write_triage(&dir_lock, &results.summary, triage)?;
         page::write_report_and_checksums(
-            &owner,
+            &dir_lock,
             directory.results(),
-            RunAt::of(&run.location),
+            RunAt::from_location(&run.location),
             notices,
         );
         Ok::<_, Error>(())
@@ -175,13 +186,13 @@ pub(super) async fn confirm_failures(
 /// of results).
 async fn spec_and_record(
     run: &ResolvedRun,
-    owner: &Owner,
+    dir_lock: &RunDirOwner,
 ) -> Result<(RunSpec, Arc<RunRecord>), Error> {
-    let ledger = OfflineLedger::open_with_owner(owner, &run.notices).await?;
+    let ledger = OfflineLedger::open_with_lock(dir_lock, &run.notices).await?;
     let record = Arc::clone(&ledger.record);
     let encrypted_spec = fetch::submitted_spec(&ledger.results, &record.run.0).await;
     ledger.close().await;
-    match &run.start {
+    match &run.start_kind {
         StartKind::New(spec) => Ok(((**spec).clone(), record)),
         StartKind::Resume { .. } => Ok((decrypt_secrets(&encrypted_spec?)?, record)),
     }

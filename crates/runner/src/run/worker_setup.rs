@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use multibeam_ginkgo::catalog::Catalog;
-use multibeam_images::{SuiteSource, release_of, repo_list};
+use multibeam_images::{SuiteSource, repo_list_for_mirror, upstream_release};
 use multibeam_kubernetes::{Cluster, Finding, RunRequirements, Severity, diagnose};
 use multibeam_model::run::SuiteSpec;
 use multibeam_worker::agent::TargetSetup;
@@ -13,8 +13,8 @@ use super::certifiable::certification_gaps;
 use multibeam_text::version::ClusterVersion;
 
 use crate::setup::run_file::spec::IMAGE_SUITE_PATH;
-use crate::setup::suites::for_cluster::choose_suite_release;
-use crate::setup::suites::images::{download, suite_source};
+use crate::setup::suites::images::{download_suite, suite_source};
+use crate::setup::suites::release_choice::choose_suite_release;
 use crate::setup::suites::releases::set_suite_paths;
 use crate::setup::suites::required::required_test_lists;
 use crate::support::error::Error;
@@ -30,7 +30,7 @@ pub struct WorkerSetup {
     /// Where suites are downloaded from; `None` if the worker was given a suite. The mutex allows one download at a
     /// time.
     source: Option<Mutex<SuiteSource>>,
-    /// The registry for the images of specs, unless a run names one.
+    /// The registry mirror for the test images, used unless the run has its own registry list.
     mirror: Option<String>,
     notices: Notices,
 }
@@ -52,9 +52,9 @@ impl WorkerSetup {
 
 #[tonic::async_trait]
 impl TargetSetup for WorkerSetup {
-    async fn provide(&self, suite: &mut SuiteSpec, version: &str) -> Result<(), String> {
+    async fn provide_suite(&self, suite: &mut SuiteSpec, version: &str) -> Result<(), String> {
         let list = &mut suite.images.repo_list;
-        *list = list.take().or_else(|| self.mirror.as_deref().map(repo_list));
+        *list = list.take().or_else(|| self.mirror.as_deref().map(repo_list_for_mirror));
         // A worker in the conformance image has the suite already.
         let is_missing = suite.binary == IMAGE_SUITE_PATH && !Path::new(IMAGE_SUITE_PATH).exists();
         let Some(source) = self.source.as_ref().filter(|_| is_missing) else { return Ok(()) };
@@ -65,13 +65,13 @@ impl TargetSetup for WorkerSetup {
             let hint = "give the worker a suite with --suite";
             format!("cannot tell the release of the cluster: it is {version:?} (hint: {hint})")
         })?;
-        let files = download(&source, &release, &self.notices).await;
+        let files = download_suite(&source, &release, &self.notices).await;
         set_suite_paths(suite, files.map_err(|error| error.to_string())?);
         Ok(())
     }
 
-    async fn check(&self, cluster: &Cluster, catalog: &Catalog) -> Vec<String> {
-        let release = catalog.suite_version.as_deref().and_then(release_of);
+    async fn preflight_warnings(&self, cluster: &Cluster, catalog: &Catalog) -> Vec<String> {
+        let release = catalog.suite_version.as_deref().and_then(upstream_release);
         let findings = match diagnose(cluster, &RunRequirements { release, certified: true }).await
         {
             Ok(diagnosis) => diagnosis.findings,
@@ -83,9 +83,12 @@ impl TargetSetup for WorkerSetup {
         let problems = findings.into_iter().filter(|finding| {
             finding.severity != Severity::Info && !IGNORED_CHECKS.contains(&finding.check)
         });
-        let text = |Finding { what: problem, why: reason, todo, .. }| {
-            format!("{problem}: {reason} (hint: {todo})")
+        let format_finding = |Finding { what: problem, why: reason, todo: hint, .. }| {
+            format!("{problem}: {reason} (hint: {hint})")
         };
-        problems.map(text).chain(certification_gaps(catalog, &required_test_lists())).collect()
+        problems
+            .map(format_finding)
+            .chain(certification_gaps(catalog, &required_test_lists()))
+            .collect()
     }
 }

@@ -13,6 +13,7 @@ use multibeam_rt::tls::{Credentials, PemFiles, Security};
 use tonic::Status;
 
 use super::site;
+pub use crate::compat::services_connect_names::*;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::location::Tls;
 use crate::support::notice::Notices;
@@ -21,7 +22,7 @@ use crate::support::notice::Notices;
 ///
 /// # Errors
 /// When certificates are missing or cannot be used.
-pub fn security(tls: &Tls) -> Result<Security, Error> {
+pub fn load_security(tls: &Tls) -> Result<Security, Error> {
     if tls.plaintext {
         return Ok(Security::Plaintext);
     }
@@ -43,16 +44,16 @@ pub fn security(tls: &Tls) -> Result<Security, Error> {
 /// # Errors
 /// When a URL or the certificates cannot be used.
 pub fn endpoints(urls: &[String], tls: &Tls) -> Result<Endpoints, Error> {
-    endpoints_by(urls, &security(tls)?)
+    endpoints_with_security(urls, &load_security(tls)?)
 }
 
 /// Like [`endpoints`], with certificates that are already loaded.
 ///
 /// # Errors
 /// When a URL cannot be used.
-pub fn endpoints_by(urls: &[String], security: &Security) -> Result<Endpoints, Error> {
-    let open = |url: &String| Ok((url.clone(), security.dial(url).or_fail(ErrorKind::Input)?));
-    Ok(Endpoints::dialling(urls.iter().map(open).collect::<Result<Vec<_>, Error>>()?))
+pub fn endpoints_with_security(urls: &[String], security: &Security) -> Result<Endpoints, Error> {
+    let open = |url: &String| Ok((url.clone(), security.dialer(url).or_fail(ErrorKind::Input)?));
+    Ok(Endpoints::from_dialers(urls.iter().map(open).collect::<Result<Vec<_>, Error>>()?))
 }
 
 /// How long to wait for a standby coordinator to take over, for example because the active one hangs.
@@ -99,15 +100,16 @@ fn unreachable_hint(status: &Status, plaintext: bool) -> String {
     format!("is `multibeam coordinator` running there, {mode}?")
 }
 
-/// Errors that a server sent have no source, unlike transport errors.
+/// Whether `status` is a transport error rather than a server's response. Only transport errors have a `source`.
 fn is_connection_error(status: &Status) -> bool {
     status.source().is_some()
 }
 
-/// How often a request that reached a standby is retried immediately and silently.
+/// How many times a request that reached a standby is retried immediately and silently.
 const QUIET_RETRIES: usize = 8;
 
-/// Finds the active coordinator. Gives up after `max_failures` failures, unless a coordinator is a standby or hangs.
+/// Finds the active coordinator. Gives up after `max_failures` failed requests. If a request reached a standby or timed
+/// out, a takeover may be under way, so it keeps trying until [`ACTIVATION_TIMEOUT`].
 ///
 /// # Errors
 /// The last error, when no coordinator is active.
@@ -139,15 +141,17 @@ async fn await_active(
         if status.code() != tonic::Code::Unavailable && !is_unresponsive {
             return Ok(());
         }
-        should_wait |= is_unresponsive || status.metadata().contains_key(multibeam_proto::STANDBY);
+        should_wait |= is_unresponsive
+            || status.metadata().contains_key(multibeam_proto::STANDBY_METADATA_KEY);
         should_wait |= are_coordinators_in_pods && status.recovery() == Recovery::Retry;
         failures += 1;
         if failures >= max_failures {
             if !should_wait || tokio::time::Instant::now() >= deadline {
                 return Err(status);
             }
-            // A Kubernetes Service routes to the standby as often as to the active coordinator.
-            if status.metadata().contains_key(multibeam_proto::STANDBY)
+            // Reaching a standby is normal behind a Kubernetes Service, which picks a replica at random. Retry at once,
+            // without telling the user.
+            if status.metadata().contains_key(multibeam_proto::STANDBY_METADATA_KEY)
                 && failures < max_failures + QUIET_RETRIES
             {
                 continue;

@@ -36,6 +36,7 @@ type RpcResult = Result<Response<Empty>, Status>;
 #[derive(Debug)]
 pub(crate) struct ControlSocket {
     service: ControlService,
+    /// Where new connections are sent while the run has a coordinator.
     coordinator: watch::Sender<Option<UnboundedSender<Connection>>>,
     write_requests: Mutex<mpsc::Receiver<WriteRequest>>,
     tasks: TaskGroup,
@@ -82,7 +83,10 @@ impl ControlSocket {
             &spawner,
             "control socket",
             (),
-            router.serve_with_incoming_shutdown(control_connections, spawner.drain().requested()),
+            router.serve_with_incoming_shutdown(
+                control_connections,
+                spawner.drain_signal().requested(),
+            ),
         );
         Ok(Self { service, coordinator, write_requests: Mutex::new(requests), tasks, file })
     }
@@ -97,14 +101,14 @@ impl ControlSocket {
         (connections, ControlServer::new(self.service.clone()))
     }
 
-    /// Serves new connections here again, because the coordinator is about to shut down.
+    /// Routes new connections to the control-only server again. Call this before the coordinator shuts down.
     pub(super) fn stop_routing_to_coordinator(&self) {
         self.coordinator.send_replace(None);
     }
 
-    /// Runs `work`, and meanwhile calls `write` whenever a command requests the run's files. Both run in one task, and
-    /// a pending write is dropped when `work` finishes, so it cannot overwrite later output.
-    pub(crate) async fn serve_writes_during<T, W>(
+    /// Runs `work`, and meanwhile calls `write` whenever a command requests the run's files. A `write` that is still in
+    /// progress when `work` finishes is cancelled, so that it cannot overwrite files that later steps write.
+    pub(crate) async fn serve_file_requests_during<T, W>(
         &self,
         work: impl Future<Output = T>,
         write: impl Fn() -> W,
@@ -144,15 +148,15 @@ impl control_server::Control for ControlService {
 
     async fn cancel(&self, request: Request<CancelRequest>) -> RpcResult {
         let CancelRequest { by, force } = request.into_inner();
-        let recorded = self.control.cancel_as(by, force);
+        let cancellation = self.control.cancel_as(by, force);
         match observe_phase(&self.directory) {
-            Phase::Active(Activity::Running) => return to_response(recorded.await),
+            Phase::Active(Activity::Running) => return to_response(cancellation.await),
             Phase::Active(start @ (Activity::Starting | Activity::Resuming)) => {
                 if start == Activity::Starting {
-                    // A new run need not start at all.
+                    // The run is new and has not started yet, so abort its startup.
                     self.control.stop();
                 }
-                self.spawner.spawn_until_drain("cancel", async { drop(recorded.await) });
+                self.spawner.spawn_until_drain("cancel", async { drop(cancellation.await) });
             }
             // The remaining steps see the request through `Control`.
             Phase::Active(Activity::Finishing(_)) => {}

@@ -5,14 +5,15 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use multibeam_aggregator::{Aggregator, Handle, Store};
+use multibeam_aggregator::{Aggregator, LedgerHandle, Store};
 use multibeam_rt::tasks::TaskGroup;
 use tokio::sync::{oneshot, watch};
 
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::notice::{Notice, Notices};
 
-/// How often the ledger's progress counter is checked. It advances twice a second, even without requests.
+/// How often the ledger's progress counter is checked. A healthy ledger advances the counter twice a second, even when
+/// it is idle.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How many checks without progress count as a stall. Checks are counted instead of elapsed time, so that suspending
@@ -22,17 +23,18 @@ const STALL_CHECKS: u32 = 4;
 /// The hint for a results directory on an unsuitable file system.
 pub(crate) const FILE_SYSTEM_HINT: &str = "the results need a file system with file locks and Unix sockets: name a local directory with --results, and copy it afterwards";
 
-/// Tells the user whenever the ledger is waiting for its disk. Start the watch before opening the ledger, and drop the
-/// watch to end it.
+/// Tells the user whenever the ledger is waiting for its disk. Start the monitor before opening the ledger. It stops
+/// when dropped.
 #[derive(Debug)]
-pub(crate) struct DiskWatch {
-    ledger: Arc<OnceLock<Handle>>,
+pub(crate) struct DiskStallMonitor {
+    ledger: Arc<OnceLock<LedgerHandle>>,
     is_stalled: watch::Receiver<bool>,
     _task: TaskGroup,
 }
 
-impl DiskWatch {
-    /// Starts watching the ledger of the run in a directory.
+impl DiskStallMonitor {
+    /// Starts watching the ledger of the run in a directory. A ledger that takes long to open counts as stalled. A
+    /// ledger that has shut down has no progress counter, and does not.
     pub(crate) fn start(run_dir: &Path, notices: &Notices) -> Self {
         let (ledger, (stall_sender, is_stalled)) =
             (Arc::new(OnceLock::new()), watch::channel(false));
@@ -43,7 +45,7 @@ impl DiskWatch {
             let (mut last_progress, mut idle_checks) = (None, 0);
             loop {
                 tokio::time::sleep(CHECK_INTERVAL).await;
-                let progress = watched_ledger.get().map(Handle::progress);
+                let progress = watched_ledger.get().map(LedgerHandle::progress_counter);
                 idle_checks = if std::mem::replace(&mut last_progress, progress) == progress {
                     idle_checks + 1
                 } else {
@@ -66,18 +68,16 @@ impl DiskWatch {
     }
 
     /// Opens the ledger on a detached thread, so that a stalled disk cannot keep the process from exiting.
-    pub(crate) async fn open_ledger(&self, path: &Path) -> Result<Handle, Error> {
+    pub(crate) async fn open_ledger(&self, path: &Path) -> Result<LedgerHandle, Error> {
         let (path, runtime) = (path.to_owned(), tokio::runtime::Handle::current());
         let (sender, receiver) = oneshot::channel();
         let open = move || {
             let _runtime = runtime.enter();
             let store = Store::open(path).or_fail(ErrorKind::Environment);
             // The caller may have stopped waiting.
-            let _ =
-                sender
-                    .send(store.and_then(|store| {
-                        Aggregator::alone(store).or_fail(ErrorKind::Environment)
-                    }));
+            let _ = sender.send(store.and_then(|store| {
+                Aggregator::start_standalone(store).or_fail(ErrorKind::Environment)
+            }));
         };
         std::thread::Builder::new().spawn(open).or_fail(ErrorKind::Environment)?;
         let ledger =

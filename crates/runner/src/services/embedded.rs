@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use multibeam_aggregator::Handle;
-use multibeam_aggregator::render::Feed;
+use multibeam_aggregator::LedgerHandle;
+use multibeam_aggregator::render::SpecReportFeed;
 use multibeam_aggregator::services::{embedded_ledger_server, reports_server, results_server};
 use multibeam_coordinator::files::FilesService;
 use multibeam_coordinator::progress::ProgressService;
@@ -22,14 +22,14 @@ use multibeam_rt::trace::ExtractLayer;
 use multibeam_rt::{memory, reverse, uds};
 use multibeam_state::Phase;
 
-use super::claim::RunClaim;
-use super::disk::DiskWatch;
+use super::disk::DiskStallMonitor;
+use super::locked_run::LockedRun;
 use super::pods::WorkerPods;
 use super::roles;
 use super::secrets::{decrypt_secrets, encrypt_secrets};
 use super::served::RunClient;
 use super::server::{host_name, spawn_server};
-use super::workers::{Workers, lock_liveness_file, start_workers};
+use super::workers::{Workers, lock_liveness_file, start_local_workers};
 use crate::addons::shards::{ShardJob, load_saved_durations};
 use crate::run::Control;
 use crate::run::request::{RunRequest, submission_json};
@@ -53,8 +53,8 @@ pub(crate) struct EmbeddedServices {
 #[derive(Debug)]
 struct ServiceResources {
     tasks: TaskGroup,
-    ledger: Handle,
-    disk: DiskWatch,
+    ledger: LedgerHandle,
+    disk: DiskStallMonitor,
     control: Control,
 }
 
@@ -73,42 +73,43 @@ pub(crate) enum StartKind {
 // === impl EmbeddedServices ===
 
 impl EmbeddedServices {
-    /// Starts the services and the run. `history` has the durations of earlier runs. Stopping the run interrupts any
-    /// wait.
+    /// Starts the services and the run. `history` has the spec durations of earlier runs. A stop request through
+    /// `control` aborts any wait during startup.
     ///
     /// # Errors
     /// When a service cannot start, or the run is rejected.
     pub(crate) async fn start(
         start: StartKind,
-        claim: &RunClaim,
+        locked_run: &LockedRun,
         history: History,
         control: &Control,
         notices: &Notices,
     ) -> Result<Self, Error> {
-        let directory = claim.directory();
-        let disk = DiskWatch::start(directory.path(), notices);
+        let directory = locked_run.directory();
+        let disk = DiskStallMonitor::start(directory.path(), notices);
         let ledger = disk
-            .await_disk_work(control.end_requested(), disk.open_ledger(&directory.ledger()))
+            .await_disk_work(control.wait_for_end_request(), disk.open_ledger(&directory.ledger()))
             .await??;
         let resources =
             ServiceResources { tasks: TaskGroup::new(), ledger, disk, control: control.clone() };
-        let startup = start_services(start, claim, history, &resources, notices);
+        let startup = start_services(start, locked_run, history, &resources, notices);
         match resources
             .disk
-            .await_disk_work(control.forced_exit_requested(), Box::pin(startup))
+            .await_disk_work(control.wait_for_forced_exit(), Box::pin(startup))
             .await
             .flatten()
         {
             Ok((client, workers, coordinator)) => {
-                // The ledger has the run now.
-                let _ = std::fs::remove_file(directory.prepared());
+                // The specification is now stored in the ledger, so the copy saved for a detached start is no longer
+                // needed.
+                let _ = std::fs::remove_file(directory.prepared_config_path());
                 Ok(Self { resources, client, workers, coordinator })
             }
             Err(error) => {
-                let error = notices.announce(error);
-                claim.socket.stop_routing_to_coordinator();
+                let error = notices.announce_error(error);
+                locked_run.socket.stop_routing_to_coordinator();
                 // The ledger must be closed, or it panics.
-                let _ = resources.shutdown().await.map_err(|error| notices.announce(error));
+                let _ = resources.shutdown().await.map_err(|error| notices.announce_error(error));
                 Err(error)
             }
         }
@@ -135,7 +136,7 @@ impl EmbeddedServices {
     ) -> Result<T, Error> {
         self.resources
             .disk
-            .await_disk_work(self.resources.control.forced_exit_requested(), work)
+            .await_disk_work(self.resources.control.wait_for_forced_exit(), work)
             .await
     }
 
@@ -144,7 +145,7 @@ impl EmbeddedServices {
         tokio::select! {
             stopped = self.resources.ledger.stopped() => match stopped {
                 Ok(()) => Error::environment("the ledger has stopped"),
-                Err(error) => Error::of(ErrorKind::Environment, &*error),
+                Err(error) => Error::from_error_text(ErrorKind::Environment, &*error),
             },
             panicked = self.resources.tasks.panicked() => Error::from_source(ErrorKind::Environment, panicked),
         }
@@ -157,20 +158,24 @@ impl EmbeddedServices {
 
     /// The run as it was submitted, without its secrets.
     pub(crate) fn spec(&self) -> Option<RunSpec> {
-        serde_json::from_slice(&self.resources.ledger.record(&RunId(self.client.run.clone()))?.spec)
-            .ok()
+        serde_json::from_slice(
+            &self.resources.ledger.run_record(&RunId(self.client.run.clone()))?.spec,
+        )
+        .ok()
     }
 
     /// A live feed of spec reports for each target.
-    pub(crate) fn feeds(&self) -> Vec<Feed> {
+    pub(crate) fn report_feeds(&self) -> Vec<SpecReportFeed> {
         let run = RunId(self.client.run.clone());
         let spec = self.spec();
         let targets = (0..).map(TargetId).take(spec.map_or(0, |spec| spec.targets.len()));
-        targets.map(|target| Feed::new(&self.resources.ledger, run.clone(), target)).collect()
+        targets
+            .map(|target| SpecReportFeed::new(&self.resources.ledger, run.clone(), target))
+            .collect()
     }
 
     /// The durations of specs that were measured in this run.
-    pub(crate) async fn durations(&self) -> Vec<Measurement> {
+    pub(crate) async fn measured_durations(&self) -> Vec<Measurement> {
         let ledger = self.resources.ledger.clone();
         // This blocks on the ledger's lock.
         let measurements = tokio::task::spawn_blocking(move || {
@@ -183,29 +188,30 @@ impl EmbeddedServices {
     ///
     /// # Errors
     /// When a service panicked or the ledger could not be closed.
-    pub(crate) async fn shutdown(self, claim: &RunClaim) -> Result<(), Error> {
+    pub(crate) async fn shutdown(self, locked_run: &LockedRun) -> Result<(), Error> {
         // Delete the pods first, because their workers still send final messages to the coordinator.
         if let Workers::InPods(pods) = &self.workers {
             pods.remove().await;
         }
-        claim.socket.stop_routing_to_coordinator();
+        locked_run.socket.stop_routing_to_coordinator();
         drop(self.coordinator);
         self.resources.shutdown().await
     }
 }
 
-/// Starts the servers, submits the run, and starts its workers.
+/// Starts the gRPC servers of the aggregator and the coordinator, submits the run, and starts its workers, either
+/// locally or in pods. Returns a client for the run, the workers, and the coordinator.
 async fn start_services(
     start: StartKind,
-    claim: &RunClaim,
-    known: History,
+    locked_run: &LockedRun,
+    history: History,
     resources: &ServiceResources,
     notices: &Notices,
 ) -> Result<(RunClient, Workers, CoordinatorService), Error> {
     let (directory, ledger, spawner) =
-        (claim.directory(), &resources.ledger, &resources.tasks.spawner());
-    let mut interrupted = std::pin::pin!(resources.control.leave_requested(true));
-    let liveness_file = directory.alive();
+        (locked_run.directory(), &resources.ledger, &resources.tasks.spawner());
+    let mut interrupted = std::pin::pin!(resources.control.wait_for_stop_following(true));
+    let liveness_file = directory.suite_processes_lock_path();
     let liveness_file = tokio::select! {
         biased;
         liveness_file = lock_liveness_file(&liveness_file, notices) => liveness_file?,
@@ -214,9 +220,9 @@ async fn start_services(
     let (spec, resume_run, force) = match start {
         StartKind::New(spec) => (*spec, None, false),
         StartKind::Resume { force } => {
-            let known = ledger.record(&RunId(directory.name())).is_some();
+            let is_in_ledger = ledger.run_record(&RunId(directory.name())).is_some();
             // A run that was detached before it started has only its saved specification.
-            let saved_spec = read_saved_spec(directory).filter(|_| !known);
+            let saved_spec = read_saved_spec(directory).filter(|_| !is_in_ledger);
             let is_new = saved_spec.is_some();
             let spec = saved_spec.map_or_else(|| stored_spec(ledger, directory), Ok)?;
             let spec = decrypt_secrets(&spec)?;
@@ -225,12 +231,15 @@ async fn start_services(
         }
     };
     let shard_settings = load_saved_durations(directory, notices)?;
-    let (known, shard) =
-        (shard_settings.add_to(known), ShardJob::load(&spec, directory, shard_settings)?);
+    let (history, shard_filter) = (
+        shard_settings.add_durations_to(history),
+        ShardJob::load_catalog_filter(&spec, directory, shard_settings)?,
+    );
     let (connector, incoming) = memory::duplex();
     let channel = connector.channel();
 
-    // Start the ledger's server first, because the coordinator's `Hub` calls it as soon as it starts.
+    // Start the ledger's server first, because `Hub` (the coordinator's core) calls the ledger as soon as the hub
+    // starts.
     let (ledger_connector, ledger_incoming) = memory::duplex();
     let ledger_router = memory::server()
         .layer(roles::aggregator())
@@ -238,25 +247,28 @@ async fn start_services(
         .add_service(embedded_ledger_server(ledger.clone()))
         .add_service(reports_server(ledger.clone()))
         .add_service(results_server(ledger.clone()));
-    let served =
-        ledger_router.serve_with_incoming_shutdown(ledger_incoming, spawner.drain().requested());
-    spawn_server(spawner, "aggregator", (), served);
+    let ledger_server = ledger_router
+        .serve_with_incoming_shutdown(ledger_incoming, spawner.drain_signal().requested());
+    spawn_server(spawner, "aggregator", (), ledger_server);
     let aggregator = ledger_connector.channel();
 
     let host = host_name();
     let name = format!("embedded in {host} (pid {})", std::process::id());
     let hub = Hub::start(aggregator.clone().into(), &name, spawner).await;
     let hub = hub.or_fail(ErrorKind::Environment)?;
-    let service = CoordinatorService::new(hub, host.clone()).remembering(known).narrowing(shard);
+    let service = CoordinatorService::new(hub, host.clone())
+        .with_timing_history(history)
+        .with_catalog_filter(shard_filter);
     let service = service.with_suites(spec.targets.iter().map(|target| target.suite.clone()));
-    let service = service.resume_complete_runs(claim.previous_phase != Phase::Ended);
+    let service = service.resume_complete_runs(locked_run.previous_phase != Phase::Ended);
     let service = match spec.pods {
-        // The lock on `liveness_file` shows that no suite process from before a resume is left on this host.
-        None => service.alone(),
+        // Holding the lock on `liveness_file` proves that no suite process from before a resume is still running, so
+        // the coordinator need not wait for any.
+        None => service.without_predecessors(),
         Some(_) => service,
     };
     let targets = spec.targets.iter().map(|target| directory.path().join(&target.dir_name));
-    let files = FilesService::into_results(service.clone(), targets.collect());
+    let files = FilesService::writing_to_directories(service.clone(), targets.collect());
     let progress = ProgressService::server(service.clone());
     let coordinator = service.clone();
     spawner.spawn_until_drain(
@@ -272,10 +284,10 @@ async fn start_services(
         .add_service(files.clone())
         .add_service(progress.clone())
         .add_service(results_server(ledger.clone()));
-    let served = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
+    let served = router.serve_with_incoming_shutdown(incoming, spawner.drain_signal().requested());
     spawn_server(spawner, "coordinator", (), served);
 
-    let (connections, control) = claim.socket.route_to_coordinator();
+    let (connections, control) = locked_run.socket.route_to_coordinator();
     let router = uds::server()
         .layer(roles::control_socket())
         .add_service(control)
@@ -283,8 +295,10 @@ async fn start_services(
         .add_service(progress.clone())
         .add_service(service.clone())
         .add_service(results_server(ledger.clone()));
-    let served = router.serve_with_incoming_shutdown(connections, spawner.drain().requested());
-    let deadline = stopped_run_deadline(ledger.clone(), RunId(directory.name()), spawner.drain());
+    let served =
+        router.serve_with_incoming_shutdown(connections, spawner.drain_signal().requested());
+    let deadline =
+        stopped_run_deadline(ledger.clone(), RunId(directory.name()), spawner.drain_signal());
     spawn_server(spawner, "control socket", (), async {
         tokio::select! {
             ended = served => ended,
@@ -292,14 +306,15 @@ async fn start_services(
         }
     });
 
-    let mut served = RunClient::over(channel.clone().into(), directory.name());
-    let criteria = RunRequest::load(directory)?.map(|request| request.criteria).unwrap_or_default();
+    let mut served = RunClient::from_endpoints(channel.clone().into(), directory.name());
+    let criteria =
+        RunRequest::load(directory)?.map(|request| request.triage_criteria).unwrap_or_default();
     let spec_json = submission_json(&encrypt_secrets(&spec, notices), &criteria, None)?;
     let (spec_json, run) = (spec_json.into(), directory.name());
     let request = SubmitRequest { spec_json, resume_run, force, run };
-    let Some(settings) = &spec.pods else {
+    let Some(pod_settings) = &spec.pods else {
         served.run = served.coordinator.submit(request).await?.into_inner().run;
-        let workers = start_workers(
+        let workers = start_local_workers(
             &spec,
             directory,
             &liveness_file,
@@ -320,15 +335,17 @@ async fn start_services(
         .add_service(embedded_ledger_server(ledger.clone()))
         .add_service(reports_server(ledger.clone()));
     let pod_server =
-        router.serve_with_incoming_shutdown(pod_connections, spawner.drain().requested());
+        router.serve_with_incoming_shutdown(pod_connections, spawner.drain_signal().requested());
     spawn_server(spawner, "worker pods", (), pod_server);
-    // Connect the pods before submitting, because a resume waits until their earlier suite processes have exited.
+    // Connect the worker pods before submitting. On a resume, the submit waits until the pods confirm that their
+    // earlier suite processes have exited.
     let pods =
-        WorkerPods::start(&spec, settings, &served, &opener, spawner, interrupted, notices).await?;
+        WorkerPods::start(&spec, pod_settings, &served, &opener, spawner, interrupted, notices)
+            .await?;
     match served.coordinator.submit(request).await {
         Ok(_) => Ok((served, Workers::InPods(pods), coordinator)),
         Err(status) => {
-            let error = notices.announce(status.into());
+            let error = notices.announce_error(status.into());
             pods.remove().await;
             Err(error)
         }
@@ -337,9 +354,9 @@ async fn start_services(
 
 /// Resolves shortly after shutdown starts, but only for a stopped run. A stopped run's log stream never ends, so
 /// shutdown must not wait for clients that are reading the log.
-async fn stopped_run_deadline(ledger: Handle, run: RunId, drain: multibeam_rt::tasks::Drain) {
+async fn stopped_run_deadline(ledger: LedgerHandle, run: RunId, drain: multibeam_rt::tasks::Drain) {
     drain.requested().await;
-    if ledger.record(&run).is_some_and(|record| record.ended.is_some()) {
+    if ledger.run_record(&run).is_some_and(|record| record.ended.is_some()) {
         std::future::pending().await
     } else {
         tokio::time::sleep(Duration::from_secs(2)).await
@@ -356,9 +373,12 @@ impl ServiceResources {
                 Ok(late) => tracing::warn!(?late, "parts did not end in time"),
                 Err(panicked) => return Err(Error::from_source(ErrorKind::Environment, panicked)),
             }
-            ledger.shutdown().await.map_err(|error| Error::of(ErrorKind::Environment, &*error))
+            ledger
+                .shutdown()
+                .await
+                .map_err(|error| Error::from_error_text(ErrorKind::Environment, &*error))
         };
-        disk.await_disk_work(control.forced_exit_requested(), ended).await.flatten()
+        disk.await_disk_work(control.wait_for_forced_exit(), ended).await.flatten()
     }
 }
 
@@ -370,16 +390,16 @@ pub(crate) fn save_spec(
 ) -> Result<(), Error> {
     let json =
         serde_json::to_vec(&encrypt_secrets(spec, notices)).or_fail(ErrorKind::Environment)?;
-    std::fs::write(directory.prepared(), json).or_fail(ErrorKind::Environment)
+    std::fs::write(directory.prepared_config_path(), json).or_fail(ErrorKind::Environment)
 }
 
 fn read_saved_spec(directory: &RunDirectory) -> Option<RunSpec> {
-    serde_json::from_slice(&std::fs::read(directory.prepared()).ok()?).ok()
+    serde_json::from_slice(&std::fs::read(directory.prepared_config_path()).ok()?).ok()
 }
 
 /// The run as it was submitted.
-fn stored_spec(ledger: &Handle, directory: &RunDirectory) -> Result<RunSpec, Error> {
-    let record = ledger.record(&RunId(directory.name()));
+fn stored_spec(ledger: &LedgerHandle, directory: &RunDirectory) -> Result<RunSpec, Error> {
+    let record = ledger.run_record(&RunId(directory.name()));
     let spec = record.and_then(|record| serde_json::from_slice(&record.spec).ok());
     spec.ok_or_else(|| {
         Error::input(format!(

@@ -7,9 +7,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use multibeam_kubernetes::PullSecret;
-use multibeam_kubernetes::pods::objects::{CREDENTIALS, DIRECTORY, PORT, RUN_LABEL};
-use multibeam_kubernetes::pods::state::{Progress, newest};
-use multibeam_kubernetes::pods::{PodError, Program, RunNamespace, RunPods, WorkerPod};
+use multibeam_kubernetes::pods::objects::{
+    RUN_LABEL, SERVICE_ACCOUNT_DIR, WORKER_DIR, WORKER_PORT,
+};
+use multibeam_kubernetes::pods::state::{WorkerPodState, newest_pod};
+use multibeam_kubernetes::pods::{PodError, RunNamespace, RunPods, WorkerBinary, WorkerPod};
 use multibeam_model::ClusterId;
 use multibeam_model::event::Phase;
 use multibeam_model::load::AUTO;
@@ -17,14 +19,14 @@ use multibeam_model::run::{ClusterSpec, PodSpec, RunSpec};
 use multibeam_model::status::RunStatus;
 use multibeam_proto::coordinator::v1::StatusRequest;
 use multibeam_rt::identity::{Identity, Role};
-use multibeam_rt::reverse::{Open, Opener};
+use multibeam_rt::reverse::{OpenConnection, ReverseConnector};
 use multibeam_rt::tasks::{Spawner, Task};
 use multibeam_text::count;
 use tokio::io::DuplexStream;
 use tokio::sync::RwLock;
 use tokio::task::JoinSet;
 
-use super::inputs::{self, InputFiles};
+use super::pod_input_files::{self, InputFiles};
 use super::served::RunClient;
 use crate::setup::run_file::clusters::open_cluster;
 use crate::setup::suites::pulls;
@@ -49,9 +51,10 @@ pub(crate) struct WorkerPods {
 struct SharedPodState {
     run: String,
     settings: PodSpec,
-    binary: Program,
+    binary: WorkerBinary,
     inputs: InputFiles,
     secret: Option<PullSecret>,
+    /// How long a pod that is being deleted may take to clean up.
     grace: Duration,
     /// A client for each cluster in which resources may have been created.
     pod_clients: Mutex<Vec<RunPods>>,
@@ -66,7 +69,7 @@ struct PodWorker {
     pod_client: RunPods,
     worker: WorkerPod,
     shared: Arc<SharedPodState>,
-    /// The index of its cluster in the run.
+    /// The index of the worker's cluster in the run.
     cluster: ClusterId,
     /// The name of the current pod.
     pod: String,
@@ -100,21 +103,22 @@ impl WorkerPods {
         spec: &RunSpec,
         settings: &PodSpec,
         run_client: &RunClient,
-        opener: &Opener,
+        opener: &ReverseConnector,
         spawner: &Spawner,
         interrupted: impl Future<Output = Error>,
         notices: &Notices,
     ) -> Result<Self, Error> {
         let binary_path = settings.program.as_deref().map(Path::new);
-        let binary =
-            binary_path.map_or_else(Program::running, Program::at).or_fail(ErrorKind::Input)?;
+        let binary = binary_path
+            .map_or_else(WorkerBinary::current, WorkerBinary::at)
+            .or_fail(ErrorKind::Input)?;
         let grace = spec.limits.teardown_timeout();
         let shared = Arc::new(SharedPodState {
             run: run_client.run.clone(),
             settings: settings.clone(),
             binary,
-            inputs: inputs::read_all(spec)?,
-            secret: settings.docker_config.as_deref().map(pulls::secret).transpose()?,
+            inputs: pod_input_files::read_all(spec)?,
+            secret: settings.docker_config.as_deref().map(pulls::read_pull_secret).transpose()?,
             grace,
             pod_clients: Mutex::default(),
             is_ending: RwLock::default(),
@@ -138,7 +142,7 @@ impl WorkerPods {
                 Ok(pods)
             }
             Err(error) => {
-                let error = notices.announce(error);
+                let error = notices.announce_error(error);
                 pods.remove().await;
                 Err(error)
             }
@@ -172,14 +176,14 @@ impl WorkerPods {
         // Close the connections last: a worker may need to reconnect to report its interrupted specs.
         for connection in &self.connections {
             connection.abort();
-            connection.ended().await;
+            connection.join().await;
         }
         self.is_removed.store(true, Ordering::Relaxed);
     }
 }
 
-/// Starts the workers of all clusters. The run continues without a failed cluster if each target still has a working
-/// one.
+/// Starts the workers of all clusters. If that fails in some clusters, the run continues without them, provided that
+/// every target still has a cluster with workers.
 async fn start_in_all_clusters(
     spec: &RunSpec,
     shared: &Arc<SharedPodState>,
@@ -204,12 +208,12 @@ async fn start_in_all_clusters(
         return Err(error);
     }
     let notices = &shared.notices;
-    let _ = notices.announce(error);
+    let _ = notices.announce_error(error);
     let pod_clients = shared.pod_clients.lock().unwrap_or_else(PoisonError::into_inner).clone();
     for (_, cluster) in (0..).zip(&spec.clusters).filter(|(index, _)| !has_workers(index)) {
         notices.warn(format_args!("the run continues without {}", cluster.name));
         if let Some(pod_client) =
-            pod_clients.iter().find(|pod_client| pod_client.name() == cluster.name)
+            pod_clients.iter().find(|pod_client| pod_client.cluster_name() == cluster.name)
         {
             // Leftovers are reported when the run ends.
             let _ = pod_client.remove(Duration::ZERO).await;
@@ -218,7 +222,8 @@ async fn start_in_all_clusters(
     Ok(pod_workers)
 }
 
-/// Starts the workers of a cluster.
+/// Creates or adopts the worker pods of a cluster, and starts the worker binary in each. The successive pods of one
+/// worker are numbered from 1, and an existing pod has its number in `start`.
 async fn start_in_cluster(
     id: ClusterId,
     cluster: &ClusterSpec,
@@ -237,8 +242,8 @@ async fn start_in_cluster(
     let namespace = RunNamespace::new(&shared.run, shared.settings.namespace.as_deref());
     let pod_client = RunPods::new(server, namespace);
     shared.pod_clients.lock().unwrap_or_else(PoisonError::into_inner).push(pod_client.clone());
-    pod_client.prepare().await.map_err(classify_pod_error)?;
-    let existing_pods = pod_client.pods().await.or_fail(ErrorKind::Environment)?;
+    pod_client.prepare_namespace().await.map_err(classify_pod_error)?;
+    let existing_pods = pod_client.list_pods().await.or_fail(ErrorKind::Environment)?;
     let pods = count(cluster.workers as usize, "worker pod");
     let architecture = shared.binary.architecture;
     notices.info(format_args!("{name}: {pods} from {image}, on nodes with {architecture}"));
@@ -253,12 +258,13 @@ async fn start_in_cluster(
             settings: shared.settings.clone(),
             secret: shared.secret.clone(),
         };
-        let (pod, pod_count) = match newest(&existing_pods, number) {
+        let (pod, pod_count) = match newest_pod(&existing_pods, number) {
             Some(existing) if existing.is_alive && worker.secret.is_none() => {
                 (existing.name, existing.start)
             }
             existing => {
-                // An existing pod is kept, and gets its Secret if that is missing.
+                // A live pod keeps its number, so `create` leaves it in place and only adds its pull Secret if that is
+                // missing. A dead pod is replaced under the next number.
                 let pod_count =
                     existing.map_or(1, |existing| existing.start + u32::from(!existing.is_alive));
                 (
@@ -302,9 +308,9 @@ fn worker_arguments(cluster: &ClusterSpec, settings: &PodSpec) -> Vec<String> {
         format!("--cluster={}", cluster.name),
         format!("--processes={}", process_count.as_deref().unwrap_or("auto")),
         format!("--suite={}", settings.suite),
-        format!("--data={DIRECTORY}/data"),
-        format!("--service-account={CREDENTIALS}"),
-        format!("--accept={PORT}"),
+        format!("--data={WORKER_DIR}/data"),
+        format!("--service-account={SERVICE_ACCOUNT_DIR}"),
+        format!("--accept={WORKER_PORT}"),
         format!("--patience={}", settings.patience.as_secs()),
     ]
 }
@@ -316,7 +322,7 @@ impl PodWorker {
     async fn prepare(&self, on_progress: impl FnMut(&str)) -> Result<String, PodError> {
         let node = self.pod_client.wait_until_running(&self.pod, on_progress).await?;
         let SharedPodState { binary, inputs, .. } = &*self.shared;
-        self.pod_client.install_with(&self.pod, &self.worker.image, binary, inputs).await?;
+        self.pod_client.install_with_inputs(&self.pod, &self.worker.image, binary, inputs).await?;
         Ok(node)
     }
 
@@ -342,17 +348,17 @@ impl PodWorker {
         Err(error)
     }
 
-    /// Whether a pod of this worker may be starting now.
+    /// Whether this worker is allowed to have a pod that is starting right now. See [`may_replace`].
     async fn may_start(&self) -> Result<bool, PodError> {
         let number = self.worker.number;
-        let pods = self.pod_client.pods().await?;
+        let pods = self.pod_client.list_pods().await?;
         let has_other_workers = pods.iter().any(|pod| pod.is_alive && pod.worker != number);
         Ok(may_replace(number, has_other_workers, self.is_in_serial_phase().await))
     }
 
     /// Keeps the worker connected, until the task is aborted.
-    fn keep_connected(self, opener: &Opener, spawner: &Spawner) -> Task {
-        let name = self.pod_client.name().to_owned();
+    fn keep_connected(self, opener: &ReverseConnector, spawner: &Spawner) -> Task {
+        let name = self.pod_client.cluster_name().to_owned();
         let client = Identity { role: Role::Worker, name: name.clone() };
         let number = self.worker.number;
         let connected = opener.clone().keep_open(client, self);
@@ -374,14 +380,14 @@ impl PodWorker {
     }
 }
 
-impl Open for PodWorker {
+impl OpenConnection for PodWorker {
     type Io = DuplexStream;
     type Error = WorkerConnectError;
 
     /// Connects to the worker. If its pod has ended or was deleted, replaces the pod first.
     async fn open(&mut self) -> Result<DuplexStream, WorkerConnectError> {
-        let progress = self.pod_client.pod_state(&self.pod).await.map_err(PodError::from)?;
-        if let Progress::Over(reason) = progress
+        let state = self.pod_client.pod_state(&self.pod).await.map_err(PodError::from)?;
+        if let WorkerPodState::Over(reason) = state
             && let is_ending = self.shared.is_ending.read().await
             && !*is_ending
         {
@@ -390,7 +396,7 @@ impl Open for PodWorker {
             }
             tracing::warn!(pod = self.pod, why = reason, "replacing a worker pod");
             // The namespace may have been deleted too, after a long time without a connection.
-            self.pod_client.prepare().await?;
+            self.pod_client.prepare_namespace().await?;
             let pod = self.pod_client.create(&self.worker, self.pod_count + 1).await;
             self.pod = pod.map_err(PodError::from)?;
             self.pod_count += 1;
@@ -405,8 +411,9 @@ impl Open for PodWorker {
     }
 }
 
-/// Whether a lost worker may get a new pod. A starting pod disturbs serial specs that inspect the whole cluster. If no
-/// worker is left, no spec is running, so the first worker may be replaced.
+/// Whether a lost worker may get a new pod. Normally not during serial specs, because those inspect the whole cluster,
+/// and a starting pod disturbs them. But if the cluster has no worker left, no spec is running, so worker number 1 may
+/// be replaced.
 fn may_replace(number: u32, has_other_workers: bool, is_serial_phase: bool) -> bool {
     !is_serial_phase || (!has_other_workers && number == 1)
 }

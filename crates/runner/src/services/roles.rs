@@ -15,7 +15,8 @@ const REPORTS: &str = "/multibeam.reports.v1.Reports";
 const GROUP: &str = "/multibeam.aggregator.v1.Group";
 const RAFT: &str = "/multibeam.aggregator.v1.Raft";
 
-/// The rules of the coordinator's server.
+/// The authorization rules of the coordinator's server. Workers may get work, upload spec lists and files, and send
+/// notices (`Tell`). Users may manage runs, read results, and read or add to (`Learn`) the timing history.
 pub fn coordinator() -> RequireRole {
     let mut rules = RequireRole::new().allow(RESULTS, &[Role::User]);
     rules = rules.allow(PUT_FILE, &[Role::Worker]).allow(GET_FILES, &[Role::User]);
@@ -55,9 +56,9 @@ pub fn pods() -> RequireRole {
 /// How long a call to the coordinator or the aggregator may take.
 pub fn deadlines() -> Deadlines {
     Deadlines::new()
-        .without("/multibeam.coordinator.v1.Coordinator/Work")
-        .without("/multibeam.aggregator.v1.Raft/Deliver")
-        .without("/multibeam.aggregator.v1.Raft/Install")
+        .without_deadline("/multibeam.coordinator.v1.Coordinator/Work")
+        .without_deadline("/multibeam.aggregator.v1.Raft/Deliver")
+        .without_deadline("/multibeam.aggregator.v1.Raft/Install")
         .set(PUT_FILE, limits::UPLOAD_DEADLINE)
         .set("/multibeam.coordinator.v1.Coordinator/UploadCatalog", limits::UPLOAD_DEADLINE)
 }
@@ -70,7 +71,8 @@ pub fn aggregator() -> RequireRole {
         .allow(RAFT, &[Role::Aggregator])
         .allow(GROUP, &[Role::Aggregator])
         .allow(format!("{GROUP}/ListMembers"), &[Role::Aggregator, Role::User])
-        // Members forward calls to the leader.
+        // Coordinators write to the ledger (`Propose`) and send heartbeats (`Attend`), and workers report results.
+        // Aggregators may also make these calls, because Raft followers forward them to the leader.
         .allow(format!("{LEDGER}/Propose"), &[Role::Coordinator, Role::Aggregator])
         .allow(format!("{LEDGER}/Attend"), &[Role::Coordinator, Role::Aggregator])
         .allow(format!("{LEDGER}/Report"), &[Role::Worker, Role::Aggregator]);
@@ -98,7 +100,7 @@ mod tests {
                 ["service", name, ..] => service = name,
                 ["rpc", method, "stream", ..] => {
                     let path = format!("/{package}.{service}/{method}");
-                    assert!(super::deadlines().has_own(&path), "{path}");
+                    assert!(super::deadlines().has_override(&path), "{path}");
                     streams += 1;
                 }
                 _ => {}

@@ -1,5 +1,5 @@
-//! Encrypts the secrets of a run, because its settings are stored with its results, which users share. The key is
-//! stored per user, outside all results.
+//! Encrypts the secrets in a run's settings. The settings are stored in the run's results directory, and users share
+//! such directories. The key is stored per user, outside all results.
 
 use std::fs::{self, DirBuilder};
 use std::io::{self, Read as _, Write as _};
@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use multibeam_model::run::RunSpec;
-use multibeam_model::secrets::ENCRYPTED;
+use multibeam_model::secrets::ENCRYPTED_PREFIX;
 use nix::unistd::getuid;
 
 use crate::setup::suites::cache::ensure_private_dir;
@@ -33,12 +33,14 @@ pub(crate) fn encrypt_text(text: &str, notices: &Notices) -> String {
 /// # Errors
 /// When this user has another key, or none.
 pub(crate) fn decrypt_text(stored: &str) -> Result<String, Error> {
-    existing_key().and_then(|key| key.decrypt(stored.strip_prefix(ENCRYPTED)?)).ok_or_else(|| {
-        Error::input("cannot decrypt it").hint(format!(
-            "copy {} from the machine that started the run",
-            key_file_for_hints().display()
-        ))
-    })
+    existing_key().and_then(|key| key.decrypt(stored.strip_prefix(ENCRYPTED_PREFIX)?)).ok_or_else(
+        || {
+            Error::input("cannot decrypt it").hint(format!(
+                "copy {} from the machine that started the run",
+                key_file_for_hints().display()
+            ))
+        },
+    )
 }
 
 fn load_or_create_key(notices: &Notices) -> Key {
@@ -87,18 +89,20 @@ fn encrypted_with(spec: &RunSpec, key: impl Fn() -> Key) -> RunSpec {
     spec
 }
 
-/// Decrypts secrets with `key`, or takes them from `variable`. The error has the names of the secrets that are missing.
+/// Decrypts secrets with `key`, or takes them from `read_env`. The error has the names of the secrets that are missing.
 fn decrypted_with(
     spec: &RunSpec,
     key: Option<&Key>,
-    variable: impl Fn(&str) -> Option<String>,
+    read_env: impl Fn(&str) -> Option<String>,
 ) -> Result<RunSpec, Vec<String>> {
     let (mut spec, mut missing) = (spec.clone(), Vec::new());
     for target in &mut spec.targets {
         target.suite.replace_secrets(|name, value| {
             // Earlier versions stored secrets unencrypted.
-            let Some(ciphertext) = value.strip_prefix(ENCRYPTED) else { return value.to_owned() };
-            key.and_then(|key| key.decrypt(ciphertext)).or_else(|| variable(name)).unwrap_or_else(
+            let Some(ciphertext) = value.strip_prefix(ENCRYPTED_PREFIX) else {
+                return value.to_owned();
+            };
+            key.and_then(|key| key.decrypt(ciphertext)).or_else(|| read_env(name)).unwrap_or_else(
                 || {
                     missing.push(name.to_owned());
                     String::new()
@@ -111,7 +115,8 @@ fn decrypted_with(
     if missing.is_empty() { Ok(spec) } else { Err(missing) }
 }
 
-/// Where the key is, by the XDG base directory specification. It is not in the cache, which CI systems share.
+/// The path of the key file, in the XDG state directory. The cache directory would be unsafe, because CI systems share
+/// caches between jobs.
 fn key_file() -> io::Result<PathBuf> {
     let path = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
     let base = path("XDG_STATE_HOME").or_else(|| Some(path("HOME")?.join(".local/state")));
@@ -161,7 +166,7 @@ impl Key {
         let mut bytes = secret.as_bytes().to_vec();
         let nonce = self.cipher().seal_in_place_append_tag(Aad::empty(), &mut bytes);
         let nonce = nonce.expect("a secret is far shorter than the cipher's limit");
-        format!("{ENCRYPTED}{}{}", hex::encode(nonce.as_ref()), hex::encode(bytes))
+        format!("{ENCRYPTED_PREFIX}{}{}", hex::encode(nonce.as_ref()), hex::encode(bytes))
     }
 
     fn decrypt(&self, ciphertext: &str) -> Option<String> {

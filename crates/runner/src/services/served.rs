@@ -40,21 +40,21 @@ pub fn user_name() -> String {
 // === impl RunClient ===
 
 impl RunClient {
-    /// Creates clients on `channel`, whose server must offer both the coordinator and the results API.
-    pub fn over(channel: Endpoints, run: String) -> Self {
+    /// Creates clients on `endpoints`, whose servers must offer both the coordinator and the results API.
+    pub fn from_endpoints(endpoints: Endpoints, run: String) -> Self {
         Self {
             run,
-            coordinator: CoordinatorClient::new(channel.clone())
+            coordinator: CoordinatorClient::new(endpoints.clone())
                 .max_decoding_message_size(MAX_MESSAGE_BYTES)
                 .max_encoding_message_size(MAX_MESSAGE_BYTES),
-            results: ResultsClient::new(channel.clone())
+            results: ResultsClient::new(endpoints.clone())
                 .max_decoding_message_size(MAX_MESSAGE_BYTES),
-            endpoints: channel,
+            endpoints,
         }
     }
 
-    /// Connects to coordinator services. `run` is an id or an id prefix. It defaults to the newest run, or with
-    /// `unfinished_only` to the newest one that has not ended.
+    /// Connects to coordinator services. `run` is an id or an id prefix, or empty for a run that is yet to be
+    /// submitted. `None` selects the newest run or, with `unfinished_only`, the newest run that has not ended.
     ///
     /// # Errors
     /// When no coordinator can be reached, or there is no such run.
@@ -66,7 +66,7 @@ impl RunClient {
         notices: &Notices,
     ) -> Result<Self, Error> {
         let channel = connect::coordinators(urls, tls, notices).await?;
-        let mut client = Self::over(channel, run.unwrap_or_default().to_owned());
+        let mut client = Self::from_endpoints(channel, run.unwrap_or_default().to_owned());
         client.run = match run {
             None => client.newest_run_id(unfinished_only).await?,
             Some("") => String::new(),
@@ -103,7 +103,9 @@ impl RunClient {
         if runs.contains(&prefix) {
             return Ok(prefix);
         }
-        // Ignore retry runs: their ids start with the original run's id, which is listed first or has expired.
+        // A run that retries another run's failed specs has an id that starts with the original run's id. Drop such
+        // runs, so that they do not make the prefix ambiguous. They are newer than the original, and so come later in
+        // the list.
         while let Some(last) = runs.last()
             && self
                 .original_run_id(last)
@@ -118,10 +120,10 @@ impl RunClient {
         Ok(runs.pop().unwrap_or(prefix))
     }
 
-    /// If `run` only retries the failed specs of another run, returns that run's id. Retry runs must be selected
-    /// explicitly by id.
+    /// If `run` only retries the failed specs of another run, returns the id of that original run. This is used to skip
+    /// retry runs unless the user names one explicitly.
     async fn original_run_id(&self, run: &str) -> Option<String> {
-        RunRequest::fetch(&self.with_run(run.to_owned())).await.ok()??.tries_of
+        RunRequest::fetch(&self.with_run(run.to_owned())).await.ok()??.retried_run_id
     }
 
     /// The same clients for another run.
@@ -131,7 +133,7 @@ impl RunClient {
 
     /// Whether the server is a coordinator service, in which case another coordinator may take over.
     pub fn is_service(&self) -> bool {
-        !self.endpoints.current().is_empty()
+        !self.endpoints.current_url().is_empty()
     }
 
     /// Cancels the run. `force` kills running specs.

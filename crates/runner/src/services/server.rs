@@ -7,6 +7,7 @@ use multibeam_rt::tasks::Spawner;
 use multibeam_rt::tls::{Incoming, Security};
 use tokio::net::TcpListener;
 
+pub use crate::compat::services_server_names::*;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// The host name, for display.
@@ -16,7 +17,7 @@ pub fn host_name() -> String {
 }
 
 /// The URL of a server in this process, for display.
-pub fn url(address: SocketAddr, security: &Security) -> String {
+pub fn server_url(address: SocketAddr, security: &Security) -> String {
     let scheme = if security.credentials().is_some() { "https" } else { "http" };
     if address.ip().is_unspecified() {
         return format!("{scheme}://{}:{}", host_name(), address.port());

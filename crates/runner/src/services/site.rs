@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use multibeam_kubernetes::pods::forward::ReplicaForwarder;
-use multibeam_kubernetes::{Access, Cluster, Timeouts};
+use multibeam_kubernetes::{Cluster, ClusterAccess, Timeouts};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::pki::AUTHORITY_CERTIFICATE;
 use multibeam_rt::tls::{Credentials, PemFiles};
@@ -64,7 +64,7 @@ pub(super) async fn endpoints(site_dir: &Path, tls: &Tls) -> Result<Endpoints, E
         })?;
     let credentials = credentials(site_dir, tls)?;
     let kubeconfig = kubeconfig.map(|path| site_dir.join(path));
-    let access = Access { cluster: "services".to_owned(), kubeconfig, context };
+    let access = ClusterAccess { cluster: "services".to_owned(), kubeconfig, context };
     let other_cluster_hint =
         format!("if the services run in another cluster, name it in {}", file.display());
     let cluster = Cluster::open(&access, Timeouts::default()).await.or_fail(ErrorKind::Input);
@@ -75,7 +75,7 @@ pub(super) async fn endpoints(site_dir: &Path, tls: &Tls) -> Result<Endpoints, E
     let pods_exist = pods.has_pods().await.or_fail(ErrorKind::Environment);
     if !pods_exist.map_err(|error| error.hint(&other_cluster_hint))? {
         let apply =
-            multibeam_text::shell::with_value("kubectl apply -k", &site_dir.to_string_lossy());
+            multibeam_text::shell::flag_with_value("kubectl apply -k", &site_dir.to_string_lossy());
         return Err(Error::environment(missing_message)
             .hint(format!("`{apply}` starts them; {other_cluster_hint}")));
     }
@@ -87,9 +87,9 @@ pub(super) async fn endpoints(site_dir: &Path, tls: &Tls) -> Result<Endpoints, E
             stream.ok_or_else(|| io::Error::other("no coordinator pod is running"))
         }
     });
-    // This name is also the key for cached run results.
+    // Name the endpoint by the site's absolute path, because the name is also used as the key for cached run results.
     let name = std::path::absolute(site_dir).or_fail(ErrorKind::Environment)?;
-    Ok(Endpoints::dialling([(name.display().to_string(), dial)]))
+    Ok(Endpoints::from_dialers([(name.display().to_string(), dial)]))
 }
 
 fn credentials(site_dir: &Path, tls: &Tls) -> Result<Credentials, Error> {

@@ -46,7 +46,7 @@ impl Workers {
             Self::Local { stop_request, tasks } => {
                 stop_request.send_replace(true);
                 for task in tasks {
-                    task.ended().await;
+                    task.join().await;
                 }
             }
             Self::InPods(pods) => pods.remove().await,
@@ -54,7 +54,8 @@ impl Workers {
     }
 }
 
-pub(super) fn start_workers(
+/// Spawns a task for each worker of each cluster. A worker that has to restart rejoins the coordinator under a new id.
+pub(super) fn start_local_workers(
     spec: &RunSpec,
     directory: &RunDirectory,
     liveness_file: &Arc<File>,
@@ -63,7 +64,7 @@ pub(super) fn start_workers(
     aggregator: &tonic::transport::Channel,
     notices: &Notices,
 ) -> Result<Workers, Error> {
-    let guard = GuardProgram::this_program().or_fail(ErrorKind::Environment)?;
+    let guard = GuardProgram::current_exe().or_fail(ErrorKind::Environment)?;
     let cache = cache::directory(notices);
     let limits = HostLimits::of_this_host();
     let (stop, mut tasks) = (watch::Sender::new(false), Vec::new());
@@ -71,16 +72,18 @@ pub(super) fn start_workers(
         for number in 1..=cluster.workers {
             let config =
                 worker_config(cluster, number, directory, liveness_file, &guard, &limits, &cache);
-            let config = move |start| {
-                let restart_suffix = if start == 1 { String::new() } else { format!("-{start}") };
+            let config = move |start_number| {
+                let restart_suffix =
+                    if start_number == 1 { String::new() } else { format!("-{start_number}") };
                 let worker = WorkerId(format!("{}{restart_suffix}", config.worker));
                 AgentConfig { worker, ..config.clone() }
             };
             let (coordinator, aggregator) = (coordinator.clone().into(), aggregator.clone().into());
-            let (stop_request, drain) = (stop.subscribe(), spawner.drain());
+            let (stop_request, drain) = (stop.subscribe(), spawner.drain_signal());
             let name = format!("worker {} {number}", cluster.name);
             tasks.push(spawner.spawn(name, async move {
-                // When the process exits, the worker does not wait for cleanup.
+                // The drain signal means that this process is exiting. The worker then stops without waiting for its
+                // specs to clean up.
                 let force_exit = || drain.clone().requested();
                 let shutdown = || {
                     let (mut stop_request, exiting) = (stop_request.clone(), force_exit());
@@ -120,7 +123,7 @@ fn worker_config(
         slots: cluster.processes,
         suite: None,
         data: absolute(directory.workers().join(name)),
-        // The output belongs to the run's directory and is deleted with it.
+        // No retention limits are needed, because suite output is stored in the run's directory and is deleted with it.
         keep: OutputRetention::default(),
         cache: cache.to_owned(),
         guard: guard.clone(),
@@ -132,13 +135,14 @@ fn worker_config(
     }
 }
 
-/// An absolute path: suite processes have other working directories.
+/// Makes a path absolute, because suite processes run in a different working directory.
 fn absolute(path: PathBuf) -> PathBuf {
     std::path::absolute(&path).unwrap_or(path)
 }
 
-/// Waits until all suite processes from an earlier start of this run have exited, and locks the file for the new ones.
-/// Each suite process has a guard process that inherits the open file, and so holds the lock until it exits.
+/// Waits until all suite processes from an earlier start of this run have exited, then takes a shared lock on the file
+/// at `path`. Each suite process is supervised by a guard process, which inherits the open file. So the file stays
+/// locked for as long as any guard is alive.
 pub(super) async fn lock_liveness_file(path: &Path, notices: &Notices) -> Result<Arc<File>, Error> {
     let to_error = |error: std::io::Error| {
         Error::environment(format!("cannot lock {}", path.display())).caused_by(error)

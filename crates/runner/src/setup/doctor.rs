@@ -7,19 +7,19 @@ use std::future::pending;
 use std::time::{Duration, Instant};
 
 use futures::future::{join, join_all};
-use multibeam_ginkgo::argv::given::value_of;
+use multibeam_ginkgo::argv::given::last_flag_value;
 use multibeam_kubernetes::checkup::run_active_checks;
 use multibeam_kubernetes::doctor::capacity::{ClusterActivity, ProbeCapacity};
 use multibeam_kubernetes::doctor::{cluster_domain, diagnose_after_wait, wait_for_cluster_startup};
-use multibeam_kubernetes::host::missing_for_official_suite;
-use multibeam_kubernetes::probe::overtime::{self, DeadlineExtension};
+use multibeam_kubernetes::host::check_host_for_official_suite;
+use multibeam_kubernetes::probe::deadline::{self, DeadlineExtension};
 use multibeam_kubernetes::probe::{ProbeSettings, probe_with_limits};
-use multibeam_kubernetes::pull::{PullFailure, PullSettings, pull};
+use multibeam_kubernetes::pull::{PullFailure, PullSettings, check_image_pulls};
 use multibeam_kubernetes::{
-    Access, Cluster, ClusterError, Diagnosis, Finding, RunRequirements, Severity, Timeouts,
+    Cluster, ClusterAccess, ClusterError, Diagnosis, Finding, RunRequirements, Severity, Timeouts,
     diagnose,
 };
-use multibeam_probe::{Observations, agnhost, dns_domain};
+use multibeam_probe::{Observations, dns_domain, newest_agnhost_image};
 use multibeam_text::count;
 use multibeam_worker::agent::{host, user_node_flags};
 use tokio::sync::watch;
@@ -34,7 +34,8 @@ use crate::setup::suites::required::release_too_old_finding;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::notice::Notices;
 
-/// The time budget for a whole probe. It limits only the final wait for the probe's namespace to be deleted.
+/// The intended total duration of a probe. The checks themselves may exceed it. Only the final wait for the probe's
+/// namespaces to be deleted is shortened to fit.
 const TOTAL_PROBE_TIME: Duration = Duration::from_secs(53);
 
 /// The longest wait for a probe's namespace to be deleted. Kubernetes starts deleting it after 5 s.
@@ -42,7 +43,7 @@ const NAMESPACE_DELETION_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// The state of `multibeam doctor`: clusters that were diagnosed, and can next be tested with pods.
 #[derive(Debug)]
-pub struct Examination {
+pub struct ClusterDiagnoses {
     run_file: Option<LoadedRunFile>,
     release: Option<String>,
     /// Each cluster's connection, if it is reachable, and its findings.
@@ -68,7 +69,7 @@ pub struct ClusterCheckReport {
 
 /// Options for the checks that start pods.
 #[derive(Clone, Debug)]
-pub struct Pods {
+pub struct PodCheckOptions {
     /// Whether every node pulls the images.
     pub pull: bool,
     /// Whether each cluster is probed.
@@ -79,7 +80,7 @@ pub struct Pods {
     pub registry: Option<String>,
 }
 
-/// The planned pod checks, from [`Examination::plan`].
+/// The planned pod checks, from [`ClusterDiagnoses::plan_pod_checks`].
 #[derive(Debug)]
 pub struct PodCheckPlan {
     clusters: Vec<ClusterPodChecks>,
@@ -93,13 +94,13 @@ struct ClusterPodChecks {
     probe: Option<ProbeSettings>,
 }
 
-// === impl Examination ===
+// === impl ClusterDiagnoses ===
 
-impl Examination {
+impl ClusterDiagnoses {
     /// Diagnoses clusters without changing them. With a run file, `clusters` must be its clusters, in order. `release`
     /// overrides the suite release in the run file.
     pub async fn diagnose(
-        clusters: Vec<Access>,
+        clusters: Vec<ClusterAccess>,
         run_file: Option<LoadedRunFile>,
         release: Option<String>,
     ) -> Self {
@@ -112,7 +113,7 @@ impl Examination {
         let mut diagnosed = join_all(checks).await;
         for ((index, (_, report)), requirements) in (0..).zip(&mut diagnosed).zip(&requirements) {
             if let Ok(diagnosis) = &mut report.outcome {
-                diagnosis.add(host_findings(run_file.as_ref(), index, requirements));
+                diagnosis.add_findings(host_findings(run_file.as_ref(), index, requirements));
             }
         }
         Self { run_file, release, diagnosed, requirements }
@@ -132,27 +133,32 @@ impl Examination {
             wait_for_cluster_startup(cluster, &suite_flags, |line| async { notices.info(line) })
                 .await;
             if let Ok(mut diagnosis) = diagnose_after_wait(cluster, requirements).await {
-                diagnosis.add(release_too_old_finding(
+                diagnosis.add_findings(release_too_old_finding(
                     &diagnosis.facts.git_version,
                     requirements.certified,
                 ));
-                diagnosis.add(host_findings(run_file, index, requirements));
+                diagnosis.add_findings(host_findings(run_file, index, requirements));
                 report.outcome = Ok(diagnosis);
             }
         });
         join_all(waits).await;
     }
 
-    /// Waits for clusters that may still be starting, and finds the images for each. That may download suites.
+    /// Waits for clusters that may still be starting, and determines which images to pull and probe with on each
+    /// cluster. Listing the images may require downloading suites.
     ///
     /// # Errors
     /// When a suite or its registry credentials are unavailable, or there is no image for the probe.
-    pub async fn plan(&mut self, pods: Pods, notices: &Notices) -> Result<PodCheckPlan, Error> {
+    pub async fn plan_pod_checks(
+        &mut self,
+        options: PodCheckOptions,
+        notices: &Notices,
+    ) -> Result<PodCheckPlan, Error> {
         self.await_starting_clusters(notices).await;
         let Self { run_file, release, diagnosed, .. } = self;
-        let secret = pulls::secret_of(run_file.as_ref())?;
+        let secret = pulls::pull_secret_of_run_file(run_file.as_ref())?;
         let settings = PullSettings { secret, ..PullSettings::default() };
-        let images = if pods.images.is_empty() {
+        let images = if options.images.is_empty() {
             let versions = diagnosed.iter().map(|(cluster, report)| async {
                 let git_version = &report.outcome.as_ref().ok()?.facts.git_version;
                 // Ask the cluster again, because the diagnosis does not say which release its API server emulates.
@@ -166,26 +172,27 @@ impl Examination {
             });
             let versions = join_all(versions).await;
             let versions = Vec::from_iter(versions.iter().map(Option::as_deref));
-            let (release, registry) = (release.as_deref(), pods.registry.as_deref());
+            let (release, registry) = (release.as_deref(), options.registry.as_deref());
             pulls::images_by_cluster(release, registry, run_file.as_mut(), &versions, notices)
                 .await?
         } else {
-            vec![pods.images; diagnosed.len()]
+            vec![options.images; diagnosed.len()]
         };
         let mut clusters = Vec::new();
         for ((index, images), (cluster, report)) in (0..).zip(images).zip(diagnosed) {
             let mut targets = run_file.iter().flat_map(|file| &file.run.targets);
             let target = targets.find(|target| target.clusters.contains(&index));
             let domain = match (target, cluster, &mut report.outcome) {
-                (None, Some(cluster), Ok(diagnosis)) if pods.probe => {
+                (None, Some(cluster), Ok(diagnosis)) if options.probe => {
                     custom_dns_domain(cluster, diagnosis).await
                 }
                 (target, ..) => {
-                    target.and_then(|target| value_of(&target.suite.args, "dns-domain"))
+                    target.and_then(|target| last_flag_value(&target.suite.args, "dns-domain"))
                 }
             };
-            let image = agnhost(images.iter().map(String::as_str)).filter(|_| pods.probe);
-            if pods.probe && image.is_none() && !images.is_empty() {
+            let image =
+                newest_agnhost_image(images.iter().map(String::as_str)).filter(|_| options.probe);
+            if options.probe && image.is_none() && !images.is_empty() {
                 return Err(Error::input("expected agnhost among the images, for the probe").hint(
                     "name it with --image, such as registry.k8s.io/e2e-test-images/agnhost:2.55",
                 ));
@@ -194,7 +201,7 @@ impl Examination {
                 ProbeSettings::new(image.into(), settings.secret.clone(), domain.as_deref())
             });
             clusters.push(ClusterPodChecks {
-                images: if pods.pull { images } else { Vec::new() },
+                images: if options.pull { images } else { Vec::new() },
                 probe,
             });
         }
@@ -214,7 +221,7 @@ impl Examination {
     ) -> Result<bool, Error> {
         let planned = self.diagnosed.iter_mut().zip(clusters);
         let checks = planned.filter_map(|((cluster, report), checks)| {
-            Some(run_pod_checks(
+            Some(run_cluster_pod_checks(
                 cluster.as_ref()?,
                 report,
                 checks,
@@ -228,20 +235,20 @@ impl Examination {
                 0 => "probing with pods".to_owned(),
                 max_images => format!("trying {} on every node", count(max_images, "image")),
             };
-        let results = notices.while_waiting(&activity, join_all(checks)).await;
+        let results = notices.with_progress(&activity, join_all(checks)).await;
         let results = results.into_iter().collect::<Result<Vec<bool>, _>>();
         Ok(results.or_fail(ErrorKind::Environment)?.into_iter().all(|is_complete| is_complete))
     }
 
     /// The reachable clusters.
     #[must_use]
-    pub fn reached(&self) -> Vec<&Cluster> {
+    pub fn reachable_clusters(&self) -> Vec<&Cluster> {
         self.diagnosed.iter().filter_map(|(cluster, _)| cluster.as_ref()).collect()
     }
 
     /// Returns the findings for each cluster.
     #[must_use]
-    pub fn finish(self) -> Vec<ClusterCheckReport> {
+    pub fn into_reports(self) -> Vec<ClusterCheckReport> {
         self.diagnosed.into_iter().map(|(_, report)| report).collect()
     }
 }
@@ -273,7 +280,7 @@ async fn custom_dns_domain(cluster: &Cluster, diagnosis: &mut Diagnosis) -> Opti
     let default_domain = dns_domain(None);
     let domain = cluster_domain(cluster, diagnosis.facts.usable_nodes.first()?).await;
     let domain = domain.filter(|domain| *domain != default_domain)?;
-    diagnosis.add([Finding {
+    diagnosis.add_findings([Finding {
         check: "dns",
         severity: Severity::Warning,
         what: format!("the cluster's DNS domain is {domain}"),
@@ -283,20 +290,20 @@ async fn custom_dns_domain(cluster: &Cluster, diagnosis: &mut Diagnosis) -> Opti
     Some(domain)
 }
 
-/// Findings about prerequisites of a cluster's suite that are missing on this host.
+/// Findings about anything that the suite for `cluster` needs on this host, such as kubectl, but that is missing.
 fn host_findings(
     run_file: Option<&LoadedRunFile>,
     cluster: u32,
     requirements: &RunRequirements,
 ) -> Vec<Finding> {
     let Some(LoadedRunFile { run, releases, .. }) = run_file else {
-        return missing_for_official_suite(&BTreeMap::new());
+        return check_host_for_official_suite(&BTreeMap::new());
     };
     let target = run.targets.iter().position(|target| target.clusters.contains(&cluster));
     let Some(target) = target.filter(|_| run.pods.is_none()) else { return Vec::new() };
     let suite = &run.targets[target].suite;
     if releases.iter().any(|unfetched| unfetched.target == target) {
-        missing_for_official_suite(&suite.env)
+        check_host_for_official_suite(&suite.env)
     } else {
         host::diagnose(suite, requirements.release.is_some())
     }
@@ -304,17 +311,20 @@ fn host_findings(
 
 /// Connects to a cluster, and finds what would keep a suite from passing there.
 pub(crate) async fn open_and_diagnose(
-    access: &Access,
+    access: &ClusterAccess,
     requirements: &RunRequirements,
 ) -> Result<(Cluster, Diagnosis), ClusterError> {
     let cluster = Cluster::open(access, Timeouts::default()).await?;
     let mut diagnosis = diagnose(&cluster, requirements).await?;
-    diagnosis.add(release_too_old_finding(&diagnosis.facts.git_version, requirements.certified));
+    diagnosis.add_findings(release_too_old_finding(
+        &diagnosis.facts.git_version,
+        requirements.certified,
+    ));
     Ok((cluster, diagnosis))
 }
 
 async fn check_cluster(
-    access: Access,
+    access: ClusterAccess,
     requirements: &RunRequirements,
 ) -> (Option<Cluster>, ClusterCheckReport) {
     let name = access.cluster.clone();
@@ -326,9 +336,10 @@ async fn check_cluster(
     (cluster, ClusterCheckReport { name, server, outcome, unpulled: Vec::new(), probed: None })
 }
 
-/// Pulls images in one cluster, and then probes its network and its features. Inconclusive checks are repeated past the
-/// normal deadline, in overtime. Returns whether all checks ran.
-async fn run_pod_checks(
+/// Pulls images in one cluster, and then runs the two halves of the probe: the network checks, and the feature checks
+/// (the `checkup`). Inconclusive checks are repeated with an extended deadline. Warns about each namespace that is
+/// `left` after cleanup. Returns whether all checks ran.
+async fn run_cluster_pod_checks(
     cluster: &Cluster,
     report: &mut ClusterCheckReport,
     checks: &ClusterPodChecks,
@@ -345,8 +356,8 @@ async fn run_pod_checks(
         ));
     };
     let nodes = &diagnosis.facts.usable_nodes;
-    let pull_result = pull(cluster, nodes, &checks.images, settings, stop()).await?;
-    diagnosis.add(pull_result.findings());
+    let pull_result = check_image_pulls(cluster, nodes, &checks.images, settings, stop()).await?;
+    diagnosis.add_findings(pull_result.findings());
     warn_of_leftover(pull_result.left.as_deref());
     report.unpulled = pull_result.failed;
     let Some(settings) = checks.probe.as_ref().filter(|_| pull_result.untried == 0) else {
@@ -360,39 +371,43 @@ async fn run_pod_checks(
             cluster.name()
         ));
     }
-    let overtime = DeadlineExtension::new(watch::Sender::default());
-    let network = probe_with_limits(cluster, settings, &capacity.network, &overtime, stop());
-    let feature_checks = run_active_checks(cluster, settings, &capacity.checkup, &overtime, stop());
-    let announce_overtime = async {
+    let deadline_extension = DeadlineExtension::new(watch::Sender::default());
+    let network =
+        probe_with_limits(cluster, settings, &capacity.network, &deadline_extension, stop());
+    let feature_checks =
+        run_active_checks(cluster, settings, &capacity.checkup, &deadline_extension, stop());
+    let announce_extension = async {
         let stages = if capacity.is_scarce { 2 } else { 1 };
         sleep(stages * settings.deadline + NAMESPACE_DELETION_TIMEOUT).await;
         let (name, minutes) =
-            (cluster.name(), (stages * overtime::EXTENDED_DEADLINE).as_secs() / 60);
+            (cluster.name(), (stages * deadline::EXTENDED_DEADLINE).as_secs() / 60);
         notices.info(format_args!(
             "{name}: some checks are inconclusive, so they are repeated for up to {minutes} minutes"
         ));
         pending().await
     };
     let (network_result, feature_result) = tokio::select! {
-        both = capacity.run_parts(network, feature_checks) => both,
-        never = announce_overtime => never,
+        both = capacity.run_network_and_checkup(network, feature_checks) => both,
+        never = announce_extension => never,
     };
     let findings = network_result.findings();
     let feature_findings = feature_result.findings(!findings.is_empty());
     let mut findings = [findings, feature_findings].concat();
     if findings.iter().all(|finding| finding.severity != Severity::Error) {
-        findings.splice(..0, overtime.findings());
+        findings.splice(..0, deadline_extension.suspected_findings());
     }
-    diagnosis.add(findings);
+    diagnosis.add_findings(findings);
     let remaining = if capacity.is_scarce {
         NAMESPACE_DELETION_TIMEOUT
     } else {
         TOTAL_PROBE_TIME.saturating_sub(started.elapsed())
     };
     let timeout = remaining.min(NAMESPACE_DELETION_TIMEOUT);
-    let remaining =
-        join(network_result.left_after(timeout), feature_result.namespace_remaining_after(timeout))
-            .await;
+    let remaining = join(
+        network_result.namespace_remaining_after(timeout),
+        feature_result.namespace_remaining_after(timeout),
+    )
+    .await;
     warn_of_leftover(remaining.0.or(remaining.1));
     report.probed = Some(network_result.seen);
     Ok(!*stopped.borrow())

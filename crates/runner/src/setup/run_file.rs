@@ -1,7 +1,5 @@
 //! Reads and validates a run file, and turns it into a run specification.
 
-#[doc(hidden)]
-pub mod cell;
 pub mod clusters;
 pub mod disk;
 pub mod findings;
@@ -10,4 +8,6 @@ pub(crate) mod kubeconfigs;
 pub mod load;
 pub mod origin;
 mod paths;
+#[doc(hidden)]
+pub mod single_target;
 pub(crate) mod spec;

@@ -10,8 +10,8 @@ use multibeam_images::ImageError;
 use multibeam_reader::ReadError;
 use multibeam_results::ExportError;
 use multibeam_runfile::{Diagnostics, Severity, Styles};
+pub use multibeam_text::format_error_chain;
 use multibeam_text::sanitize_line;
-pub use multibeam_text::with_causes;
 use multibeam_webhook::WebhookError;
 use tonic::{Code, Status};
 
@@ -51,20 +51,21 @@ struct Inner {
     context: Option<String>,
     hints: Vec<String>,
     findings: Option<Findings>,
-    later: Vec<Error>,
+    later_errors: Vec<Error>,
     is_announced: bool,
 }
 
 /// Turns errors of other crates into an [`Error`].
 pub trait OrFail<T> {
-    /// Fails with this kind, and with the error and its causes as the message.
+    /// Converts the error to an [`Error`] of this kind, whose message is the text of the original error and its causes.
     ///
     /// # Errors
     /// When `self` is an error.
     fn or_fail(self, kind: ErrorKind) -> Result<T, Error>;
 }
 
-/// Like [`OrFail`], but keeps the error as the source. `OrFail` cannot, because it also takes borrowed errors.
+/// Like [`OrFail`], but keeps the original error as the source. `OrFail` cannot do that, because it also accepts error
+/// types that are not `'static`.
 #[doc(hidden)]
 pub trait OrFailWithSource<T> {
     /// Turns an error into an [`Error`] of this kind.
@@ -85,7 +86,7 @@ impl Error {
             context,
             hints,
             findings,
-            later,
+            later_errors: later,
             is_announced,
         }))
     }
@@ -102,15 +103,15 @@ impl Error {
 
     /// An error with the text of a borrowed error and of its causes. It has no source.
     #[must_use]
-    pub fn of(kind: ErrorKind, error: &dyn StdError) -> Self {
-        let message = with_causes(error);
+    pub fn from_error_text(kind: ErrorKind, error: &dyn StdError) -> Self {
+        let message = format_error_chain(error);
         Self::new(kind, message.strip_suffix('\n').unwrap_or(&message))
     }
 
     /// An error that has the text of `source` and of its causes, and keeps `source`.
     #[doc(hidden)]
     pub fn from_source(kind: ErrorKind, source: impl StdError + Send + Sync + 'static) -> Self {
-        let mut error = Self::of(kind, &source);
+        let mut error = Self::from_error_text(kind, &source);
         error.0.source = Some(AssertUnwindSafe(Box::new(source)));
         error
     }
@@ -133,15 +134,15 @@ impl Error {
 
     /// Adds where the error happened, such as `in results/junit_01.xml`.
     #[must_use]
-    pub fn within(mut self, context: impl Into<String>) -> Self {
+    pub fn with_context(mut self, context: impl Into<String>) -> Self {
         self.0.context = Some(context.into());
         self
     }
 
     /// Adds an error that happened after this one.
     #[must_use]
-    pub fn and(mut self, later: Self) -> Self {
-        self.0.later.push(later);
+    pub fn followed_by(mut self, later: Self) -> Self {
+        self.0.later_errors.push(later);
         self
     }
 
@@ -159,7 +160,7 @@ impl Error {
 
     /// Where the error happened.
     #[must_use]
-    pub fn place(&self) -> Option<&str> {
+    pub fn context(&self) -> Option<&str> {
         self.0.context.as_deref()
     }
 
@@ -177,8 +178,8 @@ impl Error {
 
     /// The errors that happened after this one.
     #[must_use]
-    pub fn later(&self) -> &[Self] {
-        &self.0.later
+    pub fn later_errors(&self) -> &[Self] {
+        &self.0.later_errors
     }
 
     /// Whether the error was already sent as a [`Notice::Failure`](crate::Notice::Failure), and need not be shown
@@ -196,12 +197,12 @@ impl Error {
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(context) = self.place() {
+        if let Some(context) = self.context() {
             write!(f, "{context}: ")?;
         }
         f.write_str(self.message())?;
         self.hints().iter().try_for_each(|hint| write!(f, " (hint: {hint})"))?;
-        self.later().iter().try_for_each(|later| write!(f, "; {later}"))
+        self.later_errors().iter().try_for_each(|later| write!(f, "; {later}"))
     }
 }
 
@@ -222,7 +223,7 @@ impl From<Findings> for Error {
 /// An error from a service.
 impl From<Status> for Error {
     fn from(status: Status) -> Self {
-        Self::new(ErrorKind::of_answer(status.code()), status.message())
+        Self::new(ErrorKind::from_grpc_code(status.code()), status.message())
     }
 }
 
@@ -251,7 +252,7 @@ impl From<ReadError> for Error {
         match (error.hint(), error) {
             (_, ReadError::Archive(error)) => error.into(),
             (_, ReadError::Target { run, target, source }) => Self::from(*source)
-                .within(format!("in the results of target {target} of run {run}")),
+                .with_context(format!("in the results of target {target} of run {run}")),
             (Some(hint), error) => Self::from_source(ErrorKind::Input, error).hint(hint),
             (None, error) => Self::from_source(ErrorKind::Input, error),
         }
@@ -270,13 +271,13 @@ impl From<WebhookError> for Error {
 
 impl From<ImageError> for Error {
     fn from(error: ImageError) -> Self {
-        Self::from_source(ErrorKind::input_if(error.is_input()), error)
+        Self::from_source(ErrorKind::input_if(error.is_input_error()), error)
     }
 }
 
 impl From<StoreError> for Error {
     fn from(error: StoreError) -> Self {
-        Self::from_source(ErrorKind::input_if(error.is_input()), error)
+        Self::from_source(ErrorKind::input_if(error.is_user_error()), error)
     }
 }
 
@@ -291,14 +292,15 @@ impl ErrorKind {
 
     /// Classifies a failure to create a directory. If a file is in the way, the user gave the wrong path.
     #[must_use]
-    pub fn of_directory(error: &io::Error) -> Self {
+    pub fn from_create_dir_error(error: &io::Error) -> Self {
         use io::ErrorKind::{AlreadyExists, NotADirectory};
         Self::input_if(matches!(error.kind(), NotADirectory | AlreadyExists))
     }
 
-    /// Classifies an error from a service. `PermissionDenied` means that the certificate is for another role.
+    /// Classifies an error from a service. `PermissionDenied` counts as an input error, because it means that the user
+    /// passed a certificate for the wrong role.
     #[must_use]
-    pub fn of_answer(code: Code) -> Self {
+    pub fn from_grpc_code(code: Code) -> Self {
         use Code::{
             AlreadyExists, FailedPrecondition, InvalidArgument, NotFound, PermissionDenied,
         };
@@ -312,7 +314,8 @@ impl ErrorKind {
 // === impl Findings ===
 
 impl Findings {
-    /// All findings as lines of text. Control characters are escaped, except for those of the styles.
+    /// Renders all findings as lines of text. Control characters in the findings are escaped, so the only terminal
+    /// codes in the output come from `styles`.
     #[must_use]
     pub fn render(&self, styles: &Styles) -> String {
         let unplaced = self.unplaced.iter().map(|(severity, text)| {
@@ -332,7 +335,7 @@ impl From<Diagnostics> for Findings {
 
 impl<T, E: StdError> OrFail<T> for Result<T, E> {
     fn or_fail(self, kind: ErrorKind) -> Result<T, Error> {
-        self.map_err(|error| Error::of(kind, &error))
+        self.map_err(|error| Error::from_error_text(kind, &error))
     }
 }
 
@@ -348,7 +351,7 @@ impl<T, E: StdError + Send + Sync + 'static> OrFailWithSource<T> for Result<T, E
 /// When either has failed. If both have, the second error follows the first.
 pub fn combine_results<T>(work: Result<T, Error>, cleanup: Result<(), Error>) -> Result<T, Error> {
     match (work, cleanup) {
-        (Err(first), Err(later)) => Err(first.and(later)),
+        (Err(first), Err(later)) => Err(first.followed_by(later)),
         (work, cleanup) => cleanup.and(work),
     }
 }
@@ -361,7 +364,7 @@ mod tests {
     fn a_source_keeps_its_type_and_is_displayed_once() {
         let error = Error::input("cannot read x").caused_by(io::Error::other("gone")).hint("look");
         assert!(error.source().unwrap().is::<io::Error>());
-        assert_eq!(with_causes(&error), "cannot read x: gone (hint: look)");
+        assert_eq!(format_error_chain(&error), "cannot read x: gone (hint: look)");
     }
 
     #[test]

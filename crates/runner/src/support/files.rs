@@ -5,13 +5,13 @@ use std::io::{self, BufWriter, Read, Write as _};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
-use multibeam_conformance::input::archive_files;
+use multibeam_conformance::input::visit_archive_files;
 use multibeam_conformance::text::decode;
 use multibeam_files::{AtomicFile, read_at_most, read_head};
 use multibeam_results::ExportError;
 
 pub use crate::compat::support_files_names::*;
-use crate::support::error::{Error, ErrorKind, with_causes};
+use crate::support::error::{Error, ErrorKind, format_error_chain};
 
 /// The size limit in bytes for a hand-written file, such as a list of images.
 pub const MAX_TEXT: usize = 4 << 20;
@@ -52,7 +52,7 @@ pub fn read_start(input: impl Read, max_bytes: usize) -> io::Result<Vec<u8>> {
 ///
 /// # Errors
 /// When it cannot be read, or is too large.
-pub fn read(path: &Path, max_bytes: usize) -> io::Result<Vec<u8>> {
+pub fn read_limited(path: &Path, max_bytes: usize) -> io::Result<Vec<u8>> {
     read_at_most(File::open(path)?, max_bytes as u64)?.ok_or_else(|| {
         let message = format!("expected at most {} MiB, found more", max_bytes.div_ceil(1 << 20));
         io::Error::new(io::ErrorKind::FileTooLarge, message)
@@ -64,30 +64,32 @@ pub fn read(path: &Path, max_bytes: usize) -> io::Result<Vec<u8>> {
 /// # Errors
 /// When it cannot be read, is too large, or has another encoding.
 pub fn read_text(path: &Path) -> Result<String, Error> {
-    let bytes = read(path, MAX_TEXT).map_err(|error| read_error(ErrorKind::Input, path, error))?;
+    let bytes =
+        read_limited(path, MAX_TEXT).map_err(|error| read_error(ErrorKind::Input, path, error))?;
     let name = path.display();
     decode(&bytes).map(String::from).ok_or_else(|| {
         Error::input(format!("{name} is not text in UTF-8 or UTF-16")).hint("save it as UTF-8")
     })
 }
 
-/// Passes each file of a tar archive to `visit`, until that fails. File names cannot escape the archive's root. Returns
-/// whether the input is an archive; `display_name` names it in messages.
+/// Passes each file of a tar archive to `visit`, and stops calling `visit` after its first error. File names cannot
+/// escape the archive's root. Returns `false` if the input is not an archive. `display_name` names the archive in
+/// messages.
 ///
 /// # Errors
 /// When the archive is damaged or too large, or `visit` fails.
-pub fn each_in_archive(
+pub fn for_each_archive_file(
     archive: impl Read,
     display_name: &str,
     mut visit: impl FnMut(&str, &mut dyn Read) -> io::Result<()>,
 ) -> io::Result<bool> {
     let mut result = Ok(());
-    let read_result = archive_files(archive, display_name, &mut |name, content| {
+    let read_result = visit_archive_files(archive, display_name, &mut |name, content| {
         if result.is_ok() {
             result = visit(name, content);
         }
     });
-    let is_archive = read_result.map_err(|error| io::Error::other(with_causes(&error)))?;
+    let is_archive = read_result.map_err(|error| io::Error::other(format_error_chain(&error)))?;
     result.map(|()| is_archive)
 }
 
@@ -132,7 +134,7 @@ pub fn write_creating_dirs(
     fs::create_dir_all(path.parent().unwrap_or(Path::new("."))).map_err(to_error)?;
     let write_result = write_atomically(path, |out| write(out).map_err(io::Error::other));
     write_result.map_err(|error| match error.downcast::<ExportError>() {
-        Ok(error) => Error::from(error).within(format!("while writing {}", path.display())),
+        Ok(error) => Error::from(error).with_context(format!("while writing {}", path.display())),
         Err(source) => to_error(source),
     })
 }
@@ -154,21 +156,23 @@ pub(crate) fn write_atomically(
     path: &Path,
     write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> io::Result<()> {
-    let fill = |file: File| {
+    let write_content = |file: File| {
         let mut out = BufWriter::new(file);
         write(&mut out).and_then(|()| out.flush())
     };
-    let Some(destination) = resolve_regular_file(path) else { return fill(File::create(path)?) };
-    // A read-only file is not replaced.
+    let Some(destination) = resolve_regular_file(path) else {
+        return write_content(File::create(path)?);
+    };
+    // Open any existing file for writing first, so that a read-only file causes an error instead of being replaced.
     let existing = match File::options().write(true).open(&destination) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
         existing => Some(existing?),
     };
-    let mut pending = match AtomicFile::unique(&destination).begin() {
+    let mut pending = match AtomicFile::with_unique_temp(&destination).begin() {
         Ok(pending) => pending,
         // The file is writable, but its directory is not.
         Err(error) if existing.is_some() && error.kind() != io::ErrorKind::StorageFull => {
-            return overwrite_in_place(&destination, fill);
+            return overwrite_in_place(&destination, write_content);
         }
         Err(error) => return Err(error),
     };
@@ -177,18 +181,21 @@ pub(crate) fn write_atomically(
         let _ = fchown(&pending.file, Some(existing.uid()), Some(existing.gid()));
         let _ = pending.file.set_permissions(Permissions::from_mode(existing.mode() & 0o777));
     }
-    fill(pending.file.try_clone()?)?;
-    // A file that is mounted into a container cannot be replaced.
+    write_content(pending.file.try_clone()?)?;
+    // The rename fails if the file is bind-mounted into a container. In that case, overwrite the file in place.
     pending.commit().or_else(|_| {
         overwrite_in_place(&destination, |mut file| {
-            io::copy(&mut File::open(pending.temporary())?, &mut file).map(drop)
+            io::copy(&mut File::open(pending.temporary_path())?, &mut file).map(drop)
         })
     })
 }
 
 /// Overwrites a file. On failure, the file is left empty.
-fn overwrite_in_place(path: &Path, fill: impl FnOnce(File) -> io::Result<()>) -> io::Result<()> {
-    fill(File::create(path)?).inspect_err(|_| drop(File::create(path)))
+fn overwrite_in_place(
+    path: &Path,
+    write_content: impl FnOnce(File) -> io::Result<()>,
+) -> io::Result<()> {
+    write_content(File::create(path)?).inspect_err(|_| drop(File::create(path)))
 }
 
 /// Follows symlinks to a regular or missing file. `None` for anything else, such as a pipe or a device.

@@ -31,7 +31,7 @@ pub struct Tls {
 impl Location {
     /// The results directory.
     #[must_use]
-    pub fn results(&self) -> &Path {
+    pub fn results_dir(&self) -> &Path {
         self.results.as_deref().unwrap_or(Path::new(DEFAULT_RESULTS_DIR))
     }
 }

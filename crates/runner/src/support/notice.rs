@@ -79,7 +79,7 @@ impl Notices {
 
     /// Sends a [`Notice::Failure`], unless the error was already announced, and returns the error.
     #[must_use]
-    pub fn announce(&self, error: Error) -> Error {
+    pub fn announce_error(&self, error: Error) -> Error {
         if !error.is_announced() {
             self.send(Notice::Failure(&error));
         }
@@ -87,7 +87,7 @@ impl Notices {
     }
 
     /// Awaits `work`. If it is slow, sends progress messages with `activity` and the elapsed time.
-    pub async fn while_waiting<T>(&self, activity: &str, work: impl Future<Output = T>) -> T {
+    pub async fn with_progress<T>(&self, activity: &str, work: impl Future<Output = T>) -> T {
         let (started, mut ticks) = (Instant::now(), tokio::time::interval(PROGRESS_INTERVAL));
         tokio::pin!(work);
         let result = loop {

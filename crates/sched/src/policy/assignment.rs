@@ -1,18 +1,19 @@
 //! Chooses the next parallel group of specs for a suite process.
 //!
-//! An idle process gets the longest group that keeps its cluster within the target's *horizon* (estimated finish time),
-//! or the longest of all if no other cluster could finish it earlier. The suite's priorities take precedence. A group
-//! whose duration is a guess may be long, so it precedes all groups that take less than half of the remaining time.
-//! With `processes: auto`, while the cluster is lightly loaded, groups that cause load start before fairly short groups
-//! that mostly wait. Otherwise all the load would come at the end.
+//! An idle process gets the longest group that its cluster can finish within the target's *horizon* (estimated finish
+//! time). If no other cluster would finish earlier, the process simply gets the longest group. There are three
+//! exceptions:
+//! - Groups to which the suite gives a higher priority come first.
+//! - A group with a guessed duration may turn out long, so it comes before groups that take under half the time left.
+//! - With `processes: auto`, a lightly loaded cluster prefers heavy groups, so that they do not pile up at the end.
 //!
-//! A busy process has a group queued (*prefetched*), so that it need not wait for a commit between two
-//! groups, but only when
-//! - the run does not end at its first failure, after which a queued group would still start,
-//! - more groups wait than the target has processes,
-//! - no group with a lower priority waits, which could overtake it on another process,
-//! - its running group is not overdue, and
-//! - it would finish both groups no later than an average process finishes its remaining work.
+//! A busy process can have its next group queued (*prefetched*), which saves waiting for a ledger commit between two
+//! groups. A group is queued only if:
+//! - fail-fast is off, since a queued group would still start after a failure,
+//! - there are more waiting groups than processes,
+//! - no lower-priority group is waiting, since another process could start that group first,
+//! - the process's running group is not overdue, and
+//! - the process would finish both groups no later than an average process finishes its remaining work.
 //!
 //! The last rule keeps a group from being stuck behind a long one while other processes run out of work. If the
 //! estimates turn out wrong, the group is taken back (`take_back`).
@@ -26,7 +27,7 @@ use multibeam_model::{GroupId, ProcessId, TargetId, WorkerId};
 
 use crate::state::group::GroupKind;
 use crate::state::horizon::Horizon;
-use crate::state::pool::Rank;
+use crate::state::pool::GroupRank;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
@@ -44,29 +45,33 @@ impl Run {
     pub(crate) fn next_group(&self, id: ProcessId, horizon: &Horizon) -> Option<GroupId> {
         let (session, process) = self.sessions.get(&id.session).zip(self.process(id))?;
         let target = &self.targets[&session.target];
-        let is_busy = !process.running().is_empty();
-        // If there are other processes, one of them could start the next group earlier.
-        let is_overdue =
-            || horizon.processes > 1 && process.running().iter().any(|run| self.is_overdue(run));
-        if is_busy && (self.fail_fast || target.pool.len() <= horizon.processes || is_overdue()) {
+        let is_busy = !process.running_attempts().is_empty();
+        // Do not queue a group behind an overdue one if another process could start it earlier.
+        let is_overdue = || {
+            horizon.processes > 1
+                && process.running_attempts().iter().any(|run| self.is_overdue(run))
+        };
+        if is_busy
+            && (self.fail_fast || target.parallel_pool.len() <= horizon.processes || is_overdue())
+        {
             return None;
         }
         let candidate = self.candidate(session, process);
         let usage = candidate.check_ready().ok()?;
         // The horizon's times count from when it was computed.
-        let horizon_age = horizon.age(self.now).div_f64(target.pace);
-        let load = horizon_age + self.remaining_work(process);
-        let duration_limit = if horizon.others_finish_earlier(session.id, load, horizon_age) {
-            horizon.max_group_duration(session.id, load)
+        let horizon_age = horizon.age(self.now).div_f64(target.duration_ratio);
+        let busy_until = horizon_age + self.remaining_work(process);
+        let duration_limit = if horizon.others_finish_earlier(session.id, busy_until, horizon_age) {
+            horizon.max_group_duration(session.id, busy_until)
         } else {
             Duration::MAX
         };
-        let eligible = target.pool.batches().filter(|(_, batch)| {
-            candidate.check_kind(&usage, target.sample(batch), is_busy).is_ok()
+        let eligible = target.parallel_pool.batches().filter(|(_, batch)| {
+            candidate.check_group_kind(&usage, target.sample_group(batch), is_busy).is_ok()
         });
         let eligible = Vec::from_iter(eligible);
         let is_unblocked =
-            |rank: &Rank| candidate.check_individual(&target.groups[&rank.id]).is_ok();
+            |rank: &GroupRank| candidate.check_individual_group(&target.groups[&rank.id]).is_ok();
         let best_group = |max_duration: Duration, matches_kind: fn(&GroupKind) -> bool| {
             let matching = eligible.iter().filter(|(kind, _)| matches_kind(kind));
             matching
@@ -77,20 +82,21 @@ impl Run {
         };
         let mut group = best_group(duration_limit, |_| true)?;
         let (expected, time_left) =
-            (group.expected.0, horizon.max_group_duration(session.id, load));
+            (group.expected.0, horizon.max_group_duration(session.id, busy_until));
         let can_wait =
             || expected < time_left.max(self.host_busy_time(session.target, session.cluster)) / 4;
         if usage.is_lightly_loaded() && can_wait() {
             group = best_group(expected, |kind| !kind.is_light).unwrap_or(group);
         }
-        match best_group(duration_limit, |kind| kind.is_guessed)
+        match best_group(duration_limit, |kind| kind.has_guessed_duration)
             .filter(|_| expected < time_left / 2)
         {
-            // The guessed group must neither be queued behind a running one nor be overtaken.
+            // A group with a guessed duration is next in line. Queue nothing, so that the next idle process starts that
+            // group.
             Some(guessed) if is_busy && guessed != group => return None,
             best_guessed => group = best_guessed.unwrap_or(group),
         }
-        let priority = target.pool.priority_of(group.id);
+        let priority = target.parallel_pool.priority_of(group.id);
         let higher_priority = eligible.iter().filter_map(|(_, eligible_batch)| {
             eligible_batch.best_with_higher_priority(priority, duration_limit, is_unblocked)
         });
@@ -99,8 +105,9 @@ impl Run {
         // should start early.
         let may_queue = || {
             let respects_priority =
-                target.pool.has_lowest_priority(group.id) || horizon.processes == 1;
-            group.expected.0 <= horizon.max_prefetch_duration(session.id, load) && respects_priority
+                target.parallel_pool.has_lowest_priority(group.id) || horizon.processes == 1;
+            group.expected.0 <= horizon.max_prefetch_duration(session.id, busy_until)
+                && respects_priority
         };
         (!is_busy || may_queue()).then_some(group.id)
     }
@@ -110,8 +117,14 @@ impl Run {
     /// The groups of a target that wait for an attempt that has to run alone.
     pub(crate) fn groups_to_run_alone(&self, target: TargetId) -> Vec<GroupId> {
         let state = &self.targets[&target];
-        let runs_alone = |id: &GroupId| state.groups[id].runs_alone(self.limits.attempts);
-        state.retries.iter().copied().filter(|id| state.is_open() && runs_alone(id)).collect()
+        let runs_alone =
+            |id: &GroupId| state.groups[id].needs_exclusive_worker(self.limits.attempts);
+        state
+            .loss_retries
+            .iter()
+            .copied()
+            .filter(|id| state.can_start_groups() && runs_alone(id))
+            .collect()
     }
 
     /// Where a group can run alone, now or later.
@@ -123,7 +136,7 @@ impl Run {
         let is_free = |process: &Process| {
             let worker = self.workers.get(&process.worker);
             worker.is_some_and(|worker| {
-                worker.reserved_for == Some((target, group)) || !worker.is_exclusive()
+                worker.reserved_for == Some((target, group)) || !worker.is_held_exclusively()
             })
         };
         let candidates = || {
@@ -132,19 +145,20 @@ impl Run {
             };
             self.processes_of(target).filter(is_eligible).map(|(_, process)| process)
         };
-        let is_ready = |process: &&Process| process.is_idle() && self.is_idle(&process.worker);
+        let is_ready =
+            |process: &&Process| process.is_idle() && self.is_worker_idle(&process.worker);
         if let Some(process) = candidates().find(is_ready) {
             return Some(ExclusivePlacement::Assign(process.id, process.worker.clone()));
         }
         let reserve = || Some(ExclusivePlacement::Reserve(candidates().next()?.worker.clone()));
-        if self.is_reserved(target, group) { None } else { reserve() }
+        if self.has_reserved_worker(target, group) { None } else { reserve() }
     }
 
     /// The workers that are reserved for a group that no longer waits, or can no longer run on them.
     pub(crate) fn stale_reservations(&self, target: TargetId) -> Vec<WorkerId> {
         let state = &self.targets[&target];
         let is_stale = |id: &WorkerId, group: GroupId| {
-            let waits = state.is_open() && state.pool.contains(group);
+            let waits = state.can_start_groups() && state.parallel_pool.contains(group);
             let mut worker_processes =
                 self.processes_of(target).filter(|(_, process)| process.worker == *id);
             !waits
@@ -160,7 +174,7 @@ impl Run {
     }
 
     /// Whether nothing runs on a worker, and nothing is about to.
-    fn is_idle(&self, worker: &WorkerId) -> bool {
+    fn is_worker_idle(&self, worker: &WorkerId) -> bool {
         let mut worker_processes =
             self.processes().filter(|(_, process)| process.worker == *worker);
         worker_processes.all(|(_, process)| process.has_nothing_to_do())

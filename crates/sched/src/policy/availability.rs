@@ -1,10 +1,9 @@
 //! The eligibility rules: which suite process may take which group of specs. All placement decisions use only these
 //! rules.
 //!
-//! A session is one Ginkgo run on one cluster. The pool holds the waiting parallel groups. A group that skips itself is
-//! offered to (retried on) the other clusters.
+//! A session is one Ginkgo run on one cluster. A group that skips itself is retried on the other clusters.
 //!
-//! Conditions on whole clusters are cached in a [`table`] for each full pass. Conditions that change with each
+//! Conditions on whole clusters are cached in a [`table`] once per scheduling pass. Conditions that change with each
 //! assignment are checked by [`CandidateProcess`].
 
 pub(crate) mod table;
@@ -25,22 +24,23 @@ pub(crate) enum Ineligibility {
     ClusterUnavailable,
     /// Process 1 died in its before-suite.
     SessionLost,
-    /// The process is released, stopped, or skips everything.
+    /// The process was told that there are no more groups, is being stopped, or would skip every spec.
     ProcessDone,
     /// The session leaves the remaining parallel groups to other clusters.
-    LeftPool,
+    DeclinesParallelGroups,
     /// The process has not asked for a group, or is running one and may not prefetch another.
     ProcessBusy,
     /// The process's worker is reserved for the final retry of a lost group, or is short of memory.
     WorkerBusy,
-    /// The cluster may be unhealthy, and waits for a result from another cluster.
+    /// The cluster is suspected to be unhealthy, so it gets groups slowly until results from another cluster allow a
+    /// comparison.
     Throttled,
     /// The cluster's concurrency limit, or that of a tag, is reached.
     ConcurrencyLimit,
-    /// Only process 1 can run the group, or only the others.
+    /// The group needs Ginkgo's process 1 and this is another process, or the reverse.
     WrongProcess,
     /// The group skipped itself, and this cluster has already tried it or is not needed.
-    NotOffered,
+    RetryNotNeeded,
     /// Another cluster is already retrying the skipped group, and groups that have not started anywhere come first.
     RunsElsewhere,
     /// Another cluster is better for the group.
@@ -48,7 +48,7 @@ pub(crate) enum Ineligibility {
     /// The leftovers of the group's last attempt are still in the cluster.
     CleaningUp,
     /// The group is disruptive, and others have to run first.
-    NotLast,
+    MustRunLast,
     /// The attempt needs a worker to itself.
     RunsAlone,
 }
@@ -86,9 +86,9 @@ impl<'a> CandidateProcess<'a> {
             Ineligibility::ProcessBusy,
         )?;
         self.check_in_service()?;
-        refuse_if(session.has_left_pool, Ineligibility::LeftPool)?;
+        refuse_if(session.declines_parallel_groups, Ineligibility::DeclinesParallelGroups)?;
         let is_reserved =
-            run.workers.get(&process.worker).is_none_or(|worker| worker.is_exclusive());
+            run.workers.get(&process.worker).is_none_or(|worker| worker.is_held_exclusively());
         refuse_if(
             is_reserved || run.is_surplus_process(session, process),
             Ineligibility::WorkerBusy,
@@ -102,7 +102,7 @@ impl<'a> CandidateProcess<'a> {
     pub(crate) fn check_compatible(self, group: &Group) -> Result<(), Ineligibility> {
         let is_first = self.process.id.number.is_first();
         let is_wrong_process =
-            if is_first { group.plan.avoid_first } else { group.plan.takes_cluster() };
+            if is_first { group.plan.avoid_first } else { group.plan.needs_exclusive_cluster() };
         refuse_if(is_wrong_process, Ineligibility::WrongProcess)?;
         self.target().check_cluster_allowed(group, self.session.cluster)
     }
@@ -118,7 +118,7 @@ impl<'a> CandidateProcess<'a> {
         id: GroupId,
     ) -> Result<(), Ineligibility> {
         let group = &self.target().groups[&id];
-        self.check_kind(usage, group, false).and_then(|()| self.check_individual(group))
+        self.check_group_kind(usage, group, false).and_then(|()| self.check_individual_group(group))
     }
 
     /// Whether the process could run a group once nothing else runs on its worker.
@@ -133,8 +133,9 @@ impl<'a> CandidateProcess<'a> {
         self.session.before_suite_stalled && !self.process.has_requested_group()
     }
 
-    /// The part of [`Self::check_group`] that is the same for all groups of a kind.
-    pub(crate) fn check_kind(
+    /// The checks of [`Self::check_group`] that give the same result for all groups with the same scheduling properties
+    /// (their kind). `queued` says whether the group would wait behind a running one.
+    pub(crate) fn check_group_kind(
         self,
         usage: &ClusterUsage,
         group: &Group,
@@ -149,21 +150,24 @@ impl<'a> CandidateProcess<'a> {
             });
         refuse_if(is_throttled && !group.was_skipped_or_lost(), Ineligibility::Throttled)?;
         let is_unstarted =
-            |group: &Group| group.live.is_empty() && self.check_compatible(group).is_ok();
-        let runs_elsewhere = group.offer.is_some() && !group.live.is_empty();
+            |group: &Group| group.live_attempts.is_empty() && self.check_compatible(group).is_ok();
+        let runs_elsewhere = group.skip_retry.is_some() && !group.live_attempts.is_empty();
         let has_other_work = || queued || target.sample_groups().any(is_unstarted);
         refuse_if(runs_elsewhere && has_other_work(), Ineligibility::RunsElsewhere)?;
         refuse_if(!usage.admits_group(&group.plan, queued), Ineligibility::ConcurrencyLimit)?;
-        refuse_if(group.plan.takes_cluster() && !run.may_disrupt(session), Ineligibility::NotLast)
+        refuse_if(
+            group.plan.needs_exclusive_cluster() && !run.may_disrupt(session),
+            Ineligibility::MustRunLast,
+        )
     }
 
     /// The part of [`Self::check_group`] that differs between groups of one kind.
-    pub(crate) fn check_individual(self, group: &Group) -> Result<(), Ineligibility> {
+    pub(crate) fn check_individual_group(self, group: &Group) -> Result<(), Ineligibility> {
         let Self { run, session, .. } = self;
         let is_blocked =
             run.clusters[&session.cluster].has_pending_cleanup_for(session.target, group.plan.id);
         refuse_if(is_blocked, Ineligibility::CleaningUp)?;
-        refuse_if(group.runs_alone(run.limits.attempts), Ineligibility::RunsAlone)
+        refuse_if(group.needs_exclusive_worker(run.limits.attempts), Ineligibility::RunsAlone)
     }
 
     /// Whether other processes can rely on this one to run any waiting group.
@@ -174,17 +178,18 @@ impl<'a> CandidateProcess<'a> {
     /// Whether the process asks for a group. A process whose before-suite failed may never ask, so it counts as asking.
     pub(crate) fn is_requesting(self) -> bool {
         let Self { run, session, process } = self;
-        let is_excluded = || run.is_excluded(session.target, session.cluster);
+        let is_excluded = || run.is_cluster_excluded(session.target, session.cluster);
         process.wants_group() || process.is_skipping() || is_excluded()
     }
 
-    /// Whether the process is idle, and will be released once it can get no further group.
+    /// Whether the process is idle and waiting for a group. It will be told to exit once [`Self::may_get_group`] is
+    /// false.
     pub(crate) fn is_waiting(self) -> bool {
         let is_free = !self.process.is_released() && self.process.stop_order().is_none();
         self.is_requesting()
             && is_free
             && self.process.has_no_attempts()
-            && !self.process.awaits_inventory()
+            && !self.process.is_unknown_since_failover()
     }
 
     /// Whether a waiting process may still get a group.
@@ -193,15 +198,15 @@ impl<'a> CandidateProcess<'a> {
         let target = session.target;
         let reserved = run.workers.get(&process.worker).and_then(|worker| worker.reserved_for);
         if process.is_skipping()
-            || run.is_excluded(target, session.cluster)
+            || run.is_cluster_excluded(target, session.cluster)
             || reserved.is_none() && run.is_surplus_process(session, process)
         {
             return false;
         }
         let is_available =
-            |group| reserved == Some((target, group)) || !run.is_reserved(target, group);
-        let mut batches = self.target().batches(&self.target().pool);
-        self.target().is_open()
+            |group| reserved == Some((target, group)) || !run.has_reserved_worker(target, group);
+        let mut batches = self.target().sampled_batches(&self.target().parallel_pool);
+        self.target().can_start_groups()
             && (batches.any(|(sample, batch)| {
                 self.check_compatible(sample).is_ok() && batch.ids().any(is_available)
             }) || run.may_get_returned_group(session, process))
@@ -220,18 +225,18 @@ impl Run {
     /// Whether a cluster may be given work of a target now.
     pub(crate) fn can_serve_target(&self, target: TargetId, cluster: ClusterId) -> bool {
         self.clusters.get(&cluster).is_some_and(|cluster| cluster.is_usable())
-            && self.target(target).is_some_and(|target| target.is_open())
-            && !self.is_excluded(target, cluster)
+            && self.target(target).is_some_and(|target| target.can_start_groups())
+            && !self.is_cluster_excluded(target, cluster)
     }
 
     /// Whether the target of a session has not stopped, and still uses its cluster.
     pub(crate) fn is_session_active(&self, session: &Session) -> bool {
         self.targets[&session.target].halt_mode().is_none()
-            && !self.is_excluded(session.target, session.cluster)
+            && !self.is_cluster_excluded(session.target, session.cluster)
     }
 
     /// Whether a cluster does not serve a target any more.
-    pub(crate) fn is_excluded(&self, target: TargetId, cluster: ClusterId) -> bool {
+    pub(crate) fn is_cluster_excluded(&self, target: TargetId, cluster: ClusterId) -> bool {
         self.target(target).is_some_and(|target| target.excluded_clusters.contains_key(&cluster))
     }
 }

@@ -23,7 +23,9 @@ impl Run {
         // After a coordinator failover, process 1 may already be running its serial groups. That is unknown until its
         // worker sends its process inventory.
         let first_is_parallel = |first: &Process| {
-            !first.knows_others_ended() && first.stop_order().is_none() && !first.awaits_inventory()
+            !first.was_told_peers_exited()
+                && first.stop_order().is_none()
+                && !first.is_unknown_since_failover()
         };
         if session.is_lost()
             || session.closing
@@ -45,7 +47,7 @@ impl Run {
         let worker = self.worker_with_free_slot(session.target, session.cluster)?;
         let unclaimed = || {
             self.count_unclaimed_where(session.target, session.cluster, |plan| {
-                !plan.takes_cluster()
+                !plan.needs_exclusive_cluster()
             })
         };
         if self.processes_to_start(session) == Some(0) || unclaimed() == 0 {
@@ -57,10 +59,10 @@ impl Run {
         };
         let next = session.process_numbers.keys().next_back().map_or(1, |last| last.0 + 1);
         let number = session.process_numbers.iter().find_map(is_reusable);
-        // A process number above the `parallel.total` given to Ginkgo is allowed only if the cluster has gained slots,
-        // never to replace a process.
+        // Ginkgo was started with `parallel.total` processes. A higher process number is used only if the cluster has
+        // gained slots since then.
         let is_number_allowed = || {
-            next <= session.announced_total.max(StartProcess::MIN_TOTAL)
+            next <= session.parallel_total.max(StartProcess::MIN_TOTAL)
                 || next <= self.max_processes(session.target, session.cluster)
         };
         Some((number.or_else(|| is_number_allowed().then_some(ProcessNumber(next)))?, worker))
@@ -73,17 +75,17 @@ impl Run {
             if self.loads.contains_key(id) { MAX_PROCESSES } else { worker.slots }
         });
         let slots = slots.fold(0, u32::saturating_add);
-        let groups = u32::try_from(target.parallel_groups).unwrap_or(u32::MAX);
+        let groups = u32::try_from(target.parallel_group_count).unwrap_or(u32::MAX);
         let allowed = self.limits.concurrency.per_cluster.unwrap_or(u32::MAX);
         slots.max(cluster.expected_slots).min(groups).min(allowed)
     }
 
-    /// The workers of a cluster that can take another process of a target, with how many each.
+    /// The workers of a cluster that can take another process of a target, each with its number of free slots.
     pub(crate) fn free_slots(&self, target: TargetId, id: ClusterId) -> Vec<(u32, WorkerId)> {
         let slot_holders = || self.processes_on(id).filter(|process| process.takes_slot());
-        // Most of the time every slot is taken. Then the workers need not be asked one by one.
+        // Fast path: usually every slot is taken, and counting per worker is unnecessary.
         let slots: usize = self.workers_on(id).map(|(_, worker)| worker.slots as usize).sum();
-        if slot_holders().filter(|process| !process.awaits_inventory()).count() >= slots {
+        if slot_holders().filter(|process| !process.is_unknown_since_failover()).count() >= slots {
             return Vec::new();
         }
         let mut taken: BTreeMap<&WorkerId, u32> = BTreeMap::new();
@@ -94,8 +96,9 @@ impl Run {
         let free = |(id, worker): (&WorkerId, &Worker)| {
             let taken = taken.get(id).copied().unwrap_or_default();
             let free = worker.slots.saturating_sub(taken).min(allowed);
-            let is_available =
-                worker.prepared_targets.contains(&target) && !worker.is_exclusive() && free > 0;
+            let is_available = worker.prepared_targets.contains(&target)
+                && !worker.is_held_exclusively()
+                && free > 0;
             (is_available && !worker.is_shutting_down).then(|| (free, id.clone()))
         };
         self.workers_on(id).filter_map(free).collect()
@@ -119,12 +122,14 @@ impl Run {
         limit.saturating_sub(u32::try_from(taken).unwrap_or(u32::MAX))
     }
 
-    /// How many parallel groups of a target could start on a cluster now, minus those that idle processes are about to
-    /// take.
+    /// How many parallel groups of a target could start on a cluster now and are unclaimed. Each idle process is about
+    /// to take a group, and so claims one.
     pub(crate) fn count_unclaimed_groups(&self, target: TargetId, id: ClusterId) -> usize {
-        let ordinary = self.count_unclaimed_where(target, id, |plan| !plan.takes_cluster());
+        let ordinary =
+            self.count_unclaimed_where(target, id, |plan| !plan.needs_exclusive_cluster());
         // One process runs all disruptive groups.
-        if ordinary > 0 || self.targets[&target].pool.count(|kind| kind.is_disruptive) == 0 {
+        if ordinary > 0 || self.targets[&target].parallel_pool.count(|kind| kind.is_disruptive) == 0
+        {
             return ordinary;
         }
         self.count_unclaimed_where(target, id, |_| true).min(1)
@@ -138,53 +143,59 @@ impl Run {
         predicate: fn(&GroupPlan) -> bool,
     ) -> usize {
         let (state, cluster) = (&self.targets[&target], &self.clusters[&id]);
-        let has_left_pool = |session: &Session| session.target == target && session.has_left_pool;
-        if state.pool.is_empty() || self.session_on(id).is_some_and(has_left_pool) {
+        let declines_groups =
+            |session: &Session| session.target == target && session.declines_parallel_groups;
+        if state.parallel_pool.is_empty() || self.session_on(id).is_some_and(declines_groups) {
             return 0;
         }
-        // If only groups that process 1 cannot run are left, another cluster's process 1 claims none. Otherwise two
-        // clusters could leave them to each other for ever.
-        let avoids_first = state.sample_groups().all(|group| group.plan.avoid_first);
-        let claims = |session: &Session, process: &Process| {
+        // If Ginkgo's process 1 cannot run any of the waiting groups, an idle process 1 on another cluster does not
+        // claim a group. Otherwise two clusters could each wait for ever for the other to run those groups.
+        let all_avoid_first_process = state.sample_groups().all(|group| group.plan.avoid_first);
+        let claims_a_group = |session: &Session, process: &Process| {
             let candidate = self.candidate(session, process);
             candidate.check_in_service().is_ok()
                 && process.has_no_attempts()
                 && (session.cluster == id
                     || candidate.accepts_any_group()
-                        && !(avoids_first && process.id.number.is_first()))
+                        && !(all_avoid_first_process && process.id.number.is_first()))
         };
         let (mut local_claims, mut remote_claims) = (0, 0);
         for (session, _) in
-            self.processes_of(target).filter(|(entry, process)| claims(entry, process))
+            self.processes_of(target).filter(|(entry, process)| claims_a_group(entry, process))
         {
             *if session.cluster == id { &mut local_claims } else { &mut remote_claims } += 1;
         }
-        // Only a group that was lost has a reservation.
-        let reserved =
-            state.retries.iter().copied().filter(|entry| self.is_reserved(target, *entry));
+        // Workers are reserved only for retries of lost groups, so no other group needs checking.
+        let reserved = state
+            .loss_retries
+            .iter()
+            .copied()
+            .filter(|entry| self.has_reserved_worker(target, *entry));
         let cleaning = cluster.cleanups.values().flat_map(|job| &job.groups);
         let blocked = cleaning.filter(|(entry, _)| *entry == target).map(|(_, group)| *group);
         let held_back = BTreeSet::from_iter(reserved.chain(blocked));
-        let waiting = |is_offer: bool| {
-            let is_counted =
-                |entry: &Group| entry.offer.is_some() == is_offer && predicate(&entry.plan);
-            let batches = state.pool_for(id).filter(|(sample, _)| is_counted(sample));
+        let count_waiting = |is_skip_retry: bool| {
+            let is_counted = |entry: &Group| {
+                entry.skip_retry.is_some() == is_skip_retry && predicate(&entry.plan)
+            };
+            let batches = state.waiting_batches_for(id).filter(|(sample, _)| is_counted(sample));
             let held_back = held_back
                 .iter()
-                .filter(|entry| state.pool.contains(**entry))
+                .filter(|entry| state.parallel_pool.contains(**entry))
                 .map(|entry| &state.groups[entry]);
             let held_back = held_back
                 .filter(|entry| is_counted(entry) && state.check_cluster_allowed(entry, id).is_ok())
                 .count();
             batches.map(|(_, batch)| batch.len()).sum::<usize>() - held_back
         };
-        // A self-skipped group (an offer) waits for this cluster even while another cluster retries it, so remote
-        // claims do not reduce the number of offers.
-        (waiting(false).saturating_sub(remote_claims) + waiting(true)).saturating_sub(local_claims)
+        // A self-skipped group waits for this cluster even while another cluster retries it, so remote claims do not
+        // reduce the number of such groups.
+        (count_waiting(false).saturating_sub(remote_claims) + count_waiting(true))
+            .saturating_sub(local_claims)
     }
 
     /// Whether a worker is reserved for a group.
-    pub(crate) fn is_reserved(&self, target: TargetId, group: GroupId) -> bool {
+    pub(crate) fn has_reserved_worker(&self, target: TargetId, group: GroupId) -> bool {
         self.workers.values().any(|worker| worker.reserved_for == Some((target, group)))
     }
 }

@@ -1,19 +1,19 @@
 //! Per-cluster concurrency limits, which can delay a group of specs although a process is free. A group's weight is its
 //! load relative to an ordinary spec. A session is one Ginkgo run on one cluster.
 //!
-//! - *By tag*: a group waits while as many groups with one of its tags run on the cluster as the run file
-//!   allows. Such groups are never queued on a busy process, where they would count without running.
-//! - *By the cluster's limit* (`limit`), if it has one. With `processes: auto` groups count by their weight, heavy
-//!   ones may take only half of the limit, and none is queued.
-//! - *By the load of other clusters on the same host* (`hosts`).
-//! - *By groups that need the cluster to themselves* (`alone`).
+//! - *Tag limits*: the run file can limit how many groups with a tag run on a cluster at once. Such groups are never
+//!   queued on a busy process, where they would use up the limit without running.
+//! - *The cluster's overall limit* (module `limit`): with `processes: auto`, this limits the total weight of the
+//!   running groups. Heavy groups may use only half of the limit, and no group is queued.
+//! - *The load of other clusters on the same host* (module `hosts`).
+//! - *Groups that need the cluster to themselves* (module `alone`).
 //!
 //! Only parallel groups are held back. A serial one has its cluster to itself anyway.
 
 use multibeam_model::plan::{BuiltInLimit, GroupPlan};
 use multibeam_model::run::TagLimit;
 
-use super::limit::{Bounds, weight_for_unknown_load};
+use super::limit::{ConcurrencyBounds, weight_for_unknown_load};
 use crate::hints::Hints;
 use crate::state::cluster::Cluster;
 use crate::state::process::Process;
@@ -47,7 +47,7 @@ struct Weights<'a> {
     limit: f64,
     total: f64,
     heavy: f64,
-    /// The part of `heavy` that is not overdue.
+    /// The part of `heavy` that comes from groups that have not overrun their expected duration.
     heavy_on_time: f64,
 }
 
@@ -63,8 +63,9 @@ impl ClusterUsage<'_> {
         }
     }
 
-    /// Whether no further process may be busy. The last group may exceed the weight limit: otherwise a few mostly idle
-    /// groups would block an ordinary one for minutes.
+    /// Whether no further process may become busy. A group may start as long as the total weight is below the limit,
+    /// even if that group takes the total above it. Otherwise a few very light groups could block an ordinary one for
+    /// minutes.
     pub(crate) fn is_full(&self) -> bool {
         self.is_exclusive
             || self.busy >= self.max_busy
@@ -165,7 +166,8 @@ impl Run {
         self.count_usage(session, self.shares_host(session.cluster))
     }
 
-    /// Computes a session's usage. If `ramps_up` is set, newly started groups and processes weigh at least 1.
+    /// Computes a session's usage. If `ramps_up` is set, a process that has just started, or has just started a group,
+    /// counts with a weight of at least 1.
     fn count_usage(&self, session: &Session, ramps_up: bool) -> ClusterUsage<'_> {
         let concurrency = &self.limits.concurrency;
         let rules = concurrency.by_tag.as_slice();
@@ -181,7 +183,7 @@ impl Run {
             weights: None,
         };
         if let Some(bounds) = cluster.auto_bounds {
-            let limit = cluster.limit.current(bounds);
+            let limit = cluster.concurrency_limit.current(bounds);
             usage.weights = Some(Weights {
                 hints: &target.hints,
                 unknown_load_weight: weight_for_unknown_load(limit, bounds, cluster.capacity),
@@ -192,16 +194,20 @@ impl Run {
             });
             usage.max_busy = bounds.specs;
         } else if concurrency.adaptive {
-            usage.max_busy = cluster.limit.current(Bounds::fixed(session.active_process_count()));
+            usage.max_busy = cluster
+                .concurrency_limit
+                .current(ConcurrencyBounds::fixed(session.active_process_count()));
         } else if rules.is_empty() && !session.has_only_first_process() {
-            // A disruptive group runs only in a process that is alone.
+            // No limit can apply, so skip the counting. In particular, a disruptive group runs only if process 1 is the
+            // only process.
             return usage;
         }
         for process in session.processes.values() {
             let weights_before =
                 usage.weights.as_ref().map(|weights| (weights.total, weights.heavy));
-            let running = process.running().iter().map(|running| running.attempt);
-            let attempts = running.chain(process.queued()).chain(process.inherited_attempts());
+            let running = process.running_attempts().iter().map(|running| running.attempt);
+            let attempts =
+                running.chain(process.queued_attempt()).chain(process.pre_failover_attempts());
             if !process.has_no_attempts() {
                 usage.add_busy_process(
                     attempts.filter_map(|id| Some(&target.groups.get(&id.group)?.plan)),
@@ -213,19 +219,23 @@ impl Run {
             if ramps_up && self.ramp_up_end(process).is_some() {
                 weights.total = weights.total.max(total + 1.0);
             }
-            if weights.heavy > heavy && !process.running().iter().any(|run| self.is_overdue(run)) {
+            if weights.heavy > heavy
+                && !process.running_attempts().iter().any(|run| self.is_overdue(run))
+            {
                 weights.heavy_on_time += weights.heavy - heavy;
             }
         }
         usage
     }
 
-    /// How many processes of a session get groups.
-    pub(crate) fn process_limit(&self, session: &Session) -> u32 {
+    /// How many processes of a session may run groups at the same time.
+    pub(crate) fn max_busy_processes(&self, session: &Session) -> u32 {
         let usage = self.apply_host_budget(session, self.count_usage(session, false));
         let target = &self.targets[&session.target];
         match usage.weights {
-            _ if !target.pool.is_empty() && target.count_non_disruptive_waiting() == 0 => 1,
+            _ if !target.parallel_pool.is_empty() && target.count_non_disruptive_waiting() == 0 => {
+                1
+            }
             Some(_) if usage.is_full() => usage.busy,
             _ => usage.max_busy,
         }

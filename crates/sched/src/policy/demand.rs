@@ -5,12 +5,13 @@
 //! finishing the other groups earlier gains nothing. Processes start in waves, so that the memory and the load of one
 //! wave are known before the next.
 //!
-//! A start costs seconds of CPU time, so an idle process stays while groups wait, unless memory is short.
+//! Starting a process costs seconds of CPU time. An idle process is therefore kept as long as any groups are waiting,
+//! unless its worker is short of memory.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::horizon::keep_busiest;
+use super::horizon::keep_highest_loads;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
@@ -21,9 +22,10 @@ impl Run {
     /// processes is fixed.
     pub(crate) fn processes_to_start(&self, session: &Session) -> Option<usize> {
         let (cluster, target) = (&self.clusters[&session.cluster], &self.targets[&session.target]);
-        let limit = cluster.auto_limit()?;
+        let limit = cluster.auto_concurrency_limit()?;
         let wave_size =
-            if cluster.limit.has_fallen() { OVERLOAD_WAVE_SIZE } else { limit } as usize;
+            if cluster.concurrency_limit.is_lowered() { OVERLOAD_WAVE_SIZE } else { limit }
+                as usize;
         let wave_size = wave_size.div_ceil(self.count_starting_clusters(session.cluster));
         let serving = || session.processes.values().filter(|process| process.accepts_groups());
         let starting = serving().filter(|process| !process.has_requested_group()).count();
@@ -38,7 +40,7 @@ impl Run {
             return Some(0);
         }
         let batches = target
-            .pool_for(session.cluster)
+            .waiting_batches_for(session.cluster)
             .filter(|(sample, _)| !cluster.must_run_alone(&sample.plan));
         let next_groups = batches
             .flat_map(|(_, batch)| batch.groups_no_longer_than(Duration::MAX).take(free + max_new));
@@ -55,28 +57,32 @@ impl Run {
         Some(admitted.saturating_sub(free))
     }
 
-    /// How many more processes a target needs to finish its other groups before the longest one, or as soon as a shared
-    /// host allows. At most `max_new`.
+    /// How many more processes a target needs so that all its other groups finish before its longest group does. If
+    /// clusters share a host, the goal is no earlier than that host can finish the work. Returns at most `max_new`.
     fn process_shortfall(&self, session: &Session, max_new: usize) -> usize {
         let (id, target) = (session.target, &self.targets[&session.target]);
-        let mut loads = Vec::new();
-        for other in self.sessions_of(id).filter(|other| !other.has_left_pool) {
+        let mut work_per_process = Vec::new();
+        for other in self.sessions_of(id).filter(|other| !other.declines_parallel_groups) {
             let serving = other.processes.values().filter(|process| process.accepts_groups());
-            let mut session_loads =
+            let mut session_work =
                 Vec::from_iter(serving.map(|process| self.remaining_work(process)));
             if other.id != session.id {
-                // Processes that a low limit keeps idle are of no use.
+                // Do not count processes that the other cluster's concurrency limit keeps idle.
                 let starting = other.starting_processes().count();
-                keep_busiest(
-                    &mut session_loads,
-                    (self.process_limit(other) as usize).saturating_add(starting),
+                keep_highest_loads(
+                    &mut session_work,
+                    (self.max_busy_processes(other) as usize).saturating_add(starting),
                 );
             }
-            loads.extend(session_loads);
+            work_per_process.extend(session_work);
         }
-        let longest = loads.iter().copied().fold(target.pool.longest_duration(), Duration::max);
-        // Only one cluster has to wait for the longest group. The others can start their serial groups.
-        let has_serial = target.parallel_groups < target.groups.len();
+        let longest = work_per_process
+            .iter()
+            .copied()
+            .fold(target.parallel_pool.longest_duration(), Duration::max);
+        // Only one cluster has to wait for the longest group. The other clusters could start their serial groups
+        // earlier, so aim for an earlier finish if there are any.
+        let has_serial = target.parallel_group_count < target.groups.len();
         let clusters = if has_serial { target.clusters.len().max(1) } else { 1 };
         let host_busy_time = self.host_busy_time(id, session.cluster);
         let finish_goal = longest
@@ -84,22 +90,27 @@ impl Run {
             .max(host_busy_time)
             .mul_f64(FINISH_GOAL_FRACTION)
             .max(MIN_PROCESS_GAIN);
-        // A group needs only one process, however long it is. Each group of unknown duration may need one too.
-        let long_durations = target.pool.batches().flat_map(|(_, batch)| {
+        // A group occupies only one process however long it is, so count at most `finish_goal` of its duration. Each
+        // group of unknown duration may need a process of its own.
+        let long_durations = target.parallel_pool.batches().flat_map(|(_, batch)| {
             batch
                 .groups_no_longer_than(Duration::MAX)
                 .map(|rank| rank.expected.0)
                 .take_while(|time| *time > finish_goal)
         });
-        let long_durations = long_durations.take(loads.len() + max_new);
+        let long_durations = long_durations.take(work_per_process.len() + max_new);
         let waiting_work = target
-            .pool
+            .parallel_pool
             .total_duration()
             .saturating_sub(long_durations.map(|time| time - finish_goal).sum());
-        let work = waiting_work + loads.iter().map(|load| finish_goal.min(*load)).sum::<Duration>();
+        let work = waiting_work
+            + work_per_process
+                .iter()
+                .map(|process_work| finish_goal.min(*process_work))
+                .sum::<Duration>();
         let needed = (work.div_duration_f64(finish_goal).ceil() as usize).max(1);
-        (needed + target.pool.count(|kind| kind.is_guessed))
-            .saturating_sub(loads.len())
+        (needed + target.parallel_pool.count(|kind| kind.has_guessed_duration))
+            .saturating_sub(work_per_process.len())
             .min(max_new)
     }
 

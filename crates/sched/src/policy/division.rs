@@ -1,14 +1,14 @@
-//! How the serial groups of a target are divided over its clusters.
+//! Divides the serial groups of a target among its clusters. A group is a single spec or an Ordered container.
 //!
 //! Longest first, each group goes to the least loaded cluster. The groups that a cluster gets are its *share*. Groups
 //! with specs of equal text (twins) stay together, because a share is selected by text.
 //!
-//! The parallel groups come from one pool, so with even shares all clusters finish together, unless a long parallel
-//! group does not fit into the time that an even share leaves. Then one cluster, or a few, is given a *lead*: a
-//! fictitious initial load. It gets fewer serial groups and has time for the long parallel ones, while the others reach
-//! their serial phase early. Several leads are tried: for each division the parallel groups are packed longest first,
-//! and the division that finishes first wins. Without a gain the division stays even, because that leaves more of the
-//! work in the pool, where it can still be moved.
+//! All clusters take parallel groups from one pool before they run their shares, so even shares normally let them
+//! finish together. The exception is a parallel group so long that it does not fit before an even share. To make room
+//! for it, a few clusters get a *lead*: a fictitious initial load, which results in a smaller share.
+//!
+//! Several leads are tried, and the division with the earliest estimated finish wins. If no lead clearly helps, the
+//! even division is kept.
 //!
 //! A share is also kept for a cluster that is expected but has not joined. If it never joins, the next free cluster
 //! takes that share.
@@ -20,7 +20,7 @@ use std::time::Duration;
 use multibeam_model::GroupId;
 use multibeam_model::plan::GroupPlan;
 
-use super::horizon::water_level;
+use super::horizon::water_filling_level;
 use crate::tuning::{
     DIVISION_GAIN_DIVISOR, LEADS_IN_QUARTER_SHARES, MAX_CLUSTERS_WITH_LEAD, MIN_GROUP_TIME,
 };
@@ -28,11 +28,11 @@ use crate::tuning::{
 /// A cluster's load before the division.
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterLoad {
-    /// The cluster's serial load.
+    /// The duration of the serial groups that the cluster already has.
     pub(crate) serial: Duration,
     /// Whether the cluster has its share already and gets nothing more.
     pub(crate) has_share: bool,
-    /// The load of each process that works on the pool.
+    /// The remaining work of each process that takes parallel groups.
     pub(crate) processes: Vec<Duration>,
 }
 
@@ -50,8 +50,8 @@ struct TwinSet {
     groups: Vec<GroupId>,
 }
 
-/// The share of the first cluster when `groups` are divided over `clusters`. `pool` has the times of the
-/// parallel groups that wait, longest first.
+/// Divides `groups` among `clusters`, and returns the share of `clusters[0]`. `pool` has the expected durations of the
+/// waiting parallel groups, longest first.
 pub(crate) fn first_cluster_serial_share<'a>(
     groups: impl Iterator<Item = &'a GroupPlan>,
     clusters: &[ClusterLoad],
@@ -67,12 +67,12 @@ pub(crate) fn first_cluster_serial_share<'a>(
     let mut best = divide(&sets, clusters, 0, Duration::ZERO);
     let mut best_end = best.finish_time(&sets, clusters, pool);
     let lower_bound = earliest_end(clusters, pool).max(even_share);
-    for leading in 1..recipients.min(MAX_CLUSTERS_WITH_LEAD + 1) {
+    for clusters_with_lead in 1..recipients.min(MAX_CLUSTERS_WITH_LEAD + 1) {
         for lead in LEADS_IN_QUARTER_SHARES {
             if best_end <= lower_bound + lower_bound / DIVISION_GAIN_DIVISOR {
                 return best.first_cluster_share(&sets);
             }
-            let candidate = divide(&sets, clusters, leading, even_share * lead / 4);
+            let candidate = divide(&sets, clusters, clusters_with_lead, even_share * lead / 4);
             let candidate_end = candidate.finish_time(&sets, clusters, pool);
             if candidate_end + candidate_end / DIVISION_GAIN_DIVISOR < best_end {
                 (best, best_end) = (candidate, candidate_end);
@@ -113,13 +113,18 @@ fn twin_sets<'a>(groups: impl Iterator<Item = &'a GroupPlan>) -> Vec<TwinSet> {
 /// A division: the index of the cluster for each [`TwinSet`].
 struct Division(Vec<usize>);
 
-/// Divides `sets` over the clusters. The first `leading` recipients start with an extra load of `lead`. Cluster 0 wins
-/// ties, so it always gets a set if it has no load.
-fn divide(sets: &[TwinSet], clusters: &[ClusterLoad], leading: usize, lead: Duration) -> Division {
+/// Divides `sets` among the clusters that have no share yet. The first `clusters_with_lead` of them start with an extra
+/// load of `lead`. Cluster 0 wins ties, so it always gets a set if it has no load.
+fn divide(
+    sets: &[TwinSet],
+    clusters: &[ClusterLoad],
+    clusters_with_lead: usize,
+    lead: Duration,
+) -> Division {
     let mut loads = BinaryHeap::new();
     let recipients = clusters.iter().enumerate().filter(|(_, cluster)| !cluster.has_share);
     for (nth, (index, cluster)) in recipients.enumerate() {
-        let lead = if nth < leading { lead } else { Duration::ZERO };
+        let lead = if nth < clusters_with_lead { lead } else { Duration::ZERO };
         loads.push(Reverse((cluster.serial + lead, index)));
     }
     let assign_to_least_loaded = |set: &TwinSet| {
@@ -145,8 +150,9 @@ impl Division {
         first.flat_map(|(_, set)| set.groups.iter().copied()).collect()
     }
 
-    /// The time until all clusters have finished. The long parallel groups are packed longest first, each on the
-    /// process that is free first once its cluster's serial share is accounted for; the short ones fill the gaps.
+    /// Estimates the time until all clusters have finished. Each process starts out with its cluster's serial share and
+    /// its own remaining work. The long parallel groups then go one by one to the least loaded process, and the total
+    /// time of the short groups is spread to even out the loads.
     fn finish_time(
         &self,
         sets: &[TwinSet],
@@ -157,23 +163,23 @@ impl Division {
         for (cluster, set) in self.0.iter().zip(sets) {
             serial[*cluster] += set.time;
         }
-        let mut free: BinaryHeap<Reverse<Duration>> = clusters
+        let mut process_loads: BinaryHeap<Reverse<Duration>> = clusters
             .iter()
             .zip(&serial)
             .flat_map(|(cluster, serial)| {
                 cluster.processes.iter().map(|load| Reverse(*serial + *load))
             })
             .collect();
-        let (long, short) = pool.split_at(pool.len().min(2 * free.len()));
+        let (long, short) = pool.split_at(pool.len().min(2 * process_loads.len()));
         let mut end = serial.into_iter().max().unwrap_or_default();
         for time in long {
-            if let Some(Reverse(at)) = free.pop() {
+            if let Some(Reverse(at)) = process_loads.pop() {
                 end = end.max(at + *time);
-                free.push(Reverse(at + *time));
+                process_loads.push(Reverse(at + *time));
             }
         }
-        let heights = free.into_iter().map(|Reverse(at)| at).collect();
-        end.max(water_level(heights, short.iter().sum()))
+        let final_loads = process_loads.into_iter().map(|Reverse(at)| at).collect();
+        end.max(water_filling_level(final_loads, short.iter().sum()))
     }
 }
 

@@ -1,16 +1,16 @@
 //! Scheduling for clusters whose nodes share the CPUs of one host, as kind clusters do. This needs `processes: auto`.
 //! The weight of a group of specs is its load relative to an ordinary spec. A session is one Ginkgo run on one cluster.
 //!
-//! - **The clusters share one load budget.** Besides its own limit (`limit`), each cluster tracks a limit for the host,
-//!   which depends only on CPUs and memory. The highest of these host limits is the budget. An overloaded host lowers
-//!   the limits of all clusters, while a slow cluster lowers only its own.
-//! - **Serial groups count** against the budget by their weight. Each cluster can always use an equal part of it. Heavy
-//!   groups are kept apart on the whole host.
-//! - **Load ramps up.** A mostly idle spec does its work first: it creates a namespace and starts pods. So a group
-//!   weighs at least 1 while it is new, and so does a process while it starts.
-//! - **Waiting and working overlap.** If the parallel groups keep the host busy for longer than the longest of them
-//!   takes, more clusters do not finish them sooner. Then they run on only as many clusters as are needed to have
-//!   enough processes. The others start with the serial groups, which are mostly idle.
+//! - **The clusters share one load budget.** Besides its own concurrency limit, each cluster estimates a limit for the
+//!   whole host, based only on CPUs and memory. The highest estimate is the budget. An overloaded host thus slows down
+//!   all clusters, while a single slow cluster does not affect the others.
+//! - **Each cluster is guaranteed an equal part of the budget.** Serial groups count against the budget too, and the
+//!   limit on concurrent heavy groups applies to the whole host.
+//! - **New groups count fully.** Even a mostly idle spec causes load at first, when it creates a namespace and starts
+//!   pods. During this ramp-up, a group weighs at least 1. So does a process that is starting.
+//! - **Some clusters run their serial groups first.** If the host is the bottleneck, using more clusters does not speed
+//!   up the parallel groups. They then run on just enough clusters, while the other clusters start with the serial
+//!   groups, which cause little load.
 
 use std::time::Duration;
 
@@ -42,21 +42,23 @@ impl Run {
     }
 
     /// Whether a session runs parallel groups, or is about to.
-    fn is_working(&self, session: &Session) -> bool {
-        self.works_on_pool(session)
+    fn runs_parallel_groups(&self, session: &Session) -> bool {
+        self.takes_parallel_groups(session)
             && session.processes.values().any(Process::accepts_groups)
             && !self.targets[&session.target].availability.is_quarantine_enforced(session.cluster)
     }
 
     /// The weight that may run on the host of a cluster.
     fn budget(&self, id: ClusterId) -> f64 {
-        let working = self.neighbor_sessions(id).filter(|session| self.is_working(session));
+        let working =
+            self.neighbor_sessions(id).filter(|session| self.runs_parallel_groups(session));
         let clusters = working.map(|session| session.cluster).chain([id]);
         clusters.filter_map(|id| self.clusters.get(&id)?.host_budget()).max().unwrap_or(1).into()
     }
 
-    /// The total and heavy weights on the other clusters of a host. Specs that hang on an unhealthy cluster use no CPU,
-    /// so each cluster counts only up to its limit, and an overdue group is not heavy.
+    /// The total weight on the other clusters of the same host, and the part that comes from heavy groups. Hanging
+    /// specs use no CPU and must not use up the budget. Each cluster therefore counts only up to its own limit, and
+    /// overdue groups do not count as heavy.
     pub(crate) fn neighbor_weights(&self, id: ClusterId) -> (f64, f64) {
         let weights = self
             .neighbor_sessions(id)
@@ -77,10 +79,10 @@ impl Run {
 
     /// The end of a process's ramp-up, during which it weighs at least as much as an ordinary group.
     pub(crate) fn ramp_up_end(&self, process: &Process) -> Option<Moment> {
-        let since = match process.running().last() {
-            Some(running) => running.since,
-            None if process.queued().is_some() => self.now,
-            None => (!process.has_requested_group()).then_some(process.since)?,
+        let since = match process.running_attempts().last() {
+            Some(running) => running.started_at,
+            None if process.queued_attempt().is_some() => self.now,
+            None => (!process.has_requested_group()).then_some(process.started_at)?,
         };
         Some(since + RAMP_UP_TIME).filter(|until| *until > self.now)
     }
@@ -95,28 +97,30 @@ impl Run {
     pub(crate) fn count_starting_clusters(&self, id: ClusterId) -> usize {
         let may_start = |(id, cluster): &(ClusterId, &Cluster)| {
             self.session_on(*id).map_or(cluster.last_session_by_target.is_empty(), |session| {
-                self.is_working(session)
+                self.runs_parallel_groups(session)
             })
         };
         self.host_neighbors(id).filter(may_start).count() + 1
     }
 
-    /// How long the waiting groups of a target keep the host of a cluster busy, with those of the other targets that
-    /// run there. Zero if the cluster has a host of its own.
+    /// How long a cluster's host needs to run the waiting parallel groups of `target` and of all other targets on that
+    /// host. Zero if the cluster does not share its host.
     pub(crate) fn host_busy_time(&self, target: TargetId, id: ClusterId) -> Duration {
         if !self.shares_host(id) {
             return Duration::ZERO;
         }
         let runs_on_host = |key: TargetId| {
             key == target
-                || self.neighbor_sessions(id).any(|s| s.target == key && self.is_working(s))
+                || self
+                    .neighbor_sessions(id)
+                    .any(|s| s.target == key && self.runs_parallel_groups(s))
         };
         let is_on_host =
             |key: &&ClusterId| **key == id || self.host_neighbors(id).any(|(n, _)| n == **key);
         let work = self.targets.iter().filter(|(key, _)| runs_on_host(**key)).map(|(_, state)| {
             let clusters_on_host = state.clusters.iter().filter(is_on_host).count();
             state
-                .pool
+                .parallel_pool
                 .weighted_time
                 .mul_f64(clusters_on_host as f64 / state.clusters.len().max(1) as f64)
         });
@@ -125,19 +129,22 @@ impl Run {
 
     /// [`Self::host_busy_time`], if the host is the bottleneck for the parallel groups and the target has several clusters
     /// on it.
-    pub(crate) fn host_bound_time(&self, target: TargetId, id: ClusterId) -> Option<Duration> {
+    pub(crate) fn host_bottleneck_time(&self, target: TargetId, id: ClusterId) -> Option<Duration> {
         let (state, busy) = (self.target(target)?, self.host_busy_time(target, id));
         let is_shared = self.host_neighbors(id).any(|(other, _)| state.clusters.contains(&other));
-        (is_shared && busy > state.pool.longest_duration().max(MIN_HOST_BUSY_TIME)).then_some(busy)
+        (is_shared && busy > state.parallel_pool.longest_duration().max(MIN_HOST_BUSY_TIME))
+            .then_some(busy)
     }
 
     /// Whether a new session should run its serial groups first, because other sessions keep its host busy.
     pub(crate) fn runs_serial_first(&self, target: TargetId, id: ClusterId) -> bool {
-        let Some(busy) = self.host_bound_time(target, id) else { return false };
+        let Some(busy) = self.host_bottleneck_time(target, id) else { return false };
         let state = &self.targets[&target];
-        let working =
-            self.neighbor_sessions(id).filter(|s| s.target == target && self.is_working(s));
+        let working = self
+            .neighbor_sessions(id)
+            .filter(|s| s.target == target && self.runs_parallel_groups(s));
         let processes = working.map(|session| self.slots_for(target, session.cluster)).sum();
-        !state.has_retry_for(id) && state.pool.total_duration() <= busy.saturating_mul(processes)
+        !state.has_retry_for(id)
+            && state.parallel_pool.total_duration() <= busy.saturating_mul(processes)
     }
 }

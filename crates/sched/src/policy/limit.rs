@@ -26,12 +26,12 @@ const TIMEOUT_PHRASES: [&str; 3] = ["timed out", "deadline exceeded", "i/o timeo
 
 /// The initial and maximum concurrency limit of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Bounds {
+pub struct ConcurrencyBounds {
     /// The initial number of concurrent ordinary specs.
     pub first: u32,
     /// The maximum number of concurrent ordinary specs.
     pub most: u32,
-    /// The maximum number of concurrent specs of any weight, because mostly idle specs have pods too.
+    /// The maximum number of concurrent specs regardless of their weight. Even mostly idle specs use up pod capacity.
     pub specs: u32,
 }
 
@@ -52,7 +52,7 @@ pub(crate) enum LoadLevel {
 /// How many specs may run at once on a cluster, with statistics since that limit was set.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AdaptiveLimit {
-    /// The current limit; `None` stands for [`Bounds::first`].
+    /// The current limit; `None` stands for [`ConcurrencyBounds::first`].
     limit: Option<u32>,
     /// When the limit was last set.
     since: Option<Moment>,
@@ -68,20 +68,21 @@ pub(crate) struct AdaptiveLimit {
     run_times: PaceHistogram,
 }
 
-// === impl Bounds ===
+// === impl ConcurrencyBounds ===
 
-impl Bounds {
+impl ConcurrencyBounds {
     /// The bounds for a cluster with this free capacity, or cautious ones if it is unknown.
     #[must_use]
-    pub fn of(capacity: Option<Capacity>) -> Self {
+    #[doc(hidden)]
+    pub fn for_cluster(capacity: Option<Capacity>) -> Self {
         let host = Self::for_host(capacity);
         let Some(Capacity { pods, .. }) = capacity else { return host };
         let max = host.most.min(pods / PODS_PER_SPEC).clamp(MIN_CONCURRENCY, MAX_PROCESSES);
         Self { first: host.first.min(max), most: max, specs: (pods / 2).max(MIN_CONCURRENCY) }
     }
 
-    /// The combined bounds for all clusters on a host, given the free capacity of one. They share CPUs and memory, but
-    /// each has its own pod capacity and processes.
+    /// The combined bounds for all clusters on a host, given the free capacity of any one of them. Pod capacity is
+    /// ignored, because the clusters share only CPUs and memory.
     #[doc(hidden)]
     #[must_use]
     pub fn for_host(capacity: Option<Capacity>) -> Self {
@@ -92,7 +93,7 @@ impl Bounds {
                 specs: u32::MAX,
             };
         };
-        // Initially 1.5 specs per CPU, and at most 4.
+        // The limit starts at 1.5 specs per CPU, and may rise to 4 specs per CPU.
         let max = (millicores / 250)
             .max(4 * DEFAULT_CONCURRENCY)
             .min(specs_that_fit_memory(memory))
@@ -121,11 +122,12 @@ pub(crate) fn usable_cpus(capacity: Capacity) -> f64 {
     f64::from(capacity.millicores.max(2000)) / 1000.0
 }
 
-/// The weight of a spec of unknown load. It is chosen so that the number of such specs falls in proportion to `limit`,
-/// and rises by the same steps as `limit`. On a cluster of unknown capacity, they are ordinary specs.
+/// The weight of a spec whose load is unknown. A cluster may run some more of these specs at once than the `limit` for
+/// ordinary specs, so the weight is `limit / (limit + extra)`. `extra` shrinks proportionally when `limit` falls below
+/// its initial value. If the cluster's capacity is unknown, the weight is 1.
 pub(crate) fn weight_for_unknown_load(
     limit: u32,
-    bounds: Bounds,
+    bounds: ConcurrencyBounds,
     capacity: Option<Capacity>,
 ) -> f64 {
     let Some(capacity) = capacity else { return 1.0 };
@@ -180,12 +182,12 @@ impl LoadLevel {
 
 impl AdaptiveLimit {
     /// The current limit, within these bounds.
-    pub(crate) fn current(&self, bounds: Bounds) -> u32 {
+    pub(crate) fn current(&self, bounds: ConcurrencyBounds) -> u32 {
         self.limit.unwrap_or(bounds.first).min(bounds.most)
     }
 
     /// Whether the limit was lowered, and the cluster has not been calm since.
-    pub(crate) fn has_fallen(&self) -> bool {
+    pub(crate) fn is_lowered(&self) -> bool {
         self.was_lowered
     }
 
@@ -204,16 +206,18 @@ impl AdaptiveLimit {
         now: Moment,
         level: &'a LoadLevel,
         used_weight: u32,
-        bounds: Bounds,
+        bounds: ConcurrencyBounds,
     ) -> Option<&'a str> {
         let limit = self.current(bounds);
         let has_settled = self.since.is_none_or(|since| now.since(since) >= LIMIT_SETTLE_TIME);
         let next_limit = match level {
-            // Cut from the weight in use, or the cut might change nothing. Only a second cut in a row has to wait.
+            // Lower the limit relative to the weight in use, since a limit that stays above it would have no effect.
+            // The first reduction is immediate, and each further one waits for the previous one to take effect.
             LoadLevel::Overloaded { floor, .. } if has_settled || !self.was_lowered => {
                 lowered(limit.min(used_weight), *floor).min(limit)
             }
-            // Raise only a limit that is nearly used up. Otherwise a calm cluster does not show that the limit is safe.
+            // Raise the limit only if it is nearly reached. A cluster that is calm far below its limit may not cope
+            // with more.
             LoadLevel::Calm if has_settled && used_weight + 1 >= limit => {
                 (limit + (limit / 8).max(1)).min(bounds.most)
             }
@@ -227,7 +231,7 @@ impl AdaptiveLimit {
         let has_lasted =
             self.overloaded_since.is_some_and(|since| now.since(since) >= OVERLOAD_WARNING_DELAY);
         match level {
-            // Lowering the limit to the usual value is normal tuning, and needs no warning.
+            // Warn only if the limit is below the default. Smaller reductions are normal tuning.
             LoadLevel::Overloaded { symptom, .. }
                 if has_lasted && next_limit < DEFAULT_CONCURRENCY =>
             {
@@ -239,20 +243,20 @@ impl AdaptiveLimit {
 
     /// Counts a finished group, and adapts the limit once enough groups have finished. Returns a message for users if
     /// the limit changes.
-    pub(crate) fn adapt_to_group(
+    pub(crate) fn adapt_to_finished_group(
         &mut self,
         now: Moment,
         group: &RunningAttempt,
         processes: u32,
     ) -> Option<String> {
         // A group that started before the last change says nothing about the new limit.
-        if Some(group.since) < self.since || group.expected.is_zero() {
+        if Some(group.started_at) < self.since || group.expected.is_zero() {
             return None;
         }
         self.groups += 1;
         self.timed_out += u32::from(group.timed_out);
-        self.run_times.add_group(now.since(group.since), group.expected);
-        let limit = self.current(Bounds::fixed(processes));
+        self.run_times.add_group(now.since(group.started_at), group.expected);
+        let limit = self.current(ConcurrencyBounds::fixed(processes));
         if self.groups < MIN_GROUPS_TO_ADAPT.max(limit * MIN_GROUPS_PER_PROCESS) {
             return None;
         }
@@ -266,12 +270,12 @@ impl AdaptiveLimit {
             let next = (limit + u32::from(ratio < ON_TIME_RATIO)).min(processes);
             (next, "its specs keep to what was expected".to_owned())
         };
-        self.set(now, limit, next, Bounds::fixed(processes));
+        self.set(now, limit, next, ConcurrencyBounds::fixed(processes));
         (next != limit).then(|| format!("{reason}: {next} of {processes} processes get specs"))
     }
 
     /// Sets the limit to `next`, and resets the statistics.
-    fn set(&mut self, now: Moment, before: u32, next: u32, bounds: Bounds) {
+    fn set(&mut self, now: Moment, before: u32, next: u32, bounds: ConcurrencyBounds) {
         let limit = (next != bounds.first).then_some(next);
         let (since, was_lowered) = (Some(now), next < before);
         *self = Self {

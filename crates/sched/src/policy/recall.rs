@@ -12,11 +12,11 @@ use multibeam_model::event::Phase;
 use multibeam_model::{ClusterId, ProcessId, TargetId};
 
 use super::division::longest_serial_share_time;
-use crate::state::pool::Rank;
+use crate::state::pool::GroupRank;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
-use crate::tuning::{ASSUMED_START_UP, RECALL_DELAY, RECALL_START_UPS};
+use crate::tuning::{ASSUMED_START_UP, MIN_START_UPS_SAVED, RECALL_DELAY};
 
 impl Run {
     /// The process 1 whose serial share should be divided again over the free clusters.
@@ -58,19 +58,21 @@ impl Run {
         let untried = || {
             self.remaining_serial_share(session).filter(|(sample, _)| !sample.was_skipped_or_lost())
         };
-        let start_up = session.start_up.unwrap_or(ASSUMED_START_UP);
+        let start_up = session.start_up_time.unwrap_or(ASSUMED_START_UP);
         let if_worthwhile = |saved: Duration| {
-            let saved = saved.mul_f64(session.pace.serial_pace(start_up));
-            (saved > start_up * RECALL_START_UPS + RECALL_DELAY).then_some(saved)
+            let saved = saved.mul_f64(session.pace.serial_duration_ratio(start_up));
+            (saved > start_up * MIN_START_UPS_SAVED + RECALL_DELAY).then_some(saved)
         };
-        // No share is shorter than an even one, or than the longest group that waits.
-        let total: Duration = untried().map(|(_, batch)| batch.time).sum();
-        let is_unstarted = |rank: &Rank| !first_process.is_running_group(rank.id);
+        // First check a cheap upper bound on the saving: the longest new share takes at least as long as an even share,
+        // and at least as long as the longest waiting group. Only then compute the actual division.
+        let total: Duration = untried().map(|(_, batch)| batch.total_duration).sum();
+        let is_unstarted = |rank: &GroupRank| !first_process.is_running_group(rank.id);
         let longest = untried()
             .filter_map(|(_, batch)| batch.groups_no_longer_than(Duration::MAX).find(is_unstarted))
             .min();
         if_worthwhile(total - longest?.expected.0.max(total / (extra_clusters + 1)))?;
-        let waiting = first_process.waiting_serial().map(|attempt| &target.groups[&attempt.group]);
+        let waiting =
+            first_process.waiting_serial_attempts().map(|attempt| &target.groups[&attempt.group]);
         let waiting = Vec::from_iter(
             waiting.filter(|group| !group.was_skipped_or_lost()).map(|group| &group.plan),
         );
@@ -81,24 +83,29 @@ impl Run {
         )
     }
 
-    /// Whether a cluster is idle while a session has not started its serial share.
-    pub(crate) fn may_lose_share(&self, session: &Session) -> bool {
+    /// Whether a session's serial share could move to another cluster: the session has not started the share, and
+    /// another cluster is idle.
+    pub(crate) fn may_lose_serial_share(&self, session: &Session) -> bool {
         self.targets[&session.target].tracks_cluster_health()
-            && session.first_process().is_some_and(|first| !first.knows_others_ended())
+            && session.first_process().is_some_and(|first| !first.was_told_peers_exited())
             && self.count_free_clusters(session.target) > 0
             && self.has_serial_groups_left(session)
     }
 
     /// Whether a stalled before-suite or an overdue group delays a session's serial share so much that an idle cluster
     /// should take over the share.
-    pub(crate) fn is_late_for_share(&self, session: &Session) -> bool {
-        self.may_lose_share(session) && {
-            let running = session.processes.values().flat_map(Process::running);
+    pub(crate) fn is_serial_share_delayed(&self, session: &Session) -> bool {
+        self.may_lose_serial_share(session) && {
+            let running = session.processes.values().flat_map(Process::running_attempts);
             let overdue = running.filter(|running| self.is_overdue(running));
             let wait =
                 overdue.map(|running| self.attempt_time_left(running)).max().unwrap_or_default();
-            let saved = wait.min(self.serial_time_left(session)).mul_f64(self.pace(session.target));
-            saved > session.start_up.unwrap_or(ASSUMED_START_UP) * RECALL_START_UPS + RECALL_DELAY
+            let saved = wait
+                .min(self.serial_time_left(session))
+                .mul_f64(self.duration_ratio(session.target));
+            saved
+                > session.start_up_time.unwrap_or(ASSUMED_START_UP) * MIN_START_UPS_SAVED
+                    + RECALL_DELAY
                 || session.before_suite_stalled && session.starting_since().is_some()
         }
     }
@@ -107,7 +114,7 @@ impl Run {
 /// Whether a session's process 1 is running its serial groups and is not being stopped.
 pub(crate) fn can_be_recalled(session: &Session, first: &Process) -> bool {
     session.phase == Phase::Serial
-        && first.knows_others_ended()
+        && first.was_told_peers_exited()
         && first.stop_order().is_none()
-        && !first.running().is_empty()
+        && !first.running_attempts().is_empty()
 }

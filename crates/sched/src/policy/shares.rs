@@ -21,24 +21,25 @@ impl Run {
         cluster: ClusterId,
     ) -> BTreeSet<GroupId> {
         let target = &self.targets[&id];
-        let is_assigned = |group: &Group| group.offer.is_none() && !group.shares.is_empty();
-        let is_taken = |group: &Group| {
+        let is_assigned =
+            |group: &Group| group.skip_retry.is_none() && !group.serial_sessions.is_empty();
+        let is_unavailable = |group: &Group| {
             is_assigned(group) || self.clusters[&cluster].has_pending_cleanup_for(id, group.plan.id)
         };
         let is_eligible = |group: &Group| {
             group.needs_attempt_on(cluster) && target.is_preferred_cluster(group, cluster)
         };
-        // Twins (groups with the same spec text) run together, so one that is taken holds the others back.
+        // Twins (groups with the same spec text) must be in the same share. If one twin is unavailable, skip them all.
         let twins = target.serial_groups(|group| group.plan.twin.is_some());
         let blocked_twins = BTreeSet::from_iter(
-            twins.filter(|group| is_taken(group)).filter_map(|group| group.plan.twin),
+            twins.filter(|group| is_unavailable(group)).filter_map(|group| group.plan.twin),
         );
         let has_blocked_twin =
             |group: &Group| group.plan.twin.is_some_and(|twin| blocked_twins.contains(&twin));
         let eligible = target.serial_groups(|group| {
             !is_assigned(group) && !has_blocked_twin(group) && is_eligible(group)
         });
-        let eligible = Vec::from_iter(eligible.filter(|group| !is_taken(group)));
+        let eligible = Vec::from_iter(eligible.filter(|group| !is_unavailable(group)));
         // Take every group that was skipped or lost elsewhere, because other clusters may not be allowed to run it.
         let tried_twins = eligible
             .iter()
@@ -49,23 +50,25 @@ impl Run {
             group.was_skipped_or_lost()
                 || group.plan.twin.is_some_and(|group| tried_twins.contains(&group))
         };
-        let (retries, waiting): (Vec<_>, Vec<_>) = eligible.into_iter().partition(is_retry);
+        let (retries, first_attempts): (Vec<_>, Vec<_>) = eligible.into_iter().partition(is_retry);
         let mut share = BTreeSet::from_iter(retries.iter().map(|group| group.plan.id));
-        if waiting.is_empty() {
+        if first_attempts.is_empty() {
             return share;
         }
         let mut clusters = self.cluster_loads(id, target, cluster);
-        let mut pool: Vec<Duration> = target.pool.ranks().map(|rank| rank.expected.0).collect();
+        let mut pool: Vec<Duration> =
+            target.parallel_pool.ranks().map(|rank| rank.expected.0).collect();
         pool.sort_unstable_by(|a, b| b.cmp(a));
-        if let Some(busy) = self.host_bound_time(id, cluster) {
-            // The parallel groups take this long wherever they run.
+        if let Some(host_busy_time) = self.host_bottleneck_time(id, cluster) {
+            // The shared host is the bottleneck, so the parallel groups take `host_busy_time` however they are
+            // distributed. Treat that time as a fixed load on this cluster, unless it runs its serial groups first.
             pool.clear();
             if !self.runs_serial_first(id, cluster) {
-                clusters[0].serial = busy;
+                clusters[0].serial = host_busy_time;
             }
         }
         share.extend(first_cluster_serial_share(
-            waiting.iter().map(|group| &group.plan),
+            first_attempts.iter().map(|group| &group.plan),
             &clusters,
             &pool,
         ));
@@ -74,7 +77,7 @@ impl Run {
 
     /// Whether the other clusters can finish the rest of a target while `cluster` runs its serial share. If so,
     /// `cluster` needs only process 1: more processes would get no group, and their start-up would delay the share.
-    pub(crate) fn should_run_only_share(
+    pub(crate) fn should_run_only_serial_groups(
         &self,
         id: TargetId,
         cluster: ClusterId,
@@ -82,19 +85,19 @@ impl Run {
     ) -> bool {
         let target = &self.targets[&id];
         let share_time: Duration = share.iter().map(|id| target.groups[id].plan.expected).sum();
-        let other_serial_time = target.serial.total_duration().saturating_sub(share_time);
+        let other_serial_time = target.serial_pool.total_duration().saturating_sub(share_time);
         let others = &self.cluster_loads(id, target, cluster)[1..];
         let processes: usize = others.iter().map(|other| other.processes.len()).sum();
         if processes == 0
-            || target.pool.count(|kind| kind.is_guessed) > 0
+            || target.parallel_pool.count(|kind| kind.has_guessed_duration) > 0
             || target.has_retry_for(cluster)
         {
             return false;
         }
         let others_time = other_serial_time.div_f64(others.len() as f64)
-            + target.pool.total_duration().div_f64(processes as f64);
+            + target.parallel_pool.total_duration().div_f64(processes as f64);
         share_time >= MIN_SERIAL_ONLY_SHARE
-            && others_time.max(target.pool.longest_duration())
+            && others_time.max(target.parallel_pool.longest_duration())
                 <= share_time.mul_f64(SERIAL_ONLY_TOLERANCE)
     }
 
@@ -106,28 +109,28 @@ impl Run {
         slots.min(self.limits.concurrency.per_cluster.unwrap_or(u32::MAX))
     }
 
-    /// The clusters that the serial groups of a target are divided over, `cluster` first.
+    /// The current load of each cluster among which the target's serial groups are divided, starting with `cluster`.
     fn cluster_loads(&self, id: TargetId, target: &Target, cluster: ClusterId) -> Vec<ClusterLoad> {
         let slots = |cluster: ClusterId| self.slots_for(id, cluster);
         let local_slots = slots(cluster);
-        // Each cluster in turn starts as many processes as there are groups left. A cluster that is expected but has
-        // not joined is assumed to be like this one.
-        let mut groups =
+        // Assume that each idle cluster starts one process per unclaimed parallel group, up to its number of slots. A
+        // cluster that has no workers yet is assumed to have as many slots as `cluster`.
+        let mut unclaimed_groups =
             u32::try_from(self.count_unclaimed_groups(id, cluster)).unwrap_or(u32::MAX);
-        let mut idle = |cluster: ClusterId| {
+        let mut idle_cluster_load = |cluster: ClusterId| {
             let slots = if slots(cluster) == 0 { local_slots } else { slots(cluster) };
-            let processes = slots.min(groups);
-            groups -= processes;
+            let processes = slots.min(unclaimed_groups);
+            unclaimed_groups -= processes;
             ClusterLoad::idle(processes)
         };
-        let mut loads = vec![idle(cluster)];
+        let mut loads = vec![idle_cluster_load(cluster)];
         let others = target.clusters.iter().filter(|other| **other != cluster);
         for other in others.filter(|other| !target.availability.is_quarantine_enforced(**other)) {
             let session = self.session_on(*other).filter(|session| session.target == id);
             if let Some(session) = session.filter(|_| self.can_serve_target(id, *other)) {
                 loads.push(self.session_load(session));
             } else if self.should_reserve_share(id, cluster, *other) {
-                loads.push(idle(*other));
+                loads.push(idle_cluster_load(*other));
             }
         }
         loads
@@ -135,8 +138,8 @@ impl Run {
 
     fn session_load(&self, session: &Session) -> ClusterLoad {
         let processes = session.processes.values();
-        let serving =
-            processes.filter(|process| process.accepts_groups() && !session.has_left_pool);
+        let serving = processes
+            .filter(|process| process.accepts_groups() && !session.declines_parallel_groups);
         ClusterLoad {
             serial: self.serial_time_left(session),
             has_share: true,
@@ -144,8 +147,8 @@ impl Run {
         }
     }
 
-    /// Whether to keep serial groups for `other` when `cluster` takes its share. That is so if `other` runs the target
-    /// or could, or if neither cluster has run it yet.
+    /// Whether `cluster` should leave some serial groups for `other`. It should if `other` is running the target or
+    /// could start it now, or if neither cluster has run the target yet.
     fn should_reserve_share(&self, id: TargetId, cluster: ClusterId, other: ClusterId) -> bool {
         let is_new = |cluster_id| {
             self.clusters
@@ -161,7 +164,7 @@ impl Run {
 
     /// Whether a session's process 1 would wrongly run a group that has been completed or reassigned since the process
     /// started.
-    pub(crate) fn has_stale_share(&self, session: &Session) -> bool {
+    pub(crate) fn has_stale_serial_share(&self, session: &Session) -> bool {
         self.remaining_serial_share(session).map(|(_, batch)| batch.len()).sum::<usize>()
             < session.serial_share.len()
     }

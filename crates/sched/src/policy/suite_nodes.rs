@@ -9,7 +9,7 @@ use multibeam_model::{ClusterId, Moment};
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
-use crate::tuning::{DEFAULT_STALL_LIMIT, PROBE_TIME, STALL_FACTOR, STALL_MARGIN};
+use crate::tuning::{DEFAULT_STALL_LIMIT, MAX_PROBE_WAIT, STALL_FACTOR, STALL_MARGIN};
 
 /// How long the suite nodes of a target have taken.
 #[derive(Clone, Debug, Default)]
@@ -29,7 +29,8 @@ impl SuiteNodeTimes {
         self.failed_on.extend(has_failed.then_some(cluster));
     }
 
-    /// When a process's teardown started. Process 1 may have waited for the last result first.
+    /// When a process's teardown started. Ginkgo's process 1 may wait for the target's last spec result, so its
+    /// teardown counts from that result at the earliest.
     pub(crate) fn teardown_started_at(&self, process: &Process) -> Option<Moment> {
         let since = process.teardown_since()?;
         Some(if process.id.number.is_first() { since.max(self.last_result) } else { since })
@@ -41,7 +42,7 @@ impl Run {
     pub(crate) fn before_suite_stalls_at(&self, session: &Session) -> Option<Moment> {
         let target = self
             .target(session.target)
-            .filter(|state| state.is_open() && state.tracks_cluster_health())?;
+            .filter(|state| state.can_start_groups() && state.tracks_cluster_health())?;
         Some(session.starting_since()? + stall_limit(target.suite_node_times.start_up))
     }
 
@@ -50,10 +51,10 @@ impl Run {
     pub(crate) fn before_suite_deadline(&self, session: &Session) -> Option<Moment> {
         let (stalls_at, target) =
             (self.before_suite_stalls_at(session)?, self.target(session.target)?);
-        let skipped_groups = target.offers.len();
+        let skipped_groups = target.skip_retries.len();
         let is_idle = session.processes.values().all(Process::has_no_attempts);
         let min_wait = if skipped_groups == 0 { Duration::ZERO } else { self.limits.no_worker };
-        // Another cluster has to run the end of the suite.
+        // Interrupt only if another cluster has run, or will run, the suite's final hooks.
         let has_other_cluster = target.clusters.iter().any(|id| {
             *id != session.cluster && target.unfinished_suites.completed.contains(id)
                 || self.session_on(*id).is_some_and(|other| {
@@ -62,16 +63,16 @@ impl Run {
                         && other.finished_attempts > 0
                 })
         });
-        (target.open_groups == skipped_groups && is_idle && has_other_cluster)
+        (target.unfinished_group_count == skipped_groups && is_idle && has_other_cluster)
             .then_some(stalls_at.max(session.starting_since()? + min_wait))
     }
 
-    /// When a session's oldest running after-suite started, and when to warn about it. Process 1 is not late while
-    /// another session works, because its `ReportAfterSuite` nodes wait for those results.
+    /// When a session's oldest running after-suite started, and when to warn about it. Process 1 is ignored while
+    /// another session is still running specs, because its `ReportAfterSuite` nodes wait for that session's results.
     pub(crate) fn after_suite_stall_times(&self, session: &Session) -> Option<(Moment, Moment)> {
         let target = self.target(session.target).filter(|state| state.tracks_cluster_health())?;
         let times = &target.suite_node_times;
-        let others_work = || {
+        let other_sessions_are_running = || {
             self.processes_of(session.target).any(|(other, process)| {
                 other.id != session.id && process.teardown_since().is_none()
             })
@@ -79,12 +80,15 @@ impl Run {
         let since = session.processes.values().filter_map(|process| {
             times
                 .teardown_started_at(process)
-                .filter(|_| !process.id.number.is_first() || !others_work())
+                .filter(|_| !process.id.number.is_first() || !other_sessions_are_running())
         });
         let since = since.min().filter(|_| !session.after_suite_stalled)?;
-        let probe =
-            if times.failed_on.contains(&session.cluster) { PROBE_TIME } else { Duration::ZERO };
-        Some((since, since + stall_limit(times.teardown) + probe))
+        let probe_allowance = if times.failed_on.contains(&session.cluster) {
+            MAX_PROBE_WAIT
+        } else {
+            Duration::ZERO
+        };
+        Some((since, since + stall_limit(times.teardown) + probe_allowance))
     }
 }
 

@@ -1,11 +1,11 @@
 //! Decides which queued groups of specs to take back from busy processes (work stealing). A session is one Ginkgo run
 //! on one cluster. The horizon holds a target's estimated finish times.
 //!
-//! A group is queued on a busy process only if no other process is expected to start it earlier (`assignment`). If that
-//! turns out wrong, the group is taken back:
-//! - for an idle process, which gets the queued group that would finish last;
-//! - if the group ahead of it is overdue, and it is longer than all waiting groups and long compared with the rest of
-//!   the run. Such groups should start early, and another process will be free sooner.
+//! A group is queued on a busy process, its *holder*, only if no other process is expected to start it earlier. If that
+//! estimate turns out wrong, the group is taken back. There are two cases:
+//! - Another process is idle. That process gets the queued group that would otherwise finish last.
+//! - The holder's running group is overdue, and the queued group is too long to wait: it is longer than all
+//!   unassigned groups, and takes a large part of the target's remaining time.
 //!
 //! Only the worker knows whether the group has started. If so, the take-back order changes nothing. Otherwise the group
 //! returns to the pool of waiting groups. Each attempt is requested back only once.
@@ -29,24 +29,25 @@ struct PrefetchedGroup {
 }
 
 impl Run {
-    /// Long groups behind overdue ones, with the processes that have them.
+    /// The long groups that are queued behind an overdue group, each with its holder.
     pub(crate) fn groups_behind_overdue(
         &self,
         target: TargetId,
         horizon: &Horizon,
     ) -> Vec<(ProcessId, AttemptId)> {
         let state = &self.targets[&target];
-        if !state.is_open() || horizon.processes <= 1 {
+        if !state.can_start_groups() || horizon.processes <= 1 {
             return Vec::new();
         }
-        let (longest, pace) = (state.pool.longest_duration(), state.pace);
+        let (longest, duration_ratio) =
+            (state.parallel_pool.longest_duration(), state.duration_ratio);
         let is_late = |running: &RunningAttempt| {
             self.is_overdue(running)
-                && self.attempt_time_left(running).mul_f64(pace) > MIN_TAKE_BACK_GAIN
+                && self.attempt_time_left(running).mul_f64(duration_ratio) > MIN_TAKE_BACK_GAIN
         };
         let min_duration = longest.max(horizon.ideal_end / SHORT_GROUP_DIVISOR);
         self.processes_of(target)
-            .filter(|(_, holder)| holder.running().iter().any(is_late))
+            .filter(|(_, holder)| holder.running_attempts().iter().any(is_late))
             .filter_map(|(_, holder)| Some((holder.id, returnable_attempt(holder)?)))
             .filter(|(_, attempt)| state.groups[&attempt.group].plan.expected > min_duration)
             .collect()
@@ -73,8 +74,10 @@ impl Run {
             .collect();
         queued.sort_by_key(|entry| entry.finish);
         // The first idle processes get the groups that were already requested back.
-        let pending_returns =
-            self.processes_of(target).filter(|(_, holder)| self.has_pending_return(holder)).count();
+        let pending_returns = self
+            .processes_of(target)
+            .filter(|(_, holder)| self.has_pending_take_back(holder))
+            .count();
         let mut chosen = Vec::new();
         for taker in idle.iter().skip(pending_returns) {
             if let Some(index) = self.best_group_to_steal(target, *taker, &queued, horizon) {
@@ -96,9 +99,9 @@ impl Run {
     ) -> Option<usize> {
         let (session, process) = (self.sessions.get(&taker.session)?, self.process(taker)?);
         let taker_finish = horizon.finish_time(session.id, Duration::ZERO);
-        let pace = self.target(target)?.pace;
+        let duration_ratio = self.target(target)?.duration_ratio;
         let is_worthwhile = |entry: &PrefetchedGroup| {
-            entry.finish.saturating_sub(taker_finish).mul_f64(pace) > MIN_TAKE_BACK_GAIN
+            entry.finish.saturating_sub(taker_finish).mul_f64(duration_ratio) > MIN_TAKE_BACK_GAIN
         };
         if !queued.last().is_some_and(is_worthwhile)
             || horizon.others_finish_earlier(session.id, Duration::ZERO, Duration::ZERO)
@@ -114,17 +117,18 @@ impl Run {
         eligible.next().map(|(index, _)| index)
     }
 
-    /// Whether a process may still get a group that is taken back: one that was already requested, or one queued in its
-    /// own session, which has to wait for that group anyway.
+    /// Whether an idle process should keep waiting, because a group may yet be taken back for it. That can be a group
+    /// with a pending take-back request, or any group that is queued in the process's own session.
     pub(crate) fn may_get_returned_group(&self, session: &Session, process: &Process) -> bool {
-        let awaits_return = self.targets[&session.target].awaits_return;
+        let awaits_return = self.targets[&session.target].has_pending_take_back;
         if !process.id.number.is_first() || !(session.has_prefetched || awaits_return) {
             return session.has_prefetched || awaits_return;
         }
         // Process 1 cannot run every group.
         self.processes_of(session.target).any(|(holder_session, holder)| {
-            let may_return = holder_session.id == session.id || self.has_pending_return(holder);
-            let queued = holder.prefetched().and_then(|next| self.group(next.target, next.group));
+            let may_return = holder_session.id == session.id || self.has_pending_take_back(holder);
+            let queued =
+                holder.prefetched_attempt().and_then(|next| self.group(next.target, next.group));
             may_return
                 && queued.is_some_and(|next| {
                     self.candidate(session, process).check_compatible(next).is_ok()
@@ -133,14 +137,15 @@ impl Run {
     }
 
     /// Whether a process was asked to give its queued group back, and may still answer.
-    pub(crate) fn has_pending_return(&self, holder: &Process) -> bool {
-        let asked = holder.queued().and_then(|attempt| holder.return_requested_at(attempt));
+    pub(crate) fn has_pending_take_back(&self, holder: &Process) -> bool {
+        let asked =
+            holder.queued_attempt().and_then(|attempt| holder.take_back_requested_at(attempt));
         asked.is_some_and(|at| self.now.since(at) < RECHECK_INTERVAL)
     }
 }
 
 /// A process's prefetched attempt, unless it was already requested back.
 fn returnable_attempt(holder: &Process) -> Option<AttemptId> {
-    let attempt = holder.prefetched().filter(|_| holder.stop_order().is_none())?;
-    holder.return_requested_at(attempt).is_none().then_some(attempt)
+    let attempt = holder.prefetched_attempt().filter(|_| holder.stop_order().is_none())?;
+    holder.take_back_requested_at(attempt).is_none().then_some(attempt)
 }

@@ -8,12 +8,12 @@ use multibeam_model::{
     AttemptId, ClusterId, GroupId, Moment, ProcessId, SessionId, TargetId, WorkerId,
 };
 
-use crate::policy::limit::{AdaptiveLimit, Bounds};
+use crate::policy::limit::{AdaptiveLimit, ConcurrencyBounds};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Cluster {
     pub(crate) name: String,
-    /// Since when the cluster's API server has not answered, if it does not.
+    /// When the cluster's API server stopped answering; `None` while it answers.
     pub(crate) unready_since: Option<Moment>,
     /// The disruptive attempt during which the API server became unready.
     pub(crate) disrupted_by: Option<AttemptId>,
@@ -29,9 +29,9 @@ pub(crate) struct Cluster {
     /// Clean-ups to do, by the process that left something behind.
     pub(crate) cleanups: BTreeMap<ProcessId, PendingCleanup>,
     /// How many groups the cluster gets at once.
-    pub(crate) limit: AdaptiveLimit,
-    /// The bounds of `limit`, once a worker with `processes: auto` has sent a load sample.
-    pub(crate) auto_bounds: Option<Bounds>,
+    pub(crate) concurrency_limit: AdaptiveLimit,
+    /// The bounds of `concurrency_limit`, once a worker with `processes: auto` has sent a load sample.
+    pub(crate) auto_bounds: Option<ConcurrencyBounds>,
     /// The limit for the cluster's whole host, based on this cluster's load samples.
     pub(crate) host_limit: AdaptiveLimit,
     /// The free capacity of the nodes, if a load sample reports it.
@@ -47,8 +47,7 @@ pub(crate) struct Cluster {
 pub(crate) struct PendingCleanup {
     /// Groups that are not retried on this cluster until the clean-up is done.
     pub(crate) groups: BTreeSet<(TargetId, GroupId)>,
-    /// The assigned worker and its deadline. `None` while no worker is available, in which case no process can get a
-    /// group on this cluster either.
+    /// The worker that performs the clean-up, and its deadline. `None` while the cluster has no available worker.
     pub(crate) assignee: Option<(WorkerId, Moment)>,
 }
 
@@ -60,7 +59,7 @@ pub(crate) struct Worker {
     pub(crate) joined_at: Moment,
     /// The targets whose suite the worker can run.
     pub(crate) prepared_targets: BTreeSet<TargetId>,
-    /// The targets that the worker cannot prepare.
+    /// The targets whose suite the worker cannot run.
     pub(crate) refused_targets: BTreeSet<TargetId>,
     /// The group for which this worker is being drained, because the group must run alone.
     pub(crate) reserved_for: Option<(TargetId, GroupId)>,
@@ -86,13 +85,14 @@ impl Cluster {
     }
 
     /// The total load that may run at once with `processes: auto`, where an ordinary spec weighs 1.
-    pub(crate) fn auto_limit(&self) -> Option<u32> {
-        self.auto_bounds.map(|bounds| self.limit.current(bounds))
+    pub(crate) fn auto_concurrency_limit(&self) -> Option<u32> {
+        self.auto_bounds.map(|bounds| self.concurrency_limit.current(bounds))
     }
 
     /// The weight that may run at once on all clusters of this cluster's host.
     pub(crate) fn host_budget(&self) -> Option<u32> {
-        self.auto_bounds.map(|_| self.host_limit.current(Bounds::for_host(self.capacity)))
+        self.auto_bounds
+            .map(|_| self.host_limit.current(ConcurrencyBounds::for_host(self.capacity)))
     }
 
     /// The host whose budget the cluster uses.
@@ -108,13 +108,13 @@ impl Cluster {
 
 impl Worker {
     pub(crate) fn new(cluster: ClusterId, slots: u32, joined_at: Moment) -> Self {
-        let (prepared, refused) = Default::default();
+        let (prepared_targets, refused_targets) = Default::default();
         Self {
             cluster,
             slots,
             joined_at,
-            prepared_targets: prepared,
-            refused_targets: refused,
+            prepared_targets,
+            refused_targets,
             reserved_for: None,
             exclusive_attempt: None,
             is_shutting_down: false,
@@ -122,7 +122,7 @@ impl Worker {
     }
 
     /// Whether an attempt runs alone on the worker, or is about to.
-    pub(crate) fn is_exclusive(&self) -> bool {
+    pub(crate) fn is_held_exclusively(&self) -> bool {
         self.reserved_for.is_some() || self.exclusive_attempt.is_some()
     }
 }

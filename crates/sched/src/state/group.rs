@@ -1,12 +1,13 @@
 //! The scheduling state of a group (a spec or an Ordered container), and its retry limits.
 //!
-//! - A group gets `limits.attempts` attempts at most, and only two when its process died both times.
-//! - The last attempt that it can get runs alone on its worker.
-//! - The second loss to an unreachable API server counts as a failure of the group.
-//! - A group that hung is tried once more if its target has another cluster. Otherwise it is not: it would cost its
-//!   whole time limit again.
-//! - An attempt that is returned unstarted does not count. But the number of returns is limited while the session (the
-//!   Ginkgo run on that cluster) makes no progress, so that a group cannot be reassigned for ever.
+//! An attempt is *lost* if it ends without a result, for example because its process died. The group is then retried:
+//! - A group gets at most `limits.attempts` attempts, and only two if both crashed their process.
+//! - The last allowed attempt runs alone on its worker.
+//! - A second loss due to an unreachable API server counts as a failure of the group.
+//! - A group that hung is retried once, but only if the target has another cluster. On the same cluster, a retry would
+//!   probably just use up the time limit again.
+//! - An attempt that is returned unstarted does not count. To prevent endless reassignment, the number of returns is
+//!   limited while the session (the Ginkgo run on that cluster) makes no progress.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +17,7 @@ use multibeam_model::{ClusterId, LossCause, ProcessId, SessionId, SpecIndex};
 
 use super::recovered::RecoveredGroup;
 use crate::hints::Hints;
-use crate::tuning::{HEAVY_WEIGHT, MAX_IDLE_RETURNS};
+use crate::tuning::{HEAVY_WEIGHT, MAX_RETURNS_WITHOUT_PROGRESS};
 
 /// The number of SIGKILL. This signal comes from outside, mostly from the OOM killer, so it does not count as a crash
 /// of the spec.
@@ -27,10 +28,10 @@ pub(crate) const SIGKILL: i32 = 9;
 pub(crate) struct LiveAttempt {
     pub(crate) number: u32,
     pub(crate) process: ProcessId,
-    /// The process's cluster. Unknown after a coordinator failover, unless the target has several clusters.
+    /// The process's cluster. After a coordinator failover, it is restored only for targets with several clusters.
     pub(crate) cluster: Option<ClusterId>,
     /// The session's count of finished attempts at the time of the assignment.
-    pub(crate) progress: u32,
+    pub(crate) session_progress: u32,
 }
 
 /// Why a group gets no further attempt.
@@ -42,23 +43,26 @@ pub(crate) enum GroupEnd {
     GivenUp { failed: bool },
 }
 
-/// The properties that decide which processes may take a group, apart from pending clean-ups and last attempts.
+/// The properties that decide which processes may take a group. Eligibility is checked once for all groups of a kind.
+/// Only pending clean-ups and the need for an exclusive worker are checked per group.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct GroupKind {
-    pub(crate) is_guessed: bool,
+    pub(crate) has_guessed_duration: bool,
     pub(crate) is_disruptive: bool,
     /// Whether the group weighs less than an ordinary one.
     pub(crate) is_light: bool,
+    /// The weight of a heavy group as `f64` bits, so that kinds can be compared.
     heavy_weight: Option<u64>,
-    avoids_first: bool,
+    avoids_first_process: bool,
+    /// The number that serial groups with the same spec text share.
     twin: Option<u32>,
     tag_limits: Vec<u32>,
-    offer_is_open: Option<bool>,
+    skip_retry_is_open: Option<bool>,
     tried_on: BTreeSet<ClusterId>,
     has_next_number: bool,
     live_on: BTreeSet<Option<ClusterId>>,
     lost_on: BTreeSet<ClusterId>,
-    shares: BTreeSet<SessionId>,
+    serial_sessions: BTreeSet<SessionId>,
 }
 
 /// The scheduling state of one group. Call [`Target::reindex_group`](super::target::Target::reindex_group) after each
@@ -66,22 +70,25 @@ pub(crate) struct GroupKind {
 #[derive(Clone, Debug)]
 pub(crate) struct Group {
     pub(crate) plan: GroupPlan,
-    /// The attempts in progress. Only a group with an `offer` has more than one.
-    pub(crate) live: Vec<LiveAttempt>,
-    /// Set through [`Target::set_end`](super::target::Target::set_end).
+    /// The attempts in progress. Only a group with a `skip_retry` has more than one.
+    pub(crate) live_attempts: Vec<LiveAttempt>,
+    /// Set through `Target::set_group_end`.
     pub(crate) end: Option<GroupEnd>,
-    /// Whether a spec failed in a sealed attempt.
+    /// Whether a spec failed in a completed attempt.
     pub(crate) has_failed: bool,
     /// Set once specs have skipped themselves, so that other clusters may try the group.
-    pub(crate) offer: Option<Offer>,
+    pub(crate) skip_retry: Option<SkipRetry>,
     /// The clusters on which the group hung, died, or was lost twice, and has no result.
     pub(crate) lost_on: BTreeSet<ClusterId>,
-    pub(crate) lost_once: BTreeSet<ClusterId>,
+    /// The clusters on which the group was lost at least once.
+    pub(crate) lost_once_on: BTreeSet<ClusterId>,
     /// The number of the next attempt.
     pub(crate) next_attempt: u32,
-    /// For a serial group: the sessions whose process 1 is to run it. Only a group with an `offer` has more than one.
-    pub(crate) shares: BTreeSet<SessionId>,
+    /// For a serial group: the sessions whose process 1 is to run it. Only a group with a `skip_retry` has more than
+    /// one.
+    pub(crate) serial_sessions: BTreeSet<SessionId>,
     losses: Vec<LossCause>,
+    /// How often an attempt was returned unstarted while its session made no progress.
     idle_returns: u32,
     has_other_cluster: bool,
 }
@@ -101,18 +108,18 @@ impl Group {
             number: recovered.attempts,
             process,
             cluster: None,
-            progress: 0,
+            session_progress: 0,
         });
         Self {
             plan,
-            live: Vec::from_iter(live),
+            live_attempts: Vec::from_iter(live),
             end,
             has_failed: recovered.sealed == Some(true),
-            offer: None,
+            skip_retry: None,
             lost_on: BTreeSet::new(),
-            lost_once: BTreeSet::new(),
+            lost_once_on: BTreeSet::new(),
             next_attempt: recovered.attempts + 1,
-            shares: BTreeSet::new(),
+            serial_sessions: BTreeSet::new(),
             losses: recovered.losses,
             idle_returns: 0,
             has_other_cluster,
@@ -122,58 +129,61 @@ impl Group {
     pub(super) fn kind(&self, hints: &Hints) -> GroupKind {
         let (plan, weight) = (&self.plan, hints.weight(self.plan.id));
         GroupKind {
-            is_guessed: hints.guessed.contains(&plan.id),
+            has_guessed_duration: hints.guessed.contains(&plan.id),
             is_disruptive: plan.has_limit(BuiltInLimit::Disruptive),
             is_light: weight < 1.0,
             heavy_weight: (weight >= HEAVY_WEIGHT).then(|| weight.to_bits()),
-            avoids_first: plan.avoid_first,
+            avoids_first_process: plan.avoid_first,
             twin: plan.twin,
             tag_limits: plan.tag_limits.clone(),
-            offer_is_open: self.offer.as_ref().map(Offer::is_open),
-            tried_on: self.offer.iter().flat_map(|offer| &offer.tried_on).copied().collect(),
+            skip_retry_is_open: self.skip_retry.as_ref().map(SkipRetry::is_open),
+            tried_on: self.skip_retry.iter().flat_map(|retry| &retry.tried_on).copied().collect(),
             has_next_number: self.has_next_attempt_number(),
-            live_on: self.live.iter().map(|live| live.cluster).collect(),
+            live_on: self.live_attempts.iter().map(|live| live.cluster).collect(),
             lost_on: self.lost_on.clone(),
-            shares: self.shares.clone(),
+            serial_sessions: self.serial_sessions.clone(),
         }
     }
 
-    /// Whether the group is sealed or given up.
+    /// Whether the group has its complete results, or was given up.
     pub(crate) fn is_done(&self) -> bool {
         self.end.is_some()
     }
 
     /// Whether the group has no result, and no attempt in progress.
     pub(crate) fn is_waiting(&self) -> bool {
-        !self.is_done() && self.offer.is_none() && self.live.is_empty()
+        !self.is_done() && self.skip_retry.is_none() && self.live_attempts.is_empty()
     }
 
     /// Whether an attempt on a cluster could add a result.
     pub(crate) fn needs_attempt_on(&self, cluster: ClusterId) -> bool {
-        self.offer.as_ref().map_or(self.is_waiting(), |offer| {
-            let runs_there = self.live.iter().any(|live| live.cluster == Some(cluster));
-            let is_open = !self.is_done() && offer.is_open();
+        self.skip_retry.as_ref().map_or(self.is_waiting(), |retry| {
+            let runs_there = self.live_attempts.iter().any(|live| live.cluster == Some(cluster));
+            let is_open = !self.is_done() && retry.is_open();
             is_open
-                && !offer.tried_on.contains(&cluster)
+                && !retry.tried_on.contains(&cluster)
                 && !runs_there
                 && self.has_next_attempt_number()
         })
     }
 
-    /// Whether the next attempt number is usable. It is not if the ledger has refused an attempt and has yet to answer
-    /// for later ones.
+    /// Whether `next_attempt` is free to use. When the ledger refuses an attempt, the counter is set back, and it can
+    /// then collide with later attempts that are still live.
     pub(crate) fn has_next_attempt_number(&self) -> bool {
-        self.live.iter().all(|live| live.number < self.next_attempt)
+        self.live_attempts.iter().all(|live| live.number < self.next_attempt)
     }
 
     /// Whether the group was skipped or lost on a cluster of a multi-cluster target.
     pub(crate) fn was_skipped_or_lost(&self) -> bool {
-        self.offer.is_some() || !self.lost_on.is_empty()
+        self.skip_retry.is_some() || !self.lost_on.is_empty()
     }
 
     /// Ends an attempt, and returns it if it was live.
     pub(crate) fn end_attempt(&mut self, number: u32) -> Option<LiveAttempt> {
-        Some(self.live.remove(self.live.iter().position(|live| live.number == number)?))
+        Some(
+            self.live_attempts
+                .remove(self.live_attempts.iter().position(|live| live.number == number)?),
+        )
     }
 
     /// Whether an attempt of the group was lost.
@@ -182,7 +192,7 @@ impl Group {
     }
 
     /// Whether the group's next attempt is the last one, which runs alone on its worker.
-    pub(crate) fn runs_alone(&self, max_attempts: u32) -> bool {
+    pub(crate) fn needs_exclusive_worker(&self, max_attempts: u32) -> bool {
         !self.losses.is_empty() && self.losses.len() + 1 >= max_attempts.max(1) as usize
     }
 
@@ -193,9 +203,9 @@ impl Group {
         self.is_exhausted(max_attempts)
     }
 
-    /// The last loss of a group that waits although it has had all its attempts.
+    /// If the group has used up its attempts but has not been given up yet, the cause of its last loss.
     pub(crate) fn final_loss(&self, max_attempts: u32) -> Option<&LossCause> {
-        let waits = !self.is_done() && (self.live.is_empty() || self.offer.is_some());
+        let waits = !self.is_done() && (self.live_attempts.is_empty() || self.skip_retry.is_some());
         self.losses.last().filter(|_| waits && self.is_exhausted(max_attempts))
     }
 
@@ -226,12 +236,15 @@ impl Group {
         number: u32,
         progress_now: Option<u32>,
     ) -> Option<LossCause> {
-        if self.end_attempt(number).is_some_and(|live| Some(live.progress) == progress_now) {
+        if self.end_attempt(number).is_some_and(|live| Some(live.session_progress) == progress_now)
+        {
             self.idle_returns += 1;
         }
-        (self.idle_returns >= MAX_IDLE_RETURNS).then(|| LossCause::ProcessDied {
+        (self.idle_returns >= MAX_RETURNS_WITHOUT_PROGRESS).then(|| LossCause::ProcessDied {
             end: ProcessEnd::NotStarted,
-            last_output: format!("it was handed out {MAX_IDLE_RETURNS} times and never begun"),
+            last_output: format!(
+                "it was handed out {MAX_RETURNS_WITHOUT_PROGRESS} times and never begun"
+            ),
         })
     }
 }
@@ -244,9 +257,10 @@ impl GroupEnd {
     }
 }
 
+/// The retry on other clusters of a group in which specs skipped themselves.
 #[derive(Clone, Debug)]
-pub(crate) struct Offer {
-    /// The specs that skipped themselves in the first result, and have run in none.
+pub(crate) struct SkipRetry {
+    /// The specs that skipped themselves in the first completed attempt, and have not run on any cluster since.
     pub(crate) skipped: BTreeSet<SpecIndex>,
     /// The clusters that have a result, or for which the ledger has refused an attempt.
     pub(crate) tried_on: BTreeSet<ClusterId>,
@@ -254,7 +268,8 @@ pub(crate) struct Offer {
     pub(crate) is_exhausted: bool,
 }
 
-impl Offer {
+impl SkipRetry {
+    /// Whether skipped specs remain, and may still be retried.
     pub(super) fn is_open(&self) -> bool {
         !self.skipped.is_empty() && !self.is_exhausted
     }

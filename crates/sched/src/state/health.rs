@@ -13,13 +13,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use multibeam_model::{ClusterId, GroupId, Moment};
 
 use crate::tuning::{
-    MAX_RECENT_RESULTS, MAX_SUSPECT_WAIT, MIN_LOST_GROUPS, MIN_QUARANTINE_FAILURES, PASS_CREDIT,
-    SIGNIFICANCE_LEVEL, SUSPECT_STREAK,
+    MAX_RECENT_RESULTS, MAX_SUSPECT_WAIT, MIN_LOST_GROUPS, MIN_QUARANTINE_FAILURES,
+    SIGNIFICANCE_FACTOR_PER_PASS, SIGNIFICANCE_LEVEL, SUSPECT_STREAK,
 };
 
-/// How an attempt ended. Skips and known failures are not counted.
+/// How an attempt to run a group ended. Skips, and failures that the user has listed as known, are not recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub(crate) enum AttemptOutcome {
     Passed,
     Failed,
     Lost,
@@ -46,11 +46,11 @@ pub(crate) struct HealthTracker {
 
 #[derive(Clone, Debug, Default)]
 struct Evidence {
-    /// Failures and losses since the last pass.
+    /// The number of failures and losses since a group last passed on the cluster.
     failure_streak: u32,
     /// Until when a suspect cluster waits for a result from another cluster.
     hold_until: Moment,
-    /// The groups lost since the last result.
+    /// The groups whose attempts were lost (ended without a result) since the cluster's last result.
     lost: BTreeSet<GroupId>,
     /// Whether one of the `lost` groups has passed elsewhere.
     is_to_blame: bool,
@@ -69,7 +69,7 @@ impl HealthTracker {
         &mut self,
         id: ClusterId,
         group: GroupId,
-        outcome: Outcome,
+        outcome: AttemptOutcome,
         now: Moment,
     ) -> bool {
         let has_suspect = |health: &Self| {
@@ -80,17 +80,17 @@ impl HealthTracker {
         let mut has_changed = has_suspect(self);
         for other in self.clusters.values_mut() {
             other.hold_until = other.hold_until.min(now);
-            other.is_to_blame |= outcome == Outcome::Passed && other.lost.contains(&group);
+            other.is_to_blame |= outcome == AttemptOutcome::Passed && other.lost.contains(&group);
         }
         let current = self.clusters.entry(id).or_default();
         current.failure_streak =
-            if outcome == Outcome::Passed { 0 } else { current.failure_streak + 1 };
+            if outcome == AttemptOutcome::Passed { 0 } else { current.failure_streak + 1 };
         current.hold_until = now + MAX_SUSPECT_WAIT;
-        if outcome == Outcome::Lost {
+        if outcome == AttemptOutcome::Lost {
             current.lost.insert(group);
         } else {
             (current.lost, current.is_to_blame) = (BTreeSet::new(), false);
-            self.recent.push_front((id, outcome == Outcome::Failed));
+            self.recent.push_front((id, outcome == AttemptOutcome::Failed));
             self.recent.truncate(MAX_RECENT_RESULTS);
         }
         for (id, evidence) in
@@ -133,9 +133,11 @@ fn add_to_counts(counts: &mut Counts, &(cluster, has_failed): &(ClusterId, bool)
     (*failed, *total) = (*failed + u32::from(has_failed), *total + 1);
 }
 
-/// Describes a cluster's failures if they are too frequent to be chance, using the shortest recent period that shows
-/// this. The failure rate must be significantly above two baselines: another cluster's rate in the same period, and the
-/// rate of all other results of the two clusters.
+/// Returns a reason for quarantine if a cluster fails too often to be explained by chance.
+///
+/// The test looks at ever longer periods of recent results, and stops at the first that is significant. In that period,
+/// the cluster's failure rate must exceed two baselines: that of another cluster in the same period, and the combined
+/// rate of the other cluster's results and this cluster's earlier results.
 fn describe_excess_failures(recent: &VecDeque<(ClusterId, bool)>, id: ClusterId) -> Option<String> {
     if recent.iter().filter(|result| **result == (id, true)).count()
         < MIN_QUARANTINE_FAILURES as usize
@@ -155,7 +157,8 @@ fn describe_excess_failures(recent: &VecDeque<(ClusterId, bool)>, id: ClusterId)
                     (other_counts.0 + counts.0 - failed, other_counts.1 + counts.1 - total);
                 let chance = probability_bound(failed, total, period[other])
                     .max(probability_bound(failed, total, remaining_counts));
-                chance * PASS_CREDIT.powf((total - failed).into()) < SIGNIFICANCE_LEVEL
+                chance * SIGNIFICANCE_FACTOR_PER_PASS.powf((total - failed).into())
+                    < SIGNIFICANCE_LEVEL
             };
         period.keys().filter(|other| **other != id).any(is_unlikely).then(|| {
             let specs = if failed == total { "in a row".to_owned() } else { format!("of {total}") };
@@ -164,11 +167,14 @@ fn describe_excess_failures(recent: &VecDeque<(ClusterId, bool)>, id: ClusterId)
     })
 }
 
-/// The Chernoff bound on the probability of this many failures at another cluster's failure rate. That rate is smoothed
-/// with one extra pass and failure, so that few results prove nothing.
-fn probability_bound(failed: u32, total: u32, other: (u32, u32)) -> f64 {
-    let (rate, baseline) =
-        (f64::from(failed) / f64::from(total), f64::from(other.0 + 1) / f64::from(other.1 + 2));
+/// The Chernoff bound on the probability of `failed` failures in `total` results, given a baseline of
+/// `(failures, results)`. One pass and one failure are added to the baseline, so that a small sample cannot yield an
+/// extreme rate.
+fn probability_bound(failed: u32, total: u32, baseline_counts: (u32, u32)) -> f64 {
+    let (rate, baseline) = (
+        f64::from(failed) / f64::from(total),
+        f64::from(baseline_counts.0 + 1) / f64::from(baseline_counts.1 + 2),
+    );
     if rate <= baseline {
         return 1.0;
     }

@@ -16,10 +16,10 @@ pub(crate) struct Horizon {
     pub(crate) ideal_end: Duration,
     /// The later of `ideal_end` and the earliest end of the longest group of the pool.
     pub(crate) end: Duration,
-    /// The serial load of each session that works on the pool.
+    /// For each session that takes parallel groups, the duration of its serial share.
     pub(crate) serial_time: BTreeMap<SessionId, Duration>,
-    /// When each session that works on the pool could be done if its first free process took nothing more. Only
-    /// processes that may run any group count.
+    /// For each session that takes parallel groups: the load of its least loaded process, plus its serial share. Only
+    /// processes that are allowed to run every waiting group are considered.
     pub(crate) earliest_finish: BTreeMap<SessionId, Duration>,
     /// How many processes may be assigned groups.
     pub(crate) processes: usize,
@@ -28,7 +28,7 @@ pub(crate) struct Horizon {
 // === impl Horizon ===
 
 impl Horizon {
-    /// How long a group may take on a process with this load if its session is to keep within the horizon.
+    /// The longest group that a process with this load can take, so that its session still finishes by `end`.
     pub(crate) fn max_group_duration(&self, session: SessionId, load: Duration) -> Duration {
         self.end.saturating_sub(self.finish_time(session, load))
     }
@@ -38,22 +38,22 @@ impl Horizon {
         self.ideal_end.saturating_sub(self.finish_time(session, load))
     }
 
-    /// When a session is done if one of its processes has this load: its serial share comes after that.
+    /// The finish time of a session in which a process has this load: the load plus the session's serial share.
     pub(crate) fn finish_time(&self, session: SessionId, load: Duration) -> Duration {
         load + self.serial_time.get(&session).copied().unwrap_or_default()
     }
 
-    /// Whether another session could finish any group earlier. `now` counts from when the horizon was computed; no
-    /// process can be free before `now`.
+    /// Whether giving a group to another session would finish earlier than giving it to a process with this `load` in
+    /// `session`. `age` is the time since the horizon was computed.
     pub(crate) fn others_finish_earlier(
         &self,
         session: SessionId,
         load: Duration,
-        now: Duration,
+        age: Duration,
     ) -> bool {
         let finish = self.finish_time(session, load);
-        let is_earlier = |(other, free): (&SessionId, &Duration)| {
-            *other != session && self.finish_time(*other, now).max(*free) < finish
+        let is_earlier = |(other, earliest_finish): (&SessionId, &Duration)| {
+            *other != session && self.finish_time(*other, age).max(*earliest_finish) < finish
         };
         self.earliest_finish.iter().any(is_earlier)
     }

@@ -3,27 +3,31 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::tuning::{MAX_SIGNIFICANT_PACE, NEAR_CLASSES, PACE_PRIOR_WEIGHT, TRIM_FRACTION};
+use crate::tuning::{
+    MAX_SIGNIFICANT_PACE, NEIGHBOR_CLASS_RADIUS, PACE_PRIOR_WEIGHT, TRIM_FRACTION,
+};
 
-/// The actual and expected durations of finished groups, summed in classes of similar ratio, lowest ratio first.
+/// The actual and expected durations of finished groups, summed per *ratio class*: a bucket of groups with similar
+/// pace.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PaceHistogram(BTreeMap<u32, Sums>);
 
-/// The sums of a class, in seconds.
+/// The total actual and expected durations of one ratio class, in seconds.
 #[derive(Clone, Copy, Debug, Default)]
 struct Sums {
     actual: f64,
     expected: f64,
 }
 
-/// A histogram for each class of expected duration. Class boundaries are powers of two.
+/// A separate histogram for each *duration class*: a bucket of groups with similar expected duration. Bucket boundaries
+/// are powers of two.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HistogramsByDuration(BTreeMap<u32, PaceHistogram>);
 
 /// The pace for each class of expected duration. Long specs mostly wait for a fixed time, so the pace of short specs
 /// does not apply to them.
 #[derive(Clone, Debug, Default)]
-pub struct Paces(BTreeMap<u32, f64>);
+pub struct DurationRatios(BTreeMap<u32, f64>);
 
 /// The pace histograms of one session (one Ginkgo run on one cluster).
 #[derive(Clone, Debug, Default)]
@@ -48,8 +52,8 @@ impl PaceHistogram {
         class.expected += group.expected;
     }
 
-    /// How many times longer than expected a typical group takes. `prior` is what to assume while nothing
-    /// is known; it counts as much as groups with an expected time of `weight`.
+    /// The pace of a typical group: a mean weighted by expected duration, without the fastest and slowest groups. The
+    /// assumed pace `prior` is included as one fictitious group with an expected duration of `weight`.
     pub(crate) fn ratio(&self, weight: Duration, prior: f64) -> f64 {
         let mut histogram = self.clone();
         let weight = weight.as_secs_f64().max(0.001);
@@ -76,7 +80,7 @@ impl PaceHistogram {
 impl Sums {
     /// The class of the ratio of actual to expected time. Class boundaries are powers of two.
     fn class(self) -> u32 {
-        // The cast saturates, and nothing counts as faster than a thousandth.
+        // The cast saturates. All ratios below 0.001 fall into the lowest class.
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss)]
         let thousandths = (self.actual / self.expected * 1000.0) as u64;
         thousandths.max(1).ilog2()
@@ -91,14 +95,16 @@ impl HistogramsByDuration {
         self.0.entry(duration_class(expected)).or_default().add_group(actual, expected);
     }
 
-    /// The pace of each class. A class with few samples follows the next longer class, whose groups started earlier.
-    pub(crate) fn paces(&self) -> Paces {
-        let longest = self.0.keys().next_back().map_or(0, |class| class + NEAR_CLASSES);
+    /// The pace of each duration class. Each class uses the pace of the next longer class as its prior, because longer
+    /// groups start first.
+    pub(crate) fn duration_ratios(&self) -> DurationRatios {
+        let longest = self.0.keys().next_back().map_or(0, |class| class + NEIGHBOR_CLASS_RADIUS);
         let mut pace = 1.0;
         let paces = (0..=longest).rev().map(|class| {
             let mut nearby = PaceHistogram::default();
-            let histograms =
-                self.0.range(class.saturating_sub(NEAR_CLASSES)..=class + NEAR_CLASSES);
+            let histograms = self
+                .0
+                .range(class.saturating_sub(NEIGHBOR_CLASS_RADIUS)..=class + NEIGHBOR_CLASS_RADIUS);
             histograms
                 .flat_map(|(_, histogram)| histogram.0.values())
                 .for_each(|sums| nearby.add(*sums));
@@ -106,7 +112,7 @@ impl HistogramsByDuration {
             pace = nearby.ratio(prior_weight.min(PACE_PRIOR_WEIGHT), pace).clamp(0.0001, 100.0);
             (class, pace)
         });
-        Paces(paces.collect())
+        DurationRatios(paces.collect())
     }
 }
 
@@ -114,19 +120,20 @@ fn duration_class(expected: Duration) -> u32 {
     expected.as_millis().max(1).ilog2()
 }
 
-// === impl Paces ===
+// === impl DurationRatios ===
 
-impl Paces {
+impl DurationRatios {
     /// Scales an expected duration by the pace of its class.
     #[must_use]
-    pub fn of(&self, expected: Duration) -> Duration {
+    #[doc(hidden)]
+    pub fn scale(&self, expected: Duration) -> Duration {
         expected.mul_f64(self.0.get(&duration_class(expected)).copied().unwrap_or(1.0))
     }
 
     /// Scales the expected duration of a group that is still running. The groups that have already finished are biased
     /// toward quick ones, so only a much faster pace shortens the estimate.
     pub(crate) fn scale_running(&self, expected: Duration) -> Duration {
-        let paced = self.of(expected);
+        let paced = self.scale(expected);
         if paced < expected.mul_f64(MAX_SIGNIFICANT_PACE) { paced } else { paced.max(expected) }
     }
 }
@@ -140,9 +147,9 @@ impl SessionPace {
         histogram.add_group(actual, expected);
     }
 
-    /// How many times longer than expected serial groups take; 1 while nothing is known. Parallel groups count
-    /// as well until serial ones with an expected time of `weight` have finished.
-    pub(crate) fn serial_pace(&self, weight: Duration) -> f64 {
+    /// The pace of serial groups. The pace of parallel groups, or 1 if none has finished, serves as the prior with the
+    /// given `weight`.
+    pub(crate) fn serial_duration_ratio(&self, weight: Duration) -> f64 {
         let prior =
             if self.parallel.is_empty() { 1.0 } else { self.parallel.ratio(Duration::ZERO, 1.0) };
         self.serial.ratio(weight, prior)
@@ -153,29 +160,29 @@ impl SessionPace {
 mod tests {
     use super::*;
 
-    const fn s(seconds: u64) -> Duration {
+    const fn secs(seconds: u64) -> Duration {
         Duration::from_secs(seconds)
     }
 
     #[test]
     fn parallel_groups_stand_in_for_serial_ones_until_those_are_known() {
         let mut pace = SessionPace::default();
-        assert!((pace.serial_pace(s(10)) - 1.0).abs() < 1e-3);
-        pace.add_group(false, s(1), s(10));
-        assert!((pace.serial_pace(s(10)) - 0.1).abs() < 1e-3);
-        pace.add_group(true, s(20), s(10));
-        assert!((pace.serial_pace(s(10)) - 1.05).abs() < 1e-3);
+        assert!((pace.serial_duration_ratio(secs(10)) - 1.0).abs() < 1e-3);
+        pace.add_group(false, secs(1), secs(10));
+        assert!((pace.serial_duration_ratio(secs(10)) - 0.1).abs() < 1e-3);
+        pace.add_group(true, secs(20), secs(10));
+        assert!((pace.serial_duration_ratio(secs(10)) - 1.05).abs() < 1e-3);
     }
 
     #[test]
     fn a_hung_spec_does_not_distort_the_pace() {
         let mut histogram = PaceHistogram::default();
-        histogram.add_group(s(600), s(5));
-        assert!((histogram.ratio(s(60), 1.0) - 1.0).abs() < 1e-3, "the first of all");
+        histogram.add_group(secs(600), secs(5));
+        assert!((histogram.ratio(secs(60), 1.0) - 1.0).abs() < 1e-3, "the first of all");
         for _ in 0..20 {
-            histogram.add_group(s(15), s(10));
+            histogram.add_group(secs(15), secs(10));
         }
-        let ratio = histogram.ratio(s(60), 1.0);
+        let ratio = histogram.ratio(secs(60), 1.0);
         assert!((1.3..1.6).contains(&ratio), "{ratio}");
     }
 
@@ -183,8 +190,10 @@ mod tests {
     fn the_pace_of_long_groups_applies_to_short_ones_but_not_the_reverse() {
         let after = |actual, expected| {
             let mut histograms = HistogramsByDuration::default();
-            (0..40).for_each(|_| histograms.add_group(s(actual), s(expected)));
-            [10, 300].map(|secs| histograms.paces().of(s(secs)).as_secs_f64().round() as u32)
+            (0..40).for_each(|_| histograms.add_group(secs(actual), secs(expected)));
+            [10, 300].map(|seconds| {
+                histograms.duration_ratios().scale(secs(seconds)).as_secs_f64().round() as u32
+            })
         };
         assert_eq!(after(1, 10), [1, 300]);
         assert_eq!(after(30, 300), [1, 30]);
@@ -194,8 +203,8 @@ mod tests {
     fn only_much_quicker_groups_shorten_one_that_still_runs() {
         let after = |actual| {
             let mut histograms = HistogramsByDuration::default();
-            (0..40).for_each(|_| histograms.add_group(s(actual), s(100)));
-            histograms.paces().scale_running(s(100)).as_secs_f64().round() as u32
+            (0..40).for_each(|_| histograms.add_group(secs(actual), secs(100)));
+            histograms.duration_ratios().scale_running(secs(100)).as_secs_f64().round() as u32
         };
         assert_eq!([50, 75, 150].map(after), [50, 100, 150]);
     }
@@ -205,9 +214,9 @@ mod tests {
         for (actual, expected) in [(1, 60), (6000, 60)] {
             let mut histogram = PaceHistogram::default();
             for _ in 0..20 {
-                histogram.add_group(s(actual), s(expected));
+                histogram.add_group(secs(actual), secs(expected));
             }
-            let ratio = histogram.ratio(s(60), 1.0);
+            let ratio = histogram.ratio(secs(60), 1.0);
             let true_ratio = actual as f64 / expected as f64;
             assert!((ratio / true_ratio - 1.0).abs() < 0.01, "{ratio} instead of {true_ratio}");
         }

@@ -1,4 +1,5 @@
-//! Tracks when the next *full pass*, an evaluation of the whole scheduler state, is due. See `steps/passes.rs`.
+//! Tracks when the next *full pass*, an evaluation of the whole scheduler state, is due. Full passes are costly in
+//! large runs, so routine process events, such as a request for more work, do not each trigger one.
 
 use std::time::Duration;
 
@@ -22,9 +23,10 @@ pub(crate) struct PassSchedule {
     pub(crate) min_deferral: (usize, Duration),
     /// When the next full pass is due at the latest, if one is.
     pub(crate) due: Option<Moment>,
-    /// A change affects more than the process that sent the event.
+    /// Set if an event affects more than the process that sent it, so that the full pass cannot be deferred.
     pub(crate) needs_full_pass: bool,
-    /// The current pass changed something without an output.
+    /// Set if the current pass changed the state without producing an output, so that the state must be evaluated
+    /// again.
     pub(crate) changed: bool,
     /// A process is idle although specs are waiting, because another cluster should finish them earlier. That estimate
     /// changes with time, so it must be rechecked even without an event.

@@ -1,11 +1,12 @@
 //! The queue of waiting groups, in start order, split into batches of one [`GroupKind`]. A group is a single spec or an
 //! Ordered container.
 //!
-//! A rule that holds for one group of a batch holds for all. So a pass looks at one sample of each batch, and its cost
-//! does not grow with the number of groups.
+//! Groups of one kind are eligible for the same processes. The scheduler therefore checks only one group per batch, and
+//! its cost does not grow with the number of groups.
 //!
-//! Long groups come first. The specs of a container tend to be equally long, so among equal guessed durations,
-//! containers without a finished group come first. The others follow in the order of their longest group so far.
+//! Long groups come first. Ties between guessed durations are broken by Ginkgo container, because the specs of a
+//! container tend to be equally long. Containers with no finished group come first, since they may be long. The rest
+//! are ordered by their longest finished group.
 
 use std::cell::Cell;
 use std::cmp::Reverse;
@@ -19,19 +20,19 @@ use super::group::GroupKind;
 
 thread_local! {
     /// How many pooled groups this thread has visited, in debug builds. Tests use it to check the cost of scheduling.
-    pub static VISITS: Cell<u64> = const { Cell::new(0) };
+    pub static POOL_VISIT_COUNT: Cell<u64> = const { Cell::new(0) };
 }
 
-fn count_visit(rank: &Rank) -> Rank {
+fn count_visit(rank: &GroupRank) -> GroupRank {
     if cfg!(debug_assertions) {
-        VISITS.set(VISITS.get() + 1);
+        POOL_VISIT_COUNT.set(POOL_VISIT_COUNT.get() + 1);
     }
     *rank
 }
 
 /// The sort key of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Rank {
+pub(crate) struct GroupRank {
     pub(crate) expected: Reverse<Duration>,
     longest_in_container: Reverse<Duration>,
     pub(crate) id: GroupId,
@@ -39,21 +40,22 @@ pub(crate) struct Rank {
 
 /// Groups of one kind. It is never empty.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Batch {
-    ranks: BTreeSet<Rank>,
+pub(crate) struct GroupBatch {
+    ranks: BTreeSet<GroupRank>,
     /// The ranks by priority, if the suite has priorities.
-    by_priority: BTreeSet<(u32, Rank)>,
+    by_priority: BTreeSet<(u32, GroupRank)>,
     /// The total expected duration of the groups.
-    pub(crate) time: Duration,
+    pub(crate) total_duration: Duration,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Pool {
-    batches: BTreeMap<Arc<GroupKind>, Batch>,
-    entries: BTreeMap<GroupId, (Arc<GroupKind>, Rank, Duration)>,
-    /// The sum of the expected times, each multiplied by the weight of its group.
+pub(crate) struct GroupPool {
+    batches: BTreeMap<Arc<GroupKind>, GroupBatch>,
+    /// The kind, rank, and weighted duration of each group.
+    entries: BTreeMap<GroupId, (Arc<GroupKind>, GroupRank, Duration)>,
+    /// The sum of the expected durations, each multiplied by its group's load weight.
     pub(crate) weighted_time: Duration,
-    /// A group does not start while one with a lower number could. Groups that are not listed have 0.
+    /// The priority of each group, 0 by default. A lower number is more urgent.
     pub(crate) priorities: BTreeMap<GroupId, u32>,
     /// The container of each group. The rank of an unlisted group does not depend on other groups.
     containers: BTreeMap<GroupId, u32>,
@@ -61,7 +63,7 @@ pub(crate) struct Pool {
     members: BTreeMap<u32, (Option<Duration>, Vec<GroupId>)>,
 }
 
-impl Rank {
+impl GroupRank {
     /// The first possible rank of a group with this expected duration.
     fn first(expected: Duration) -> Self {
         let longest_in_container = Reverse(Duration::MAX);
@@ -69,7 +71,7 @@ impl Rank {
     }
 }
 
-impl Batch {
+impl GroupBatch {
     pub(crate) fn len(&self) -> usize {
         self.ranks.len()
     }
@@ -78,35 +80,40 @@ impl Batch {
     pub(crate) fn groups_no_longer_than(
         &self,
         max_duration: Duration,
-    ) -> impl Iterator<Item = Rank> {
-        self.ranks.range(Rank::first(max_duration)..).map(count_visit)
+    ) -> impl Iterator<Item = GroupRank> {
+        self.ranks.range(GroupRank::first(max_duration)..).map(count_visit)
     }
 
     pub(crate) fn ids(&self) -> impl Iterator<Item = GroupId> {
         self.ranks.iter().map(|rank| count_visit(rank).id)
     }
 
-    /// Finds a group that satisfies `is_free` and is more urgent than `priority`. Among the most urgent such groups,
-    /// picks the longest within `max_duration`, or else the shortest. Also returns a sort key, which is lowest for the
-    /// best group.
+    /// Finds a group that satisfies `is_eligible` and is more urgent than `priority`. Among the most urgent such
+    /// groups, picks the longest within `max_duration`, or else the shortest. Also returns a key for comparing the
+    /// choices of several batches, where lower is better.
     pub(crate) fn best_with_higher_priority(
         &self,
         priority: u32,
         max_duration: Duration,
-        is_free: impl Fn(&Rank) -> bool,
-    ) -> Option<((u32, Duration), Rank)> {
-        let start = |priority| (priority, Rank::first(Duration::MAX));
-        let (priority, _) =
-            *self.by_priority.range(..start(priority)).find(|(_, rank)| is_free(rank))?;
-        let fitting =
-            self.by_priority.range((priority, Rank::first(max_duration))..start(priority + 1));
-        let longer = self.by_priority.range(start(priority)..(priority, Rank::first(max_duration)));
-        let (_, rank) = *fitting.chain(longer.rev()).find(|(_, rank)| is_free(rank))?;
+        is_eligible: impl Fn(&GroupRank) -> bool,
+    ) -> Option<((u32, Duration), GroupRank)> {
+        let first_key_of = |priority| (priority, GroupRank::first(Duration::MAX));
+        let (priority, _) = *self
+            .by_priority
+            .range(..first_key_of(priority))
+            .find(|(_, rank)| is_eligible(rank))?;
+        let fitting = self
+            .by_priority
+            .range((priority, GroupRank::first(max_duration))..first_key_of(priority + 1));
+        let longer = self
+            .by_priority
+            .range(first_key_of(priority)..(priority, GroupRank::first(max_duration)));
+        let (_, rank) = *fitting.chain(longer.rev()).find(|(_, rank)| is_eligible(rank))?;
         Some(((priority, rank.expected.0.saturating_sub(max_duration)), rank))
     }
 }
 
-impl Pool {
+impl GroupPool {
     pub(crate) fn set_containers(&mut self, containers: BTreeMap<GroupId, u32>) {
         containers
             .iter()
@@ -119,55 +126,58 @@ impl Pool {
         &mut self,
         id: GroupId,
         kind: Arc<GroupKind>,
-        time: Duration,
-        work: Duration,
+        expected: Duration,
+        weighted_time: Duration,
     ) {
-        let container = self.containers.get(&id).filter(|_| kind.is_guessed);
+        let container = self.containers.get(&id).filter(|_| kind.has_guessed_duration);
         let longest = container
             .and_then(|container_id| self.members[container_id].0)
             .unwrap_or(Duration::MAX);
-        let rank = Rank { expected: Reverse(time), longest_in_container: Reverse(longest), id };
+        let rank =
+            GroupRank { expected: Reverse(expected), longest_in_container: Reverse(longest), id };
         let priority = (!self.priorities.is_empty()).then(|| self.priority_of(id));
         let entry = self.batches.entry(kind);
-        self.entries.insert(id, (Arc::clone(entry.key()), rank, work));
+        self.entries.insert(id, (Arc::clone(entry.key()), rank, weighted_time));
         let batch = entry.or_default();
         batch.ranks.insert(rank);
         batch.by_priority.extend(priority.map(|priority| (priority, rank)));
-        batch.time += time;
-        self.weighted_time += work;
+        batch.total_duration += expected;
+        self.weighted_time += weighted_time;
     }
 
     /// Removes a group, and returns the values that were passed to [`Self::insert`].
     pub(super) fn remove(&mut self, id: GroupId) -> Option<(Arc<GroupKind>, Duration, Duration)> {
-        let ((kind, rank, work), priority) = (self.entries.remove(&id)?, self.priority_of(id));
+        let ((kind, rank, weighted_time), priority) =
+            (self.entries.remove(&id)?, self.priority_of(id));
         let batch = self.batches.get_mut(&kind)?;
         batch.ranks.remove(&rank);
         batch.by_priority.remove(&(priority, rank));
-        batch.time -= rank.expected.0;
-        self.weighted_time -= work;
+        batch.total_duration -= rank.expected.0;
+        self.weighted_time -= weighted_time;
         if batch.ranks.is_empty() {
             self.batches.remove(&kind);
         }
-        Some((kind, rank.expected.0, work))
+        Some((kind, rank.expected.0, weighted_time))
     }
 
-    /// Records a finished group's duration, and reranks the groups of its container whose durations are guessed. Not
-    /// for lost attempts, which do not show the duration.
+    /// Records a finished group's duration, and reranks the groups of the same container whose durations are guessed.
+    /// Do not call this for a lost attempt, whose true duration is unknown.
     pub(crate) fn record_duration(&mut self, id: GroupId, duration: Duration) {
         let container = self.containers.get(&id).and_then(|entry| self.members.get_mut(entry));
         let Some((longest, members)) = container.filter(|entry| entry.0 < Some(duration)) else {
             return;
         };
         *longest = Some(duration);
-        let is_guess = |id: &GroupId| self.entries.get(id).is_some_and(|entry| entry.0.is_guessed);
+        let is_guess =
+            |id: &GroupId| self.entries.get(id).is_some_and(|entry| entry.0.has_guessed_duration);
         for id in Vec::from_iter(members.iter().copied().filter(is_guess)) {
-            if let Some((kind, time, work)) = self.remove(id) {
-                self.insert(id, kind, time, work);
+            if let Some((kind, expected, weighted_time)) = self.remove(id) {
+                self.insert(id, kind, expected, weighted_time);
             }
         }
     }
 
-    pub(crate) fn batches(&self) -> impl Iterator<Item = (&GroupKind, &Batch)> {
+    pub(crate) fn batches(&self) -> impl Iterator<Item = (&GroupKind, &GroupBatch)> {
         self.batches.iter().map(|(kind, batch)| (&**kind, batch))
     }
 
@@ -177,7 +187,7 @@ impl Pool {
     }
 
     /// All groups, in no order.
-    pub(crate) fn ranks(&self) -> impl Iterator<Item = Rank> {
+    pub(crate) fn ranks(&self) -> impl Iterator<Item = GroupRank> {
         self.entries.values().map(|(_, rank, _)| count_visit(rank))
     }
 
@@ -195,7 +205,7 @@ impl Pool {
 
     /// How long all groups should take together.
     pub(crate) fn total_duration(&self) -> Duration {
-        self.batches.values().map(|batch| batch.time).sum()
+        self.batches.values().map(|batch| batch.total_duration).sum()
     }
 
     /// How long the longest group should take.

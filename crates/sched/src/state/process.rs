@@ -29,20 +29,20 @@ pub(crate) struct Process {
     pub(crate) id: ProcessId,
     pub(crate) worker: WorkerId,
     /// When the process was ordered to start, or when this coordinator took over.
-    pub(crate) since: Moment,
+    pub(crate) started_at: Moment,
     /// When the process last had a group, or was told that it gets no more.
     idle_since: Moment,
     /// Whether the process's most recent group failed.
     pub(crate) last_group_failed: bool,
-    /// Whether a spec of the process was lost to an outage, and so could not clean up.
+    /// Whether a spec may have left objects in the cluster, because an outage prevented its clean-up.
     pub(crate) has_leftovers: bool,
     /// Whether an earlier coordinator started the process.
-    pub(crate) is_inherited: bool,
+    pub(crate) predates_failover: bool,
     stage: Stage,
     mode: Mode,
     progress: Progress,
-    /// The attempt that the process was last asked to give back, and when. It may have started anyway.
-    return_request: Option<(AttemptId, Moment)>,
+    /// The queued attempt that the process was last asked to give back, and when. The attempt may have started anyway.
+    take_back_request: Option<(AttemptId, Moment)>,
 }
 
 /// The part of the suite that a process is in.
@@ -55,9 +55,10 @@ enum Stage {
     },
     /// The process runs its before-suite, then one parallel group after the other.
     Parallel { next: NextGroup, running: Vec<RunningAttempt> },
-    /// The process was told that there are no more groups. Process 1 waits for the others, which exit.
+    /// The process was told that there are no more parallel groups. Ginkgo's process 1 now waits for the others to
+    /// exit.
     Released,
-    /// Process 1 alone in its session, with its serial share.
+    /// Process 1 runs the session's serial groups, after all other processes have exited.
     Serial {
         /// The attempts that have not started, in suite order.
         waiting: VecDeque<AttemptId>,
@@ -70,7 +71,7 @@ enum Stage {
 enum NextGroup {
     /// The process has not asked for anything.
     NotRequested,
-    /// The process has asked for a group, and may still run another one.
+    /// The process has asked for its next group. Its previous group may still be running.
     Requested,
     /// The process was assigned this attempt and has not started it.
     Queued(AttemptId),
@@ -100,7 +101,7 @@ enum Progress {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RunningAttempt {
     pub(crate) attempt: AttemptId,
-    pub(crate) since: Moment,
+    pub(crate) started_at: Moment,
     /// When the attempt started or last reported a spec.
     pub(crate) last_report: Moment,
     pub(crate) expected: Duration,
@@ -116,8 +117,8 @@ pub(crate) struct StopOrder {
     pub(crate) reason: StopReason,
     /// When the grace period started.
     pub(crate) at: Moment,
-    /// For a process 1 that was stopped in its parallel part: whether it was told that the others have
-    /// ended. It cannot end before that.
+    /// Only for a process 1 that was stopped in the `Parallel` stage: whether it was told that the other processes have
+    /// exited. Ginkgo does not let process 1 exit before that.
     others_ended: bool,
 }
 
@@ -140,28 +141,32 @@ pub(crate) enum StopReason {
 
 impl Process {
     /// A process that is ordered to start.
-    pub(crate) fn new(id: ProcessId, worker: WorkerId, since: Moment) -> Self {
+    pub(crate) fn new(id: ProcessId, worker: WorkerId, started_at: Moment) -> Self {
         let stage = Stage::Parallel { next: NextGroup::NotRequested, running: Vec::new() };
         let (mode, progress) = (Mode::Normal, Progress::BeforeSuite);
         Self {
             id,
             worker,
-            since,
-            idle_since: since,
+            started_at,
+            idle_since: started_at,
             last_group_failed: false,
             has_leftovers: false,
-            is_inherited: false,
+            predates_failover: false,
             stage,
             mode,
             progress,
-            return_request: None,
+            take_back_request: None,
         }
     }
 
     /// A process that an earlier coordinator has started.
-    pub(crate) fn inherited(id: ProcessId, worker: WorkerId, since: Moment) -> Self {
+    pub(crate) fn from_before_failover(
+        id: ProcessId,
+        worker: WorkerId,
+        started_at: Moment,
+    ) -> Self {
         let stage = Stage::AwaitingInventory { assigned: Vec::new() };
-        Self { stage, is_inherited: true, ..Self::new(id, worker, since) }
+        Self { stage, predates_failover: true, ..Self::new(id, worker, started_at) }
     }
 
     /// Adds an attempt that the ledger lists for the process. Returns `false` unless the process still awaits its
@@ -234,11 +239,11 @@ impl Process {
     /// Records that the process asks for a group, so its before-suite is over.
     pub(crate) fn request_group(&mut self) {
         self.progress = self.progress.max(Progress::RequestedGroup);
-        self.renew_request();
+        self.renew_group_request();
     }
 
     /// Marks the process as wanting a group again, because it will not get the one that was assigned.
-    pub(crate) fn renew_request(&mut self) {
+    pub(crate) fn renew_group_request(&mut self) {
         if let Stage::Parallel { next: next @ NextGroup::NotRequested, .. } = &mut self.stage {
             *next = NextGroup::Requested;
         }
@@ -252,14 +257,15 @@ impl Process {
     }
 
     /// Records that the process is asked to give a queued group back.
-    pub(crate) fn request_return(&mut self, attempt: AttemptId, now: Moment) {
-        self.return_request = Some((attempt, now));
+    pub(crate) fn request_take_back(&mut self, attempt: AttemptId, now: Moment) {
+        self.take_back_request = Some((attempt, now));
     }
 
     /// Records that the process starts an attempt that was queued or waiting. Does nothing if it is already running.
     pub(crate) fn start_attempt(&mut self, attempt: RunningAttempt) {
-        let runs = self.running().iter().any(|run| run.attempt == attempt.attempt);
-        if !runs
+        let is_already_running =
+            self.running_attempts().iter().any(|run| run.attempt == attempt.attempt);
+        if !is_already_running
             && self.remove_attempt(attempt.attempt)
             && let Stage::Parallel { running, .. } | Stage::Serial { running, .. } = &mut self.stage
         {
@@ -272,11 +278,11 @@ impl Process {
     pub(crate) fn drop_attempt(&mut self, attempt: AttemptId, done: bool, now: Moment) {
         self.remove_attempt(attempt);
         self.idle_since = now;
-        // For an inherited process, the inventory determines the progress.
-        if done && !self.awaits_inventory() {
+        // While the inventory is awaited, leave the progress to `adopt`.
+        if done && !self.is_unknown_since_failover() {
             self.progress = Progress::Productive;
         }
-        if self.running().is_empty()
+        if self.running_attempts().is_empty()
             && let Mode::Stopping(stop) = &mut self.mode
             && matches!(stop.mode, StopMode::Recall | StopMode::Hung)
         {
@@ -313,7 +319,7 @@ impl Process {
     /// least as forcefully, or still awaits its inventory.
     pub(crate) fn stop(&mut self, mode: StopMode, reason: StopReason, now: Moment) -> bool {
         let previous = self.stop_order();
-        if self.awaits_inventory() || previous.is_some_and(|stop| stop.mode >= mode) {
+        if self.is_unknown_since_failover() || previous.is_some_and(|stop| stop.mode >= mode) {
             return false;
         }
         let reason = match previous {

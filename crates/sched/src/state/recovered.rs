@@ -21,25 +21,25 @@ pub struct RecoveredRun {
     pub targets: BTreeMap<TargetId, RecoveredTarget>,
     /// Dead processes whose clean-up may not have been finished, with the attempts that they had.
     pub uncleaned: BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>>,
-    /// Set if the run is taken over. Otherwise nothing is running: live attempts were lost and open sessions closed
-    /// before the ledger was read.
+    /// Set if a new coordinator takes over a run that is in progress. `None` for a resumed run, which has no running
+    /// attempts or open sessions.
     pub takeover: Option<Takeover>,
 }
 
 /// The sessions and attempts that an earlier coordinator may have left running.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Takeover {
-    /// How long to wait for workers to reconnect, from the first input on. It must cover their lease and the margin,
-    /// because their processes may live that long.
+    /// How long to wait for workers to reconnect, counted from the scheduler's first input. It must be at least the
+    /// workers' lease plus its safety margin, because their processes may keep running for that long.
     pub patience: Duration,
     /// The open sessions.
     pub sessions: BTreeMap<SessionId, RecoveredSession>,
     /// The last session that each target had on each cluster.
     pub served: BTreeMap<(TargetId, ClusterId), SessionId>,
-    /// Live attempts that cannot have started ([`RunRecord::queued`]): they are returned, not lost, if their workers do
-    /// not reconnect.
+    /// Assigned attempts that cannot have started ([`RunRecord::queued`]). If their workers do not reconnect, these
+    /// attempts are requeued without counting as lost.
     pub queued: BTreeSet<AttemptId>,
-    /// Set if the run is cancelled: whether by force.
+    /// `Some(force)` if the run is cancelled.
     pub cancelled: Option<bool>,
     /// Whether the run was resumed. A resume gives one more attempt to groups that have used up their attempts.
     pub resumed: bool,
@@ -52,9 +52,9 @@ pub struct RecoveredSession {
     pub target: TargetId,
     /// The session's cluster.
     pub cluster: ClusterId,
-    /// The facts that the session's processes must agree on.
+    /// The suite setup results that the session's processes share.
     pub facts: Vec<SessionFact>,
-    /// Whether the session's process 1 has finished its before-suite: it was assigned an attempt.
+    /// Whether Ginkgo's process 1 has finished its before-suite, as shown by an attempt that was assigned to it.
     pub before_suite_done: bool,
     /// Every process that was ordered to start in the session.
     pub processes: BTreeMap<ProcessId, ProcessRecord>,
@@ -78,9 +78,9 @@ pub struct RecoveredGroup {
     pub losses: Vec<LossCause>,
     /// The process of the group's last attempt, if that is live.
     pub live: Option<ProcessId>,
-    /// Set if the group has a result: whether one of its specs failed.
+    /// `Some(failed)` if the group has a complete result, where `failed` says whether any of its specs failed.
     pub sealed: Option<bool>,
-    /// Set if the group gets no further attempt: why.
+    /// If the group gets no further attempt, the cause of its last loss.
     pub given_up: Option<LossCause>,
 }
 
@@ -108,11 +108,11 @@ impl RecoveredRun {
         }
     }
 
-    /// Reads the record of a run that has lost its coordinator: processes that still run are adopted, and
-    /// workers that do not come back within `patience` are given up. The record must have been read after the
-    /// new coordinator became active.
+    /// Reads the record of a run that has lost its coordinator: processes that still run are adopted, and workers that
+    /// do not reconnect within `reconnect_timeout` are given up. The record must have been read after the new
+    /// coordinator became active.
     #[must_use]
-    pub fn take_over(record: &RunRecord, patience: Duration) -> Self {
+    pub fn take_over(record: &RunRecord, reconnect_timeout: Duration) -> Self {
         let sessions = record.sessions.iter();
         let past_before_suite: BTreeSet<SessionId> = record
             .attempts()
@@ -120,7 +120,7 @@ impl RecoveredRun {
             .map(|(_, attempt)| attempt.process.session)
             .collect();
         let takeover = Takeover {
-            patience,
+            patience: reconnect_timeout,
             sessions: sessions
                 .clone()
                 .filter(|(_, session)| session.closed.is_none())
@@ -139,23 +139,25 @@ impl RecoveredRun {
     }
 }
 
-/// The clean-ups to repeat, because the ledger does not record which are done. A dead process needs one if its group
-/// has no result. A lost worker's process always needs one, because its cluster may have had no worker to clean up
-/// since.
+/// The processes whose leftover objects must be removed from their clusters. The ledger does not record which clean-ups
+/// are done, so they are repeated in two cases: for a dead process whose group may run again, and for any process of a
+/// lost worker, since that cluster may have had no worker since.
 fn cleanups_to_repeat(record: &RunRecord) -> BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>> {
     let cleanup_key = |id: AttemptId, attempt: &AttemptRecord| {
         let session = record.sessions.get(&attempt.process.session)?;
         if matches!(attempt.state, AttemptState::Lost(LossCause::WorkerLost { .. })) {
             return Some((session.cluster, attempt.process));
         }
-        // The coordinator may have died between the loss and the end of the process.
+        // Check the attempt as well as the process: the coordinator may have died after recording the lost attempt, but
+        // before recording the process's exit.
         let has_died = matches!(attempt.state, AttemptState::Lost(LossCause::ProcessDied { .. }));
         let is_dead = has_died || session.processes.get(&attempt.process)?.ended == Some(false);
         let group = record.group(id.target, id.group)?;
-        let is_open = group.sealed().is_none() || group.has_skips();
-        // A returned attempt may have started, if that event was lost with its worker.
-        let is_over = attempt.state != AttemptState::Live;
-        (is_dead && is_open && is_over).then_some((session.cluster, attempt.process))
+        let may_run_again = group.sealed().is_none() || group.has_skips();
+        // Include attempts that were returned as unstarted, since their start event may have been lost with the worker.
+        let attempt_has_ended = attempt.state != AttemptState::Live;
+        (is_dead && may_run_again && attempt_has_ended)
+            .then_some((session.cluster, attempt.process))
     };
     let mut cleanups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (id, attempt) in record.attempts() {

@@ -17,10 +17,10 @@ use super::group::Group;
 use super::process::Process;
 use super::recovered::{RecoveredRun, Takeover};
 use super::session::Session;
-use super::tallies::Tallies;
-use super::target::{Halt, SampledBatch, Target};
+use super::tallies::AttemptTallies;
+use super::target::{HaltMode, SampledBatch, Target};
 use super::unconfirmed::UnconfirmedAttempts;
-use crate::RunShape;
+use crate::SchedulerConfig;
 use crate::messages::{Input, Order, Output, SchedulerNotice};
 use crate::state::passes::PassSchedule;
 
@@ -39,8 +39,8 @@ pub(crate) struct Run {
     pub(crate) sessions: BTreeMap<SessionId, Session>,
     pub(crate) next_session: u32,
     /// How the run was cancelled, if it was.
-    pub(crate) cancelled: Option<Halt>,
-    /// A newer coordinator is active: nothing that this one decides counts.
+    pub(crate) cancelled: Option<HaltMode>,
+    /// Whether a newer coordinator has taken over, so that this scheduler's decisions have no effect.
     pub(crate) is_fenced: bool,
     /// All targets have ended.
     pub(crate) is_over: bool,
@@ -50,41 +50,43 @@ pub(crate) struct Run {
     /// The clean-ups that an earlier coordinator may not have finished. Consumed by the first input.
     pub(crate) inherited_cleanups: BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>>,
     /// Set if the run was taken over.
-    pub(crate) adoption: Option<Adoption>,
-    /// Inputs that wait for the plans of targets with an open session.
+    pub(crate) failover: Option<FailoverState>,
+    /// After a takeover, inputs are held here until every target with an open session has its plan (its list of
+    /// groups).
     pub(crate) deferred_inputs: VecDeque<Input>,
+    /// The lost or returned attempts whose end the ledger has not confirmed yet.
     pub(crate) unconfirmed_attempts: UnconfirmedAttempts,
-    /// The adaptive limits of clusters stay as they are.
+    /// Whether the clusters' concurrency limits are frozen instead of adapting.
     pub(crate) fixed_concurrency: bool,
-    pub(crate) passes: PassSchedule,
+    pub(crate) pass_schedule: PassSchedule,
     /// The outputs of the current input.
-    pub(crate) out: Vec<Output>,
+    pub(crate) outputs: Vec<Output>,
     pub(crate) notices: Vec<SchedulerNotice>,
 }
 
 /// The takeover state that is kept until the run ends.
 #[derive(Clone, Debug)]
-pub(crate) struct Adoption {
+pub(crate) struct FailoverState {
     /// The deadline for workers to reconnect.
     pub(crate) deadline: Moment,
-    /// The inherited attempts that cannot have started.
+    /// The attempts that the earlier coordinator had assigned, but that cannot have started.
     pub(crate) unstarted: BTreeSet<AttemptId>,
     /// Whether the run was resumed.
     pub(crate) resumed: bool,
 }
 
 impl Run {
-    pub(crate) fn new(shape: RunShape, mut recovered: RecoveredRun) -> Self {
-        let targets = (0..).map(TargetId).zip(shape.targets);
-        let clusters = (0..).map(ClusterId).zip(shape.clusters);
+    pub(crate) fn new(config: SchedulerConfig, mut recovered: RecoveredRun) -> Self {
+        let targets = (0..).map(TargetId).zip(config.targets);
+        let clusters = (0..).map(ClusterId).zip(config.clusters);
         Self {
-            limits: shape.limits,
-            fail_fast: shape.fail_fast,
-            certified: shape.certified,
+            limits: config.limits,
+            fail_fast: config.fail_fast,
+            certified: config.certified,
             targets: targets
-                .map(|(id, shape)| {
+                .map(|(id, config)| {
                     let recovered = recovered.targets.remove(&id).unwrap_or_default();
-                    (id, Target::new(shape, recovered))
+                    (id, Target::new(config, recovered))
                 })
                 .collect(),
             clusters: clusters.map(|(id, name)| (id, Cluster::new(name))).collect(),
@@ -111,7 +113,10 @@ impl Run {
     }
 
     /// An open session with its target.
-    pub(crate) fn session_mut(&mut self, id: SessionId) -> Option<(&mut Session, &mut Target)> {
+    pub(crate) fn session_and_target_mut(
+        &mut self,
+        id: SessionId,
+    ) -> Option<(&mut Session, &mut Target)> {
         let session = self.sessions.get_mut(&id)?;
         let target = self.targets.get_mut(&session.target)?;
         Some((session, target))
@@ -122,7 +127,7 @@ impl Run {
     }
 
     /// The spec states of a target's attempts in progress. Only multi-cluster targets track them.
-    pub(crate) fn tallies_mut(&mut self, target: TargetId) -> Option<&mut Tallies> {
+    pub(crate) fn tallies_mut(&mut self, target: TargetId) -> Option<&mut AttemptTallies> {
         self.targets.get_mut(&target)?.tallies.as_mut()
     }
 
@@ -171,23 +176,26 @@ impl Run {
 
     /// The process of an attempt, if it is live.
     pub(crate) fn live_process(&self, attempt: AttemptId) -> Option<ProcessId> {
-        let mut live = self.group(attempt.target, attempt.group)?.live.iter();
+        let mut live = self.group(attempt.target, attempt.group)?.live_attempts.iter();
         live.find(|live| live.number == attempt.number).map(|live| live.process)
     }
 
-    /// The process that still has an attempt, whatever has become of its group.
+    /// The process to which an attempt is still assigned. Unlike [`Self::live_process`], this also finds attempts that
+    /// their group no longer lists.
     pub(crate) fn process_holding(&self, attempt: AttemptId) -> Option<ProcessId> {
         let mut processes = self.processes();
         processes.find(|(_, p)| p.attempts().contains(&attempt)).map(|(_, process)| process.id)
     }
 
-    /// The serial groups of a session that are not done, and were not taken from it.
+    /// The unfinished serial groups that are still assigned to a session, in batches of similar groups.
     pub(crate) fn remaining_serial_share(
         &self,
         session: &Session,
     ) -> impl Iterator<Item = SampledBatch<'_>> {
         let (target, id) = (&self.targets[&session.target], session.id);
-        target.batches(&target.serial).filter(move |(sample, _)| sample.shares.contains(&id))
+        target
+            .sampled_batches(&target.serial_pool)
+            .filter(move |(sample, _)| sample.serial_sessions.contains(&id))
     }
 
     pub(crate) fn has_serial_groups_left(&self, session: &Session) -> bool {
@@ -199,10 +207,10 @@ impl Run {
     }
 
     /// Whether the plan of a target with an open session has not come yet.
-    pub(crate) fn lacks_plans(&self) -> bool {
+    pub(crate) fn awaits_target_plans(&self) -> bool {
         let lacks_plan = |target: &Target| !target.prepared && target.is_active();
         // Only a run that was taken over has sessions before it has plans.
-        self.adoption.is_some()
+        self.failover.is_some()
             && self
                 .sessions
                 .values()
@@ -212,11 +220,11 @@ impl Run {
     // === outputs ===
 
     pub(crate) fn emit(&mut self, event: EventKind) {
-        self.out.push(Output::Event(event));
+        self.outputs.push(Output::Event(event));
     }
 
     pub(crate) fn commit(&mut self, decisions: Vec<Decision>) {
-        self.out.push(Output::Commit { decisions, then: Vec::new() });
+        self.outputs.push(Output::Commit { decisions, then: Vec::new() });
     }
 
     /// Sends an order to the worker of a process.
@@ -227,6 +235,6 @@ impl Run {
     }
 
     pub(crate) fn send_order(&mut self, worker: WorkerId, process: ProcessId, order: ProcessOrder) {
-        self.out.push(Output::Send(Order { worker, process, order }));
+        self.outputs.push(Output::Send(Order { worker, process, order }));
     }
 }

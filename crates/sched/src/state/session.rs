@@ -1,4 +1,5 @@
-//! One session: a complete Ginkgo run on a cluster.
+//! The state of a session: a complete Ginkgo run on one cluster. An attempt is one execution of a group, which is a
+//! single spec or an Ordered container.
 //!
 //! ```text
 //! phase         Starting ─▶ Parallel ─▶ Draining ─▶ Serial ─▶ closed
@@ -25,7 +26,7 @@ pub(crate) struct Session {
     pub(crate) target: TargetId,
     pub(crate) cluster: ClusterId,
     /// The process total that was announced to the session's process 1.
-    pub(crate) announced_total: u32,
+    pub(crate) parallel_total: u32,
     /// Every process number that was used so far.
     pub(crate) process_numbers: BTreeMap<ProcessNumber, ProcessNumberState>,
     /// The processes that have not ended.
@@ -34,7 +35,7 @@ pub(crate) struct Session {
     pub(crate) serial_share: BTreeSet<GroupId>,
     /// The set-up results that all processes of the session share.
     pub(crate) facts: Vec<SessionFact>,
-    pub(crate) before_suite: BeforeSuite,
+    pub(crate) before_suite: BeforeSuiteState,
     pub(crate) phase: Phase,
     /// How many of the session's attempts completed or were lost.
     pub(crate) finished_attempts: u32,
@@ -47,45 +48,45 @@ pub(crate) struct Session {
     /// How the before-suite of one of its processes failed, if it did.
     pub(crate) before_suite_failure: Option<String>,
     /// Whether an earlier session completed the suite on this cluster.
-    pub(crate) is_repeat: bool,
-    /// Whether the session may have done more than skip specs.
+    pub(crate) repeats_suite: bool,
+    /// False only if every spec of the session is known to have been skipped.
     pub(crate) has_run_spec: bool,
     /// Whether the session's stalled before-suite was interrupted.
     pub(crate) is_abandoned: bool,
     /// Whether a suite node after the before-suite failed, and that failure is not ignored.
-    pub(crate) has_failed_node: bool,
+    pub(crate) has_failed_suite_node: bool,
     /// The message of `Skip()`, if a before-suite called it.
     pub(crate) skip_message: Option<String>,
     /// The session leaves the remaining parallel groups to other clusters.
-    pub(crate) has_left_pool: bool,
-    /// A group is queued behind another one, or was at some time since the last full pass.
+    pub(crate) declines_parallel_groups: bool,
+    /// Whether any process has had a group queued behind its running one since the last full scheduling pass.
     pub(crate) has_prefetched: bool,
     /// How long the session's process 1 took from the order to start to its first group.
-    pub(crate) start_up: Option<Duration>,
+    pub(crate) start_up_time: Option<Duration>,
     /// How long the session's groups took compared with what was expected.
     pub(crate) pace: SessionPace,
-    /// Since when process 1 has been the only one, if it is.
-    pub(crate) alone_since: Option<Moment>,
+    /// When process 1 became the session's only process; `None` while there are others.
+    pub(crate) first_process_alone_since: Option<Moment>,
     /// Whether the user was warned that the before-suite takes too long.
     pub(crate) before_suite_stalled: bool,
     /// Whether the user was warned that the after-suite takes too long.
     pub(crate) after_suite_stalled: bool,
-    /// The last instruction to process 1, once all the session's workers are shutting down.
+    /// Set once all the session's workers are shutting down: whether process 1 was allowed to tear down the suite.
     pub(crate) teardown: Option<Teardown>,
 }
 
-/// Whether the process 1 of a worker that shuts down may tear its suite down.
+/// Whether process 1 may run the suite's teardown while its worker is shutting down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Teardown {
-    /// Not before the other workers have left.
+    /// The teardown must wait until the other workers have left.
     Deferred,
-    /// No other worker has a process.
+    /// The teardown may start, because no other worker has a process.
     Allowed,
 }
 
 /// The state of the before-suite that process 1 runs for its session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum BeforeSuite {
+pub(crate) enum BeforeSuiteState {
     /// The before-suite has not started, is running, or has failed.
     Pending,
     /// Process 1 has completed the before-suite at least once.
@@ -113,29 +114,29 @@ impl Session {
             id,
             target,
             cluster,
-            announced_total: 0,
+            parallel_total: 0,
             process_numbers: BTreeMap::new(),
             processes: BTreeMap::new(),
             serial_share: share,
             facts: Vec::new(),
-            before_suite: BeforeSuite::Pending,
+            before_suite: BeforeSuiteState::Pending,
             phase: Phase::Starting,
             finished_attempts: 0,
             unproductive_exits: 0,
             last_output: String::new(),
             closing: false,
             before_suite_failure: None,
-            is_repeat: false,
+            repeats_suite: false,
             has_run_spec: false,
             is_abandoned: false,
-            has_failed_node: false,
+            has_failed_suite_node: false,
             skip_message: None,
-            has_left_pool: false,
+            declines_parallel_groups: false,
             teardown: None,
             has_prefetched: false,
-            start_up: None,
+            start_up_time: None,
             pace: SessionPace::default(),
-            alone_since: None,
+            first_process_alone_since: None,
             before_suite_stalled: false,
             after_suite_stalled: false,
         }
@@ -147,36 +148,41 @@ impl Session {
             SessionFact::ReportBeforeSuite { state } => state.is_failure(),
             SessionFact::BeforeSuite { .. } => true,
         };
-        if self.before_suite == BeforeSuite::Pending && !self.facts.iter().any(is_result) {
-            self.before_suite = BeforeSuite::Lost;
+        if self.before_suite == BeforeSuiteState::Pending && !self.facts.iter().any(is_result) {
+            self.before_suite = BeforeSuiteState::Lost;
         }
     }
 
     /// Notes since when process 1 has been alone.
     pub(crate) fn update_alone_since(&mut self, now: Moment) {
-        self.alone_since = self.has_only_first_process().then(|| self.alone_since.unwrap_or(now));
+        self.first_process_alone_since =
+            self.has_only_first_process().then(|| self.first_process_alone_since.unwrap_or(now));
     }
 
     pub(crate) fn is_lost(&self) -> bool {
-        self.before_suite == BeforeSuite::Lost
+        self.before_suite == BeforeSuiteState::Lost
     }
 
-    /// Whether the session's suite nodes do not count, because plain Ginkgo would not have interrupted or restarted the
-    /// suite.
+    /// Whether the session's suite-node reports are left out of the verdict. This hides failures that could not happen
+    /// under plain Ginkgo: those that result from a lost session, from interrupting the before-suite, or from running
+    /// the suite a second time on a cluster.
     pub(crate) fn discards_suite_nodes(&self) -> bool {
-        let caused_by_scheduler =
-            if self.before_suite_failure.is_some() { self.is_repeat } else { self.is_abandoned };
-        if self.has_failed_node {
-            return self.is_repeat && self.finished_attempts > 0 && !self.has_run_spec;
+        let caused_by_scheduler = if self.before_suite_failure.is_some() {
+            self.repeats_suite
+        } else {
+            self.is_abandoned
+        };
+        if self.has_failed_suite_node {
+            return self.repeats_suite && self.finished_attempts > 0 && !self.has_run_spec;
         }
         self.is_lost() || caused_by_scheduler
     }
 
     /// Whether a process's failed suite nodes are only a consequence of the session being lost, interrupted, or
     /// repeated.
-    pub(crate) fn ignores_node_failures(&self, process: &Process) -> bool {
-        let is_cause = !self.is_repeat && process.stop_order().is_none();
-        self.discards_suite_nodes() && !process.is_productive() && !is_cause
+    pub(crate) fn ignores_suite_node_failures(&self, process: &Process) -> bool {
+        let failed_on_its_own = !self.repeats_suite && process.stop_order().is_none();
+        self.discards_suite_nodes() && !process.has_finished_attempt() && !failed_on_its_own
     }
 
     pub(crate) fn first_process(&self) -> Option<&Process> {
@@ -200,12 +206,12 @@ impl Session {
         processes.filter(|process| {
             process.accepts_groups()
                 && !process.has_requested_group()
-                && !process.awaits_inventory()
+                && !process.is_unknown_since_failover()
         })
     }
 
     pub(crate) fn starting_since(&self) -> Option<Moment> {
-        self.starting_processes().map(|process| process.since).min()
+        self.starting_processes().map(|process| process.started_at).min()
     }
 
     /// Whether process 1 is restarting. Its before-suite may delete resources that others use, so nothing else is

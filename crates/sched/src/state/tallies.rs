@@ -6,17 +6,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_model::record::{AttemptRecord, RunRecord};
 use multibeam_model::{AttemptId, ClusterId, SessionId, SpecIndex, SpecState, TargetId};
 
-use super::health::Outcome;
+use super::health::AttemptOutcome;
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Tallies {
+pub(crate) struct AttemptTallies {
+    /// The specs that the user expects to fail. Their failures do not count against a cluster's health.
     known_failures: BTreeSet<SpecIndex>,
     open: BTreeMap<AttemptId, Tally>,
     /// The attempts from before a takeover or a resume, ordered by their last reports. They are replayed when the
     /// target's plan arrives.
     pub(crate) recovered_attempts: Vec<(AttemptId, ClusterId, AttemptRecord)>,
     /// Whether specs without a report count as passed, as they do in a forecast.
-    pub(crate) assumes_passes: bool,
+    pub(crate) assumes_specs_pass: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -34,7 +35,7 @@ impl Tally {
     }
 }
 
-impl Tallies {
+impl AttemptTallies {
     pub(crate) fn new(
         target: TargetId,
         known_failures: BTreeSet<SpecIndex>,
@@ -76,10 +77,11 @@ impl Tallies {
         }
     }
 
-    /// Whether fewer than `reports` reports of an attempt are known. Events may be lost with a coordinator.
-    pub(crate) fn lacks_reports(&self, attempt: AttemptId, reports: u32) -> bool {
-        let lacks = |tally: &Tally| tally.states.len() < reports as usize;
-        !self.assumes_passes && self.open.get(&attempt).is_some_and(lacks)
+    /// Whether fewer than `expected_reports` reports of an attempt were tallied. This can happen because events are
+    /// lost in a coordinator failover.
+    pub(crate) fn lacks_reports(&self, attempt: AttemptId, expected_reports: u32) -> bool {
+        let is_incomplete = |tally: &Tally| tally.states.len() < expected_reports as usize;
+        !self.assumes_specs_pass && self.open.get(&attempt).is_some_and(is_incomplete)
     }
 
     pub(crate) fn has_only_skips(&self, attempt: AttemptId) -> bool {
@@ -89,16 +91,16 @@ impl Tallies {
     }
 
     /// Removes an attempt's tally, and returns it with the outcome that counts toward its cluster's health.
-    pub(crate) fn close(&mut self, attempt: AttemptId) -> Option<(Tally, Option<Outcome>)> {
+    pub(crate) fn close(&mut self, attempt: AttemptId) -> Option<(Tally, Option<AttemptOutcome>)> {
         let tally = self.open.remove(&attempt)?;
         let mut states = tally.states.iter();
         let outcome = if states.any(|(spec, spec_state)| {
             spec_state.is_failure() && !self.known_failures.contains(spec)
         }) {
-            Some(Outcome::Failed)
+            Some(AttemptOutcome::Failed)
         } else {
             let has_passed = tally.states.values().any(|state| *state == SpecState::Passed);
-            (has_passed || self.assumes_passes).then_some(Outcome::Passed)
+            (has_passed || self.assumes_specs_pass).then_some(AttemptOutcome::Passed)
         };
         Some((tally, outcome))
     }

@@ -1,19 +1,19 @@
-//! Tracks lost or returned attempts that the ledger has not confirmed, and for which it may have a result after all.
+//! Tracks attempts that the scheduler has marked as lost or unstarted, until the ledger confirms that they have no
+//! result. An attempt is one execution of a group of specs.
 //!
 //! A worker that is cut off from its coordinator continues until its lease expires, and its reports still reach the
 //! ledger. When the worker is given up, its attempts are marked as lost or returned, and the ledger answers which of
 //! them had already completed.
 //!
-//! Parallel groups need not wait for that answer, because the ledger refuses to assign a completed group again. But
-//! Ginkgo's process 1 runs the serial groups that it was started with, and no order can change them. So no process 1 of
-//! the target starts before the ledger has answered. Likewise, no target ends while a group's final attempt is
-//! unconfirmed.
+//! Parallel groups can be reassigned without waiting for that answer, because the ledger refuses to assign a completed
+//! group again. Serial groups cannot, because they are fixed when Ginkgo's process 1 starts. So no process 1 of the
+//! target starts before the ledger has answered. Likewise, no target ends while a group's final attempt is unconfirmed.
 
 use std::collections::BTreeSet;
 
 use multibeam_model::{AttemptId, TargetId};
 
-/// Attempts that were lost or returned without an answer of the ledger.
+/// The attempts for which the ledger's answer is pending.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UnconfirmedAttempts(BTreeSet<AttemptId>);
 

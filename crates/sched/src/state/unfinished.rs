@@ -12,8 +12,8 @@ use multibeam_model::{ClusterId, TargetId};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UnfinishedSuites {
     pub(crate) clusters: BTreeSet<ClusterId>,
-    /// Whether the suite has not completed on any cluster since the last loss. Once it has, an unavailable cluster is
-    /// not waited for.
+    /// Set when a process 1 is lost, and cleared when the suite completes on any cluster. While it is set, the target
+    /// cannot finish. Afterwards, the target does not wait for unfinished clusters that are unavailable.
     pub(crate) needs_completion: bool,
     /// The clusters on which a closed session completed the suite.
     pub(crate) completed: BTreeSet<ClusterId>,

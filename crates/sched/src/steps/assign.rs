@@ -16,27 +16,30 @@ use crate::state::run::Run;
 
 impl Run {
     pub(super) fn assign_groups(&mut self) {
-        self.passes.has_waiting_process = false;
+        self.pass_schedule.has_waiting_process = false;
         for target in self.targets.keys().copied().collect::<Vec<_>>() {
-            self.assign_alone(target);
+            self.assign_exclusive_groups(target);
             // Assignments only move work from the pool to a process, so the estimated finish times stay valid.
-            let horizon = Arc::new(self.horizon(target));
+            let horizon = Arc::new(self.compute_horizon(target));
             self.target_mut(target).horizon = Arc::clone(&horizon);
             let requesting = self.processes_of(target).filter(|(session, suite_process)| {
                 self.candidate(session, suite_process).is_requesting()
             });
             let processes = Vec::from_iter(requesting.map(|(_, process)| process.id));
             // Serve idle processes first. The remaining groups can be queued on busy ones.
-            for idle in [true, false] {
+            for is_idle_round in [true, false] {
                 let mut full_session = None;
                 for id in &processes {
-                    let process = self.process(*id).filter(|process| process.is_idle() == idle);
+                    let process =
+                        self.process(*id).filter(|process| process.is_idle() == is_idle_round);
                     if process.is_none() || full_session == Some(id.session) {
                         continue;
                     }
                     if let Some(group) = self.next_group(*id, &horizon) {
                         self.assign(*id, target, group);
-                    } else if idle && self.cluster_usage(&self.sessions[&id.session]).is_full() {
+                    } else if is_idle_round
+                        && self.cluster_usage(&self.sessions[&id.session]).is_full()
+                    {
                         full_session = Some(id.session);
                     }
                 }
@@ -59,13 +62,13 @@ impl Run {
         process.queue(attempt);
         let worker = process.worker.clone();
         let then = vec![Order { worker, process: id, order: ProcessOrder::HandOut { attempt } }];
-        self.out.push(Output::Commit { decisions: vec![decision], then });
+        self.outputs.push(Output::Commit { decisions: vec![decision], then });
     }
 
     /// Assigns groups that have to run alone, or reserves workers for them.
-    fn assign_alone(&mut self, target: TargetId) {
+    fn assign_exclusive_groups(&mut self, target: TargetId) {
         for worker in self.stale_reservations(target) {
-            self.passes.changed = true;
+            self.pass_schedule.changed = true;
             if let Some(worker) = self.workers.get_mut(&worker) {
                 worker.reserved_for = None;
             }
@@ -77,7 +80,8 @@ impl Run {
                         worker.reserved_for.take_if(|reserved| *reserved == (target, group));
                     }
                     self.assign(process, target, group);
-                    let attempt = self.process(process).and_then(|process| process.queued());
+                    let attempt =
+                        self.process(process).and_then(|process| process.queued_attempt());
                     if let Some(worker) = self.workers.get_mut(&worker) {
                         worker.exclusive_attempt = attempt;
                     }
@@ -85,7 +89,7 @@ impl Run {
                 Some(ExclusivePlacement::Reserve(worker)) => {
                     if let Some(worker) = self.workers.get_mut(&worker) {
                         worker.reserved_for = Some((target, group));
-                        self.passes.changed = true;
+                        self.pass_schedule.changed = true;
                     }
                 }
                 None => {}
@@ -93,28 +97,28 @@ impl Run {
         }
     }
 
-    /// Requests the return of queued groups that are better run elsewhere.
+    /// Asks busy processes to give back queued groups that another process could start sooner.
     fn take_back(&mut self, target: TargetId, horizon: &Horizon) {
         for (holder, attempt) in self.groups_behind_overdue(target, horizon) {
-            self.request_return(holder, attempt);
+            self.request_take_back(holder, attempt);
         }
         for (holder, attempt) in self.groups_for_idle_processes(target, horizon) {
-            self.request_return(holder, attempt);
+            self.request_take_back(holder, attempt);
         }
         // Cache this, so that each process need not search for pending returns.
-        let awaits_return =
-            self.processes_of(target).any(|(_, holder)| self.has_pending_return(holder));
-        self.target_mut(target).awaits_return = awaits_return;
+        let has_pending_take_back =
+            self.processes_of(target).any(|(_, holder)| self.has_pending_take_back(holder));
+        self.target_mut(target).has_pending_take_back = has_pending_take_back;
         for session in self.sessions.values_mut().filter(|session| session.target == target) {
             let mut holders = session.processes.values();
-            session.has_prefetched = holders.any(|holder| holder.prefetched().is_some());
+            session.has_prefetched = holders.any(|holder| holder.prefetched_attempt().is_some());
         }
     }
 
-    fn request_return(&mut self, holder: ProcessId, attempt: AttemptId) {
+    fn request_take_back(&mut self, holder: ProcessId, attempt: AttemptId) {
         let now = self.now;
         if let Some(process) = self.process_mut(holder) {
-            process.request_return(attempt, now);
+            process.request_take_back(attempt, now);
             self.send_to_process(holder, ProcessOrder::TakeBack { attempt });
         }
     }
@@ -128,13 +132,13 @@ impl Run {
         if !candidate.is_waiting() {
             return;
         }
-        let leaves_pool = self.should_leave_pool(session, horizon);
-        if !leaves_pool && candidate.may_get_group() {
-            self.passes.has_waiting_process = true;
+        let leaves_groups_to_other_clusters = self.should_leave_pool(session, horizon);
+        if !leaves_groups_to_other_clusters && candidate.may_get_group() {
+            self.pass_schedule.has_waiting_process = true;
             return;
         }
         if let Some(session) = self.sessions.get_mut(&id.session) {
-            session.has_left_pool |= leaves_pool;
+            session.declines_parallel_groups |= leaves_groups_to_other_clusters;
         }
         let now = self.now;
         if let Some(process) = self.process_mut(id) {

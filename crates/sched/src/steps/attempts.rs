@@ -1,7 +1,7 @@
 //! The life cycle of attempts: assigned, started, sealed (fully reported), lost, returned, or refused by the ledger.
 //!
 //! An attempt is one execution of a group (a single spec or an Ordered container). A group whose specs skip themselves
-//! becomes an offer, which other clusters may retry. A session is one Ginkgo run on one cluster.
+//! may be retried on other clusters. A session is one Ginkgo run on one cluster.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use multibeam_model::event::EventKind;
 use multibeam_model::link::StopMode;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::BuiltInLimit;
-use multibeam_model::{AttemptId, Cause, GroupId, LossCause, ProcessId, SessionId, TargetId};
+use multibeam_model::{AttemptId, GroupId, LossCause, NotRunCause, ProcessId, SessionId, TargetId};
 
 use crate::messages::{Output, SchedulerNotice};
 use crate::policy::limit::LoadLevel;
@@ -19,7 +19,7 @@ use crate::state::group::{Group, GroupEnd, LiveAttempt};
 use crate::state::process::{Process, RunningAttempt, StopReason};
 use crate::state::run::Run;
 use crate::state::session::Session;
-use crate::state::target::Halt;
+use crate::state::target::HaltMode;
 
 impl Run {
     /// Creates an attempt of a waiting group for a process. The caller commits the decision and sends the order.
@@ -30,14 +30,19 @@ impl Run {
         group: GroupId,
     ) -> Option<(AttemptId, Decision)> {
         let worker = self.process(id)?.worker.clone();
-        let Session { finished_attempts: progress, cluster, .. } =
+        let Session { finished_attempts: session_progress, cluster, .. } =
             *self.sessions.get(&id.session)?;
         let state = self.targets.get_mut(&target)?;
         let group = state.groups.get_mut(&group)?;
         let (number, reports) = (group.next_attempt, group.plan.reports);
         let attempt = AttemptId { target, group: group.plan.id, number };
         group.next_attempt += 1;
-        group.live.push(LiveAttempt { number, process: id, cluster: Some(cluster), progress });
+        group.live_attempts.push(LiveAttempt {
+            number,
+            process: id,
+            cluster: Some(cluster),
+            session_progress,
+        });
         state.tallies.iter_mut().for_each(|tallies| tallies.open(attempt, cluster, id.session));
         state.reindex_group(attempt.group);
         Some((attempt, Decision::HandOut { attempt, process: id, worker, reports }))
@@ -52,7 +57,7 @@ impl Run {
         let (expected, limit) = (plan.expected, plan.limit);
         let running = RunningAttempt {
             attempt,
-            since: now,
+            started_at: now,
             last_report: now,
             expected,
             limit,
@@ -63,10 +68,12 @@ impl Run {
         }
     }
 
-    /// Handles a worker's event that an attempt is sealed. If reports were missed, the ledger has to confirm it.
-    pub(super) fn handle_sealed(&mut self, attempt: AttemptId, failed: bool) {
+    /// Handles a worker's event that an attempt is sealed. If the scheduler missed some of the attempt's reports, it
+    /// asks the ledger to return the attempt instead. The ledger answers that the attempt is already sealed, and the
+    /// results are then read from the ledger.
+    pub(super) fn handle_attempt_completed(&mut self, attempt: AttemptId, failed: bool) {
         if !self.lacks_reports(attempt) {
-            self.seal_attempt(attempt, failed);
+            self.complete_attempt(attempt, failed);
         } else if self.live_process(attempt).is_some() {
             self.return_attempt(attempt);
             self.unconfirmed_attempts.insert(attempt);
@@ -81,32 +88,32 @@ impl Run {
     }
 
     /// Records that the ledger has sealed an attempt. This overrides the scheduler's view of the group.
-    pub(super) fn seal_attempt(&mut self, attempt: AttemptId, failed: bool) {
-        self.passes.needs_full_pass |= self.unconfirmed_attempts.confirm(attempt);
+    pub(super) fn complete_attempt(&mut self, attempt: AttemptId, failed: bool) {
+        self.pass_schedule.needs_full_pass |= self.unconfirmed_attempts.confirm(attempt);
         let process = self.live_process(attempt);
-        let duration = process.and_then(|process| self.detach(attempt, process, true));
+        let duration = process.and_then(|process| self.detach_attempt(attempt, process, true));
         let Some(target) = self.targets.get_mut(&attempt.target) else { return };
         let Some(group) = target.groups.get_mut(&attempt.group) else { return };
         group.end_attempt(attempt.number);
         group.has_failed |= failed;
-        self.passes.needs_full_pass |= target.add_result(attempt, self.now);
+        self.pass_schedule.needs_full_pass |= target.add_result(attempt, self.now);
         let Some(group) = target.groups.get_mut(&attempt.group) else { return };
-        let is_offer = group.offer.is_some();
-        // The ledger refuses any other attempt of a group without skips.
-        group.live.retain(|_| is_offer);
+        let has_skip_retry = group.skip_retry.is_some();
+        // Unless the group is retried after a skip, drop its other attempts, which the ledger will refuse.
+        group.live_attempts.retain(|_| has_skip_retry);
         if let Some(duration) = duration {
-            target.pool.record_duration(attempt.group, duration);
+            target.parallel_pool.record_duration(attempt.group, duration);
         }
-        target.set_end(attempt.group, (!is_offer).then_some(GroupEnd::Sealed));
+        target.set_group_end(attempt.group, (!has_skip_retry).then_some(GroupEnd::Sealed));
         target.reindex_group(attempt.group);
-        self.passes.needs_full_pass |= is_offer || target.open_groups == 0;
-        if failed && target.halt_mode() >= Some(Halt::Interrupt) {
+        self.pass_schedule.needs_full_pass |= has_skip_retry || target.unfinished_group_count == 0;
+        if failed && target.halt_mode() >= Some(HaltMode::Interrupt) {
             // The spec was probably interrupted, so its failure is not meaningful.
             target.worsen_verdict(Verdict::Incomplete);
         }
         if failed && self.fail_fast {
-            target.stop(Halt::Drain, Cause::FailFast);
-            self.passes.needs_full_pass = true;
+            target.stop(HaltMode::Drain, NotRunCause::FailFast);
+            self.pass_schedule.needs_full_pass = true;
         }
     }
 
@@ -115,30 +122,30 @@ impl Run {
         let Some(process) = self.live_process(attempt) else {
             return;
         };
-        self.detach(attempt, process, true);
-        self.passes.needs_full_pass = true;
+        self.detach_attempt(attempt, process, true);
+        self.pass_schedule.needs_full_pass = true;
         let (attempts, now) = (self.limits.attempts, self.now);
         let cluster = self.sessions.get(&process.session).map(|session| session.cluster);
         let target = self.target_mut(attempt.target);
         let is_stopping = target.halt_mode().is_some();
         let Some(group) = target.groups.get_mut(&attempt.group) else { return };
         let mut decisions = vec![Decision::Lose { attempt, cause: cause.clone() }];
-        // A target that stops leaves the group as it is, so that a resumed run can try it again.
+        // If the target is stopping, do not give up the group, so that a resumed run can retry it.
         let given_up = group.record_loss(attempt.number, cause.clone(), attempts) && !is_stopping;
         if let Some(cluster) = cluster {
             target.add_loss(attempt.group, cluster, &cause, now);
         }
         if given_up {
             decisions.extend(target.give_up(attempt.target, attempt.group, cause.clone()));
-            target.remove_from_share(attempt.group, process.session);
+            target.remove_from_serial_share(attempt.group, process.session);
         }
         target.reindex_group(attempt.group);
         self.await_confirmation(attempt);
         self.commit(decisions);
-        self.out.push(Output::AttemptLost { attempt, cause, given_up });
+        self.outputs.push(Output::AttemptLost { attempt, cause, given_up });
     }
 
-    /// Returns an attempt that has not started, if it is live.
+    /// Puts the group of a live but unstarted attempt back in the queue, and records that in the ledger.
     pub(super) fn return_attempt(&mut self, attempt: AttemptId) {
         let Some(process) = self.live_process(attempt) else {
             return;
@@ -156,13 +163,13 @@ impl Run {
     fn requeue(&mut self, attempt: AttemptId, process: ProcessId) {
         let was_requested = self
             .process(process)
-            .is_some_and(|process| process.return_requested_at(attempt).is_some());
-        self.detach(attempt, process, false);
+            .is_some_and(|process| process.take_back_requested_at(attempt).is_some());
+        self.detach_attempt(attempt, process, false);
         if was_requested {
             // The idle process that waits for the group gets it in the next full pass.
-            self.passes.schedule_soon(self.now)
+            self.pass_schedule.schedule_soon(self.now)
         } else {
-            self.passes.needs_full_pass = true
+            self.pass_schedule.needs_full_pass = true
         }
         let session = self.sessions.get(&process.session).filter(|_| !was_requested);
         let progress = session.map(|session| session.finished_attempts);
@@ -176,7 +183,7 @@ impl Run {
         let give_up_cause = group.record_return(attempt.number, progress).filter(|_| !is_stopping);
         let decision = give_up_cause.and_then(|cause| {
             let decision = target.give_up(attempt.target, attempt.group, cause);
-            target.remove_from_share(attempt.group, process.session);
+            target.remove_from_serial_share(attempt.group, process.session);
             decision
         });
         target.reindex_group(attempt.group);
@@ -191,9 +198,9 @@ impl Run {
             return;
         };
         process.start_skipping();
-        // An attempt that was interrupted as hung did start, whatever is reported.
-        let hung = process.running().iter().find(|run| run.attempt == attempt);
-        match hung.filter(|_| process.is_hung(attempt)).map(hung_cause) {
+        // An attempt that was interrupted because it hung has clearly started, even though it is reported as not run.
+        let hung = process.running_attempts().iter().find(|run| run.attempt == attempt);
+        match hung.filter(|_| process.is_hung(attempt)).map(hang_loss_cause) {
             Some(cause) => self.lose_attempt(attempt, cause),
             None => self.return_attempt(attempt),
         }
@@ -201,18 +208,18 @@ impl Run {
 
     /// Records that a worker has taken an attempt out of a process's queue, as it was asked to.
     pub(super) fn handle_given_back(&mut self, id: ProcessId, attempt: AttemptId) {
-        if self.process(id).is_some_and(|process| process.queued() == Some(attempt)) {
+        if self.process(id).is_some_and(|process| process.queued_attempt() == Some(attempt)) {
             self.return_attempt(attempt);
             if let Some(process) = self.process_mut(id) {
-                process.renew_request();
+                process.renew_group_request();
             }
         }
     }
 
     /// Handles assignments that the ledger refused. Their orders were never sent.
-    pub(super) fn handle_refusals(&mut self, refused: Vec<(AttemptId, Refusal)>) {
-        // A process 1 runs its serial share with or without attempts, so after a refusal it must be replaced by one
-        // with a new share.
+    pub(super) fn handle_refused_assignments(&mut self, refused: Vec<(AttemptId, Refusal)>) {
+        // Ginkgo's process 1 would run its serial groups even though their attempts were refused. It must therefore be
+        // stopped, and replaced by a process with an updated list of groups.
         let mut to_stop = BTreeSet::new();
         for (attempt, refusal) in refused {
             match refusal {
@@ -224,8 +231,8 @@ impl Run {
                 Refusal::RunOver => self.cancel(false),
                 _ => {}
             }
-            // An attempt that was believed lost may have sealed the group meanwhile, while the process still holds this
-            // one.
+            // The refused attempt is no longer live if an earlier attempt, believed lost, has sealed the group
+            // meanwhile. Its process still holds it, though.
             let live = self.live_process(attempt);
             let holder = live.or_else(|| self.process_holding(attempt));
             let Some(target) = self.targets.get_mut(&attempt.target) else { continue };
@@ -233,22 +240,22 @@ impl Run {
             let Some(group) = target.groups.get_mut(&attempt.group) else { continue };
             // Correct the next attempt number: the refused number is free again, unless the ledger expects a different
             // one.
-            if live.is_some() || group.live.is_empty() {
+            if live.is_some() || group.live_attempts.is_empty() {
                 group.next_attempt = match refusal {
                     Refusal::WrongNumber { expected } => expected,
                     _ => attempt.number.min(group.next_attempt),
                 };
             }
             if refusal == Refusal::GroupDone {
-                // For a skipped group offered to this cluster: the cluster already has a result, or the ledger's format
-                // is too old for offers.
-                if let Some((offer, (tally, _))) = group.offer.as_mut().zip(tally) {
-                    group.shares.remove(&tally.session);
-                    let is_new = offer.tried_on.insert(tally.cluster);
+                // For a skip retry: this cluster already has a result, or the ledger's format is too old for such
+                // retries.
+                if let Some((retry, (tally, _))) = group.skip_retry.as_mut().zip(tally) {
+                    group.serial_sessions.remove(&tally.session);
+                    let is_new = retry.tried_on.insert(tally.cluster);
                     self.notices.extend(is_new.then_some(SchedulerNotice::SkipRetryRefused));
                 }
-                self.seal_attempt(attempt, false);
-                holder.and_then(|process| self.detach(attempt, process, false));
+                self.complete_attempt(attempt, false);
+                holder.and_then(|process| self.detach_attempt(attempt, process, false));
             } else if let Some(process) = holder {
                 self.requeue(attempt, process);
             }
@@ -260,13 +267,14 @@ impl Run {
             if group.is_some_and(|group| group.plan.serial) {
                 to_stop.insert(holder);
             } else if let Some(process) = self.process_mut(holder) {
-                process.renew_request();
+                process.renew_group_request();
             }
         }
         for process in to_stop {
             // No order was sent, so none of the process's other attempts has started either.
             self.return_attempts(self.process(process).map(Process::attempts).unwrap_or_default());
-            // The process is still waiting to hear that the others have exited.
+            // The order to start the serial phase was never sent, so put the process back in the stage before that
+            // phase.
             let now = self.now;
             self.process_mut(process).into_iter().for_each(|process| process.release(now));
             self.stop_process(process, StopMode::Interrupt, StopReason::SessionUnusable);
@@ -274,7 +282,12 @@ impl Run {
     }
 
     /// Removes an attempt from its process. If it is `done` (sealed or lost), returns how long it ran.
-    fn detach(&mut self, attempt: AttemptId, id: ProcessId, done: bool) -> Option<Duration> {
+    fn detach_attempt(
+        &mut self,
+        attempt: AttemptId,
+        id: ProcessId,
+        done: bool,
+    ) -> Option<Duration> {
         let now = self.now;
         let duration = if done { self.record_time(attempt, id) } else { None };
         let is_complete = done && !self.lacks_reports(attempt);
@@ -296,13 +309,13 @@ impl Run {
         duration
     }
 
-    /// Updates the pace estimates with an attempt's duration, and returns the duration.
+    /// Records an attempt's actual and expected duration for later estimates, and returns the actual one.
     fn record_time(&mut self, attempt: AttemptId, id: ProcessId) -> Option<Duration> {
         let process = self.process(id)?;
-        let serial = process.knows_others_ended();
-        let mut running = *process.running().iter().find(|run| run.attempt == attempt)?;
+        let serial = process.was_told_peers_exited();
+        let mut running = *process.running_attempts().iter().find(|run| run.attempt == attempt)?;
         running.timed_out |= process.is_hung(attempt);
-        let duration = self.now.since(running.since);
+        let duration = self.now.since(running.started_at);
         self.target_mut(attempt.target).record_duration(duration, running.expected);
         let session = self.sessions.get_mut(&id.session)?;
         session.pace.add_group(serial, duration, running.expected);
@@ -331,17 +344,19 @@ impl Run {
             return;
         }
         let Some(cluster) = self.clusters.get_mut(&session.cluster) else { return };
-        if let Some(change) = cluster.limit.adapt_to_group(now, finished, processes) {
+        if let Some(change) =
+            cluster.concurrency_limit.adapt_to_finished_group(now, finished, processes)
+        {
             let message = format!("cluster {}: {change}", cluster.name);
             self.emit(EventKind::Warning { message });
         }
     }
 
-    /// Waits for the ledger to confirm a loss or return, if the group is serial, is offered to other clusters, or gets
+    /// Waits for the ledger to confirm a loss or return, if the group is serial, is being retried after a skip, or gets
     /// no further attempt.
     fn await_confirmation(&mut self, attempt: AttemptId) {
         let needs_confirmation =
-            |group: &Group| group.plan.serial || group.offer.is_some() || group.is_done();
+            |group: &Group| group.plan.serial || group.skip_retry.is_some() || group.is_done();
         if self.group(attempt.target, attempt.group).is_some_and(needs_confirmation) {
             self.unconfirmed_attempts.insert(attempt);
         }
@@ -349,7 +364,7 @@ impl Run {
 }
 
 /// The loss of an attempt that ran longer than its limit.
-pub(super) fn hung_cause(running: &RunningAttempt) -> LossCause {
+pub(super) fn hang_loss_cause(running: &RunningAttempt) -> LossCause {
     let limit = running.limit.unwrap_or_default().as_millis();
     LossCause::Hung { limit_ms: u64::try_from(limit).unwrap_or(u64::MAX) }
 }

@@ -7,16 +7,18 @@ use multibeam_model::link::StopMode;
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{AttemptId, ClusterId, LossCause, ProcessId, WorkerId};
 
-use super::attempts::hung_cause;
+use super::attempts::hang_loss_cause;
 use crate::messages::Output;
 use crate::state::cluster::PendingCleanup;
 use crate::state::group::SIGKILL;
 use crate::state::process::{Process, StopOrder, StopReason};
 use crate::state::run::Run;
-use crate::state::target::Halt;
+use crate::state::target::HaltMode;
 use crate::tuning::{CLEANUP_TIMEOUT, MAX_UNPRODUCTIVE_STARTS};
 
 impl Run {
+    /// Removes a process that has exited, marks its attempts as lost or unstarted, and schedules a clean-up if needed.
+    /// `complete` says whether the process finished its suite.
     pub(super) fn handle_process_exit(
         &mut self,
         id: ProcessId,
@@ -27,11 +29,12 @@ impl Run {
         let Some(cluster) = self.sessions.get(&id.session).map(|state| state.cluster) else {
             return;
         };
-        // The worker reports a crash as a failure, and also a kill after the last spec.
-        let is_reported = self.process(id).is_some_and(|process| match end {
+        // Whether the worker has recorded this exit as the suite's outcome. It does so if the process exited by itself,
+        // or was killed from outside after its last spec.
+        let outcome_is_recorded = self.process(id).is_some_and(|process| match end {
             ProcessEnd::Exit(_) => true,
             ProcessEnd::Signal(_) => {
-                process.knows_others_ended()
+                process.was_told_peers_exited()
                     && process.has_no_attempts()
                     && process.stop_order().is_none()
             }
@@ -42,8 +45,8 @@ impl Run {
             return;
         };
         if id.number.is_first()
-            && (complete || is_reported)
-            && let Some((session, target)) = self.session_mut(id.session)
+            && (complete || outcome_is_recorded)
+            && let Some((session, target)) = self.session_and_target_mut(id.session)
         {
             target.unfinished_suites.mark_finished(session.cluster);
             let times = &mut target.suite_node_times;
@@ -55,14 +58,15 @@ impl Run {
             && process.last_group_failed
             && process.stop_order().is_none()
             && !matches!(end, ProcessEnd::Signal(SIGKILL) | ProcessEnd::LeaseExpired);
-        for running in process.running() {
+        for running in process.running_attempts() {
             if has_crashed {
-                // A serial attempt is marked as running in advance, and this one came after the crash.
+                // The next serial attempt is marked as running as soon as the previous one ends. After a crash, it
+                // never really started.
                 self.return_attempt(running.attempt);
                 continue;
             }
             let cause = match process.stop_order() {
-                _ if process.is_hung(running.attempt) => hung_cause(running),
+                _ if process.is_hung(running.attempt) => hang_loss_cause(running),
                 Some(StopOrder { reason: StopReason::ClusterGivenUp, .. }) => {
                     LossCause::ClusterLost { cluster: self.clusters[&cluster].name.clone() }
                 }
@@ -79,7 +83,7 @@ impl Run {
             self.lose_attempt(running.attempt, cause);
         }
         self.return_attempts(process.unstarted_attempts());
-        // The exit status of a cancelled process says nothing about its suite, and a resume has to know that.
+        // A cancelled process is never recorded as complete, so that a resumed run still finishes the suite.
         let is_cancelled = self.cancelled.is_some() && process.stop_order().is_some();
         self.commit(vec![Decision::EndProcess {
             process: id,
@@ -89,8 +93,10 @@ impl Run {
         if end != ProcessEnd::LeaseExpired {
             self.track_unproductive_exit(&process, complete, last_output);
         }
-        let lost: Vec<AttemptId> = process.running().iter().map(|run| run.attempt).collect();
-        // A spec that had failed before it hung is not lost, but its clean-up was cut off all the same.
+        let lost: Vec<AttemptId> =
+            process.running_attempts().iter().map(|run| run.attempt).collect();
+        // A spec that failed and then hung has a result, so it is not in `lost`. It still could not finish its
+        // clean-up.
         let has_hung =
             process.stop_order().is_some_and(|state| matches!(state.reason, StopReason::Hung(_)));
         let has_leftovers = process.has_leftovers || has_hung && process.last_group_failed;
@@ -112,7 +118,7 @@ impl Run {
         if let Some(number) = session.process_numbers.get_mut(&id.number) {
             number.finished = complete;
         }
-        self.passes.needs_full_pass |= !complete;
+        self.pass_schedule.needs_full_pass |= !complete;
         if id.number.is_first() && !complete {
             session.lose_first_process();
             if (session.finished_attempts > 0 || !session.is_lost())
@@ -135,7 +141,8 @@ impl Run {
         let Some(session) = self.sessions.get_mut(&process.id.session) else {
             return;
         };
-        let is_productive = process.is_productive() || !process.running().is_empty();
+        let is_productive =
+            process.has_finished_attempt() || !process.running_attempts().is_empty();
         // A process that never asked for a group failed in its before-suite.
         let is_abnormal = !complete || process.is_skipping() || !process.has_requested_group();
         if process.stop_order().is_none() && !is_productive && is_abnormal {
@@ -160,14 +167,14 @@ impl Run {
         let Some(cluster) = self.clusters.get_mut(&cluster) else {
             return;
         };
-        let is_enabled = self.limits.cleanup && self.cancelled != Some(Halt::Kill);
+        let is_enabled = self.limits.cleanup && self.cancelled != Some(HaltMode::Kill);
         if !is_enabled || cluster.given_up {
             return;
         }
         let groups = attempts.iter().map(|attempt| (attempt.target, attempt.group)).collect();
         let assignee = owner.clone().map(|worker| (worker, deadline));
         cluster.cleanups.insert(process, PendingCleanup { groups, assignee });
-        self.out.extend(owner.map(|worker| Output::CleanUp { worker, process }));
+        self.outputs.extend(owner.map(|worker| Output::CleanUp { worker, process }));
     }
 
     /// Finds a worker for each clean-up that has none.
@@ -181,13 +188,14 @@ impl Run {
             for (&process, cleanup) in &mut cluster.cleanups {
                 if cleanup.assignee.is_none() {
                     cleanup.assignee = Some((worker.clone(), deadline));
-                    self.out.push(Output::CleanUp { worker: worker.clone(), process });
+                    self.outputs.push(Output::CleanUp { worker: worker.clone(), process });
                 }
             }
         }
     }
 
-    /// A worker that holds a cluster for this run, because it has prepared a target or has processes.
+    /// A worker that may clean up a cluster: one that already works for this run, because it has prepared a target or
+    /// has processes.
     fn cleanup_worker(&self, cluster: ClusterId) -> Option<WorkerId> {
         let has_processes =
             |id: &WorkerId| self.processes_on(cluster).any(|process| process.worker == *id);
@@ -219,12 +227,12 @@ impl Run {
                 self.schedule_cleanup(id, cluster, &process.attempts(), None);
             }
             let cannot_have_started = |attempt: &AttemptId| {
-                let adoption = self.adoption.as_ref();
-                adoption.is_some_and(|adoption| adoption.unstarted.contains(attempt))
+                let failover = self.failover.as_ref();
+                failover.is_some_and(|failover| failover.unstarted.contains(attempt))
             };
             let (unstarted, started): (Vec<_>, Vec<_>) =
-                process.inherited_attempts().partition(cannot_have_started);
-            let running = process.running().iter().map(|running| running.attempt);
+                process.pre_failover_attempts().partition(cannot_have_started);
+            let running = process.running_attempts().iter().map(|running| running.attempt);
             for attempt in running.chain(started) {
                 let worker = process.worker.0.clone();
                 self.lose_attempt(attempt, LossCause::WorkerLost { worker });

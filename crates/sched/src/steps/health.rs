@@ -18,28 +18,28 @@ impl Run {
         let tracked = self
             .targets
             .iter()
-            .filter(|(_, target)| target.tracks_cluster_health() && target.is_open());
+            .filter(|(_, target)| target.tracks_cluster_health() && target.can_start_groups());
         for id in Vec::from_iter(tracked.map(|(id, _)| *id)) {
             let sessions = Vec::from_iter(self.sessions_of(id).map(|session| session.id));
-            sessions.iter().for_each(|session| self.watch_before_suite(*session));
+            sessions.iter().for_each(|session| self.check_before_suite_stall(*session));
             self.update_availability(id);
             for session in sessions {
-                self.watch_after_suite(session);
-                self.withdraw_share(session);
+                self.check_after_suite_stall(session);
+                self.withdraw_serial_groups(session);
             }
         }
     }
 
     /// When [`Self::update_health`] must run again.
     pub(super) fn next_health_check(&self) -> Option<Moment> {
-        let tables = self
+        let availability_deadlines = self
             .targets
             .values()
-            .filter(|target| target.is_open())
+            .filter(|target| target.can_start_groups())
             .flat_map(|target| target.availability.deadlines());
-        let sessions = self.sessions.values().flat_map(|session| {
+        let session_deadlines = self.sessions.values().flat_map(|session| {
             let share_recheck_at =
-                self.may_lose_share(session).then(|| self.now + RECHECK_INTERVAL);
+                self.may_lose_serial_share(session).then(|| self.now + RECHECK_INTERVAL);
             let after_suite_stalls_at = self.after_suite_stall_times(session).map(|(_, at)| at);
             [
                 self.before_suite_stalls_at(session),
@@ -48,9 +48,11 @@ impl Run {
                 after_suite_stalls_at,
             ]
         });
-        tables.chain(sessions.flatten()).filter(|at| *at > self.now).min()
+        availability_deadlines.chain(session_deadlines.flatten()).filter(|at| *at > self.now).min()
     }
 
+    /// Records what a worker reports about its cluster: the host, the worker's own shutdown, or the result of a health
+    /// probe.
     pub(crate) fn note_finding(
         &mut self,
         target: TargetId,
@@ -62,8 +64,10 @@ impl Run {
                 self.clusters.entry(id).and_modify(|cluster| cluster.host = Some(host));
                 return;
             }
-            ClusterFinding::Leaving(worker) => return self.note_worker_shutdown(id, &worker),
-            ClusterFinding::Works => Ok(()),
+            ClusterFinding::WorkerShuttingDown(worker) => {
+                return self.note_worker_shutdown(id, &worker);
+            }
+            ClusterFinding::Healthy => Ok(()),
             ClusterFinding::Broken(error) => Err(error),
         };
         if let Some(target) =
@@ -73,6 +77,8 @@ impl Run {
         }
     }
 
+    /// Recomputes a target's availability table, and emits a notice for each cluster that enters (`SetAside`) or leaves
+    /// quarantine.
     fn update_availability(&mut self, id: TargetId) {
         let table = self.availability_table(id);
         let Some(target) = self.targets.get_mut(&id) else { return };
@@ -90,49 +96,52 @@ impl Run {
                 _ => {}
             }
         }
-        if !before.reachable_clusters().eq(target.availability.reachable_clusters()) {
-            target.offers.clone().into_iter().for_each(|group| target.reindex_group(group));
+        if !before.potential_clusters().eq(target.availability.potential_clusters()) {
+            target.skip_retries.clone().into_iter().for_each(|group| target.reindex_group(group));
         }
         target.mark_restricted_clusters();
-        self.passes.changed |= before != target.availability;
+        self.pass_schedule.changed |= before != target.availability;
     }
 
     /// Takes serial groups away from a session if another cluster is preferred, or if the session would run them too
     /// late.
-    fn withdraw_share(&mut self, id: SessionId) {
+    fn withdraw_serial_groups(&mut self, id: SessionId) {
         let session = &self.sessions[&id];
         let target = &self.targets[&session.target];
-        let is_outranked = |sample: &Group| !target.is_preferred_cluster(sample, session.cluster);
+        let prefers_other_cluster =
+            |sample: &Group| !target.is_preferred_cluster(sample, session.cluster);
         if let Some(first_process) =
-            session.first_process().filter(|first_process| first_process.knows_others_ended())
+            session.first_process().filter(|first_process| first_process.was_told_peers_exited())
         {
             let is_unstarted = |id| !first_process.is_running_group(id);
-            // The share of process 1 is fixed, so the process must exit before its groups can move.
+            // Process 1 is already running its serial share, which cannot be changed. To move the remaining groups,
+            // recall the process: stop it after its current group.
             if target.availability.is_quarantine_enforced(session.cluster)
                 && can_be_recalled(session, first_process)
-                && self
-                    .remaining_serial_share(session)
-                    .any(|(sample, groups)| is_outranked(sample) && groups.ids().any(is_unstarted))
+                && self.remaining_serial_share(session).any(|(sample, groups)| {
+                    prefers_other_cluster(sample) && groups.ids().any(is_unstarted)
+                })
             {
                 self.stop_process(first_process.id, StopMode::Recall, StopReason::Recalled);
             }
             return;
         }
-        if session.first_process().is_some_and(Process::awaits_inventory) {
+        if session.first_process().is_some_and(Process::is_unknown_since_failover) {
             return;
         }
-        let is_late = self.is_late_for_share(session);
+        let is_late = self.is_serial_share_delayed(session);
         // A self-skipped group must be retried on each cluster, so this cluster's retry cannot move to another.
-        let must_run_here =
-            |sample: &Group| sample.offer.is_some() && sample.needs_attempt_on(session.cluster);
-        let withdrawn = self
-            .remaining_serial_share(session)
-            .filter(|(sample, _)| is_outranked(sample) || is_late && !must_run_here(sample));
+        let must_run_here = |sample: &Group| {
+            sample.skip_retry.is_some() && sample.needs_attempt_on(session.cluster)
+        };
+        let withdrawn = self.remaining_serial_share(session).filter(|(sample, _)| {
+            prefers_other_cluster(sample) || is_late && !must_run_here(sample)
+        });
         let withdrawn = withdrawn.flat_map(|(_, batch)| batch.ids());
         let (withdrawn, target) = (Vec::from_iter(withdrawn), session.target);
-        self.passes.changed |= !withdrawn.is_empty();
+        self.pass_schedule.changed |= !withdrawn.is_empty();
         withdrawn
             .into_iter()
-            .for_each(|group| self.target_mut(target).remove_from_share(group, id));
+            .for_each(|group| self.target_mut(target).remove_from_serial_share(group, id));
     }
 }

@@ -1,16 +1,18 @@
-//! Applies each input to the scheduler's state. Decisions are left to the following pass where possible.
+//! Applies each input to the scheduler's state. Where possible, decisions are left to the scheduling pass that follows.
 
 use multibeam_model::event::EventKind;
 use multibeam_model::outcome::ProcessEnd;
-use multibeam_model::{Cause, Moment};
+use multibeam_model::{Moment, NotRunCause};
 
 use super::passes::routine_event_source;
 use crate::messages::{Input, Output};
 use crate::state::cluster::Worker;
 use crate::state::run::Run;
-use crate::state::target::{Exclusion, Halt};
+use crate::state::target::{Exclusion, HaltMode};
 
 impl Run {
+    /// Applies an input, runs a scheduling pass, and appends the outputs to `out`. The first call also restores the
+    /// state that an earlier coordinator left behind.
     pub(crate) fn handle(&mut self, now: Moment, input: Input, out: &mut Vec<Output>) {
         self.now = self.now.max(now);
         if self.is_over || self.is_fenced {
@@ -26,22 +28,25 @@ impl Run {
             let confirmed =
                 attempts.iter().filter(|id| self.unconfirmed_attempts.confirm(**id)).count();
             if confirmed == 0 {
-                // Nothing was waiting for this confirmation.
+                // `EndsTaken` is the ledger's confirmation of lost or returned attempts. If none of them was awaited,
+                // nothing has changed, and no pass is needed.
                 return;
             }
         }
-        self.reset_expected_outages();
+        self.restart_disruption_timers();
         let event_source = routine_event_source(&input);
         self.apply_in_order(input);
-        if self.is_fenced || self.lacks_plans() {
-            self.passes.due = None;
+        if self.is_fenced || self.awaits_target_plans() {
+            self.pass_schedule.due = None;
         } else {
             self.run_pass(event_source);
         }
-        out.append(&mut self.out);
+        out.append(&mut self.outputs);
     }
 
-    pub(super) fn apply(&mut self, input: Input) {
+    /// Dispatches an input to its handler. `LossVoided` means that an attempt that was believed lost has completed
+    /// after all.
+    pub(super) fn apply_input(&mut self, input: Input) {
         match input {
             Input::WorkerJoined { worker, cluster, slots } => {
                 if self.clusters.contains_key(&cluster) {
@@ -76,15 +81,15 @@ impl Run {
             }
             Input::TargetRefused { target, cause, verdict } => {
                 if let Some(target) = self.targets.get_mut(&target) {
-                    target.stop(Halt::Interrupt, cause);
+                    target.stop(HaltMode::Interrupt, cause);
                     target.worsen_verdict(verdict);
                 }
             }
             Input::ClusterReady { cluster, ready } => {
-                let (now, disruptor) = (self.now, self.disruptive_attempt(cluster));
+                let (now, disruptive_attempt) = (self.now, self.disruptive_attempt(cluster));
                 if let Some(cluster) = self.clusters.get_mut(&cluster) {
                     if ready || cluster.is_ready() {
-                        cluster.disrupted_by = disruptor.filter(|_| !ready);
+                        cluster.disrupted_by = disruptive_attempt.filter(|_| !ready);
                     }
                     let since = cluster.unready_since.unwrap_or(now);
                     cluster.unready_since = (!ready).then_some(since);
@@ -96,29 +101,29 @@ impl Run {
                 }
             }
             Input::Process { process, news: event } => self.handle_process_event(process, event),
-            Input::CommitRefused { refused } => self.handle_refusals(refused),
-            Input::LossVoided { attempt, failed } => self.seal_attempt(attempt, failed),
+            Input::CommitRefused { refused } => self.handle_refused_assignments(refused),
+            Input::LossVoided { attempt, failed } => self.complete_attempt(attempt, failed),
             Input::CleanedUp { process } => {
                 for cluster in self.clusters.values_mut() {
                     cluster.cleanups.remove(&process);
                 }
             }
             Input::Cancel { force } => self.cancel(force),
-            // `Run::handle` has already processed `EndsTaken`.
+            // `Run::handle` has already processed `EndsTaken`, the ledger's confirmation of lost or returned attempts.
             Input::EndsTaken { .. } | Input::Tick => {}
         }
     }
 
     /// Cancels the run, unless it is already cancelled at least as forcefully.
     pub(super) fn cancel(&mut self, force: bool) {
-        let halt = if force { Halt::Kill } else { Halt::Interrupt };
+        let halt = if force { HaltMode::Kill } else { HaltMode::Interrupt };
         if self.cancelled >= Some(halt) {
             return;
         }
         self.cancelled = Some(halt);
         self.emit(EventKind::Cancelling { force });
         for target in self.targets.values_mut() {
-            target.stop(halt, Cause::Cancelled);
+            target.stop(halt, NotRunCause::Cancelled);
         }
     }
 }

@@ -1,11 +1,12 @@
-//! Adjusts slots and concurrency limits to the load samples of workers with `processes: auto`.
+//! Adjusts worker slots and cluster concurrency limits to the load samples of workers with `processes: auto`. A limit
+//! applies to the total weight of the running spec groups, where an ordinary spec weighs 1.
 
 use multibeam_model::event::EventKind;
 use multibeam_model::load::Load;
 use multibeam_model::{ClusterId, Moment, WorkerId};
 
 use crate::messages::{Input, Output};
-use crate::policy::limit::{Bounds, LoadLevel};
+use crate::policy::limit::{ConcurrencyBounds, LoadLevel};
 use crate::state::run::Run;
 use crate::state::target::Target;
 use crate::tuning::UNKNOWN_SPEC_TOLERANCE;
@@ -31,7 +32,7 @@ impl Run {
         let cluster = self.workers.get(id).map(|worker| worker.cluster);
         let session = cluster.and_then(|cluster| self.session_on(cluster));
         let target = session.and_then(|session| self.target(session.target));
-        let tolerance = if target.is_some_and(Target::has_waiting_group_of_unknown_cost) {
+        let overload_tolerance = if target.is_some_and(Target::has_waiting_group_of_unknown_cost) {
             UNKNOWN_SPEC_TOLERANCE
         } else {
             1.0
@@ -43,8 +44,10 @@ impl Run {
         let Some(cluster) = self.clusters.get_mut(&worker.cluster) else { return false };
         let loads = || cluster.workers.iter().filter_map(|id| self.loads.get(id));
         let capacity = loads().find_map(|load| load.room);
-        let (load_level, bounds) =
-            (LoadLevel::from_loads(loads(), tolerance), Bounds::of(capacity));
+        let (load_level, bounds) = (
+            LoadLevel::from_loads(loads(), overload_tolerance),
+            ConcurrencyBounds::for_cluster(capacity),
+        );
         cluster.capacity = capacity;
         let has_changed =
             cluster.auto_bounds.replace(bounds) != Some(bounds) || old_slots != load.processes;
@@ -70,18 +73,20 @@ impl Run {
         let Some(cluster) = self.clusters.get_mut(&id) else { return false };
         let Some(bounds) = cluster.auto_bounds.filter(|_| limit_applies && !self.fixed_concurrency)
         else {
-            cluster.limit.note_load_level(self.now, load_level);
+            cluster.concurrency_limit.note_load_level(self.now, load_level);
             return false;
         };
-        let before = (cluster.auto_limit(), cluster.host_budget());
+        let limits_before = (cluster.auto_concurrency_limit(), cluster.host_budget());
         cluster.host_limit.adapt_to_load(
             self.now,
             load_level,
             used_weight,
-            Bounds::for_host(cluster.capacity),
+            ConcurrencyBounds::for_host(cluster.capacity),
         );
-        let overload = cluster.limit.adapt_to_load(self.now, load_level, used_weight, bounds);
-        let has_changed = (cluster.auto_limit(), cluster.host_budget()) != before;
+        let overload =
+            cluster.concurrency_limit.adapt_to_load(self.now, load_level, used_weight, bounds);
+        let has_changed =
+            (cluster.auto_concurrency_limit(), cluster.host_budget()) != limits_before;
         if let Some(symptom) = overload
             && !neighbor_has_warned
             && !std::mem::replace(&mut cluster.has_warned_of_overload, true)

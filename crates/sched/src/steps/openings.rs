@@ -14,7 +14,8 @@ use crate::state::run::Run;
 use crate::state::session::Session;
 
 impl Run {
-    /// Opens a session on each free cluster, for the target that it served least recently.
+    /// Opens a session on each free cluster. If several targets share the cluster, the one that ran there least
+    /// recently goes first.
     pub(super) fn open_sessions(&mut self) {
         for cluster in Vec::from_iter(self.clusters.keys().copied()) {
             let state = &self.clusters[&cluster];
@@ -42,61 +43,66 @@ impl Run {
         if !self.can_serve_target(target, cluster) {
             return false;
         }
-        let free = self.free_slots(target, cluster);
-        if free.is_empty() {
+        let free_slots = self.free_slots(target, cluster);
+        if free_slots.is_empty() {
             return false;
         }
-        let share = self.choose_serial_share(target, cluster);
-        let groups = self.count_unclaimed_groups(target, cluster);
-        if share.is_empty() && groups == 0 && !self.needs_teardown_session(target, cluster) {
+        let serial_share = self.choose_serial_share(target, cluster);
+        let parallel_groups = self.count_unclaimed_groups(target, cluster);
+        if serial_share.is_empty()
+            && parallel_groups == 0
+            && !self.needs_teardown_session(target, cluster)
+        {
             return false;
         }
         if self.unconfirmed_attempts.contains_target(target) {
             return true;
         }
-        let is_serial_only = !share.is_empty()
+        let is_serial_only = !serial_share.is_empty()
             && (self.runs_serial_first(target, cluster)
-                || self.should_run_only_share(target, cluster, &share));
-        let groups = if is_serial_only { 0 } else { groups };
+                || self.should_run_only_serial_groups(target, cluster, &serial_share));
+        let parallel_groups = if is_serial_only { 0 } else { parallel_groups };
         let id = SessionId(self.next_session);
         self.next_session += 1;
-        share.iter().for_each(|group| self.target_mut(target).add_to_share(*group, id));
+        serial_share
+            .iter()
+            .for_each(|group| self.target_mut(target).add_to_serial_share(*group, id));
         if let Some(state) = self.clusters.get_mut(&cluster) {
             state.session = Some(id);
             state.last_session_by_target.insert(target, id);
         }
-        let session = Session::new(id, target, cluster, share);
-        let needed = groups.min(self.processes_to_start(&session).unwrap_or(usize::MAX));
+        let session = Session::new(id, target, cluster, serial_share);
+        let needed = parallel_groups.min(self.processes_to_start(&session).unwrap_or(usize::MAX));
         let max_processes = needed.min(self.additional_processes_allowed(cluster) as usize).max(1);
-        let workers = spread_over_workers(free, max_processes);
+        let workers = spread_over_workers(free_slots, max_processes);
         let processes = u32::try_from(workers.len()).unwrap_or(u32::MAX);
         // A before-suite may prepare something for each process number, so the total includes processes that start
         // later.
-        let announced = self.max_processes(target, cluster).max(processes);
-        let is_repeat = self.targets[&target].unfinished_suites.completed.contains(&cluster);
+        let parallel_total = self.max_processes(target, cluster).max(processes);
+        let repeats_suite = self.targets[&target].unfinished_suites.completed.contains(&cluster);
         self.sessions.insert(
             id,
             Session {
-                announced_total: announced,
-                is_repeat,
-                has_left_pool: is_serial_only,
+                parallel_total,
+                repeats_suite,
+                declines_parallel_groups: is_serial_only,
                 ..session
             },
         );
         let mut decisions = vec![Decision::OpenSession { session: id, target, cluster }];
-        let mut then = Vec::new();
+        let mut orders = Vec::new();
         for (number, worker) in (1..).map(ProcessNumber).zip(&workers) {
             let (decision, order) = self.new_process(id, number, worker);
             decisions.push(decision);
-            then.push(order);
+            orders.push(order);
         }
-        self.out.push(Output::Commit { decisions, then });
+        self.outputs.push(Output::Commit { decisions, then: orders });
         self.emit(EventKind::SessionOpened { session: id, target, cluster, processes });
         true
     }
 
-    /// Starts further processes in open sessions while there are groups for them: when a process has ended, a
-    /// worker joined late, or work came back.
+    /// Starts more processes in open sessions that have both waiting groups and free slots. This happens after a
+    /// process exits, a worker joins, or a group is requeued.
     pub(super) fn add_processes(&mut self) {
         for id in self.session_ids() {
             while let Some((number, worker)) = self.process_to_add(id) {
@@ -113,10 +119,11 @@ impl Run {
         worker: &WorkerId,
     ) {
         let (decision, order) = self.new_process(session, number, worker);
-        self.out.push(Output::Commit { decisions: vec![decision], then: vec![order] });
+        self.outputs.push(Output::Commit { decisions: vec![decision], then: vec![order] });
     }
 
-    /// Adds a process to a session: the decision and the order that start it.
+    /// Adds a process to a session. Returns the decision to record in the ledger, and the start order for the worker.
+    /// Process 1 gets the session's remaining serial groups as its `share`.
     fn new_process(
         &mut self,
         session: SessionId,
@@ -133,7 +140,7 @@ impl Run {
         let share = Vec::from_iter(
             share.inspect(|groups| session.serial_share.clone_from(groups)).unwrap_or_default(),
         );
-        let total = StartProcess::total_for(session.announced_total, number);
+        let total = StartProcess::total_for(session.parallel_total, number);
         let start = StartProcess {
             target: session.target,
             total,

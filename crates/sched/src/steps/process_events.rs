@@ -7,23 +7,24 @@ use std::mem::discriminant;
 use multibeam_model::event::Phase;
 use multibeam_model::link::{ProcessEvent, SessionFact};
 use multibeam_model::outcome::{SUITE_PROCESS, SpecState, Verdict};
-use multibeam_model::{Cause, ProcessId, SessionId};
+use multibeam_model::{NotRunCause, ProcessId, SessionId};
 
 use crate::messages::Output;
 use crate::policy::limit::is_timeout;
 use crate::state::run::Run;
-use crate::state::session::BeforeSuite;
-use crate::state::target::{Exclusion, Halt};
+use crate::state::session::BeforeSuiteState;
+use crate::state::target::{Exclusion, HaltMode};
 
 impl Run {
     pub(super) fn handle_process_event(&mut self, id: ProcessId, event: ProcessEvent) {
         let now = self.now;
-        let Some(process) = self.process_mut(id).filter(|process| !process.awaits_inventory())
+        let Some(process) =
+            self.process_mut(id).filter(|process| !process.is_unknown_since_failover())
         else {
-            // The process has exited, or its worker will resend this event after a coordinator failover. Only the
-            // completion of an attempt is handled now.
+            // The process has exited, or its state is unknown after a coordinator failover, in which case its worker
+            // will resend the event. Only `Sealed`, which says that an attempt has completed, is handled anyway.
             if let ProcessEvent::Sealed { attempt, failed } = event {
-                self.handle_sealed(attempt, failed);
+                self.handle_attempt_completed(attempt, failed);
             }
             return;
         };
@@ -37,15 +38,16 @@ impl Run {
                 } else if state.is_failure() && !self.ignores_node_failures(id) {
                     self.sessions
                         .entry(id.session)
-                        .and_modify(|session| session.has_failed_node = true);
+                        .and_modify(|session| session.has_failed_suite_node = true);
                 }
             }
             ProcessEvent::Fact(fact) => self.broadcast_fact(id.session, fact),
             ProcessEvent::WantsGroup => {
-                let start_up = (!process.has_requested_group()).then(|| now.since(process.since));
+                let start_up =
+                    (!process.has_requested_group()).then(|| now.since(process.started_at));
                 process.request_group();
-                if !process.is_inherited
-                    && let Some((_, target)) = self.session_mut(id.session)
+                if !process.predates_failover
+                    && let Some((_, target)) = self.session_and_target_mut(id.session)
                 {
                     target.suite_node_times.start_up =
                         target.suite_node_times.start_up.max(start_up);
@@ -64,14 +66,16 @@ impl Run {
                     tallies.note_state(attempt, spec, state);
                 }
                 let process = self.process_mut(id);
-                if let Some(running) = process.and_then(|process| process.running_mut(attempt)) {
+                if let Some(running) =
+                    process.and_then(|process| process.running_attempt_mut(attempt))
+                {
                     running.last_report = now;
                     running.timed_out |= is_timeout(state, &message);
                 }
             }
             ProcessEvent::Sealed { attempt, failed } => {
                 process.last_group_failed = failed;
-                self.handle_sealed(attempt, failed);
+                self.handle_attempt_completed(attempt, failed);
             }
             ProcessEvent::Lost { attempt, cause } => {
                 process.has_leftovers = true;
@@ -81,17 +85,18 @@ impl Run {
             ProcessEvent::GivenBack { attempt } => self.handle_given_back(id, attempt),
             ProcessEvent::Mismatch { message } => {
                 // The target is incomplete even if all specs have passed by now.
-                self.stop_target(id.session, Cause::Refused(message), Verdict::Incomplete);
+                self.stop_target(id.session, NotRunCause::Refused(message), Verdict::Incomplete);
             }
-            ProcessEvent::Aborted => self.stop_target(id.session, Cause::Aborted, Verdict::Passed),
+            ProcessEvent::Aborted => {
+                self.stop_target(id.session, NotRunCause::Aborted, Verdict::Passed)
+            }
             ProcessEvent::Ended { end, complete, last_output } => {
                 self.handle_process_exit(id, end, complete, &last_output);
             }
         }
     }
 
-    /// A before-suite has ended in one process. If it did not pass, the process runs no spec: Ginkgo skips
-    /// everything but the after-suite.
+    /// Handles the end of a process's before-suite. Unless it passed, Ginkgo skips all specs in that process.
     fn handle_before_suite_end(
         &mut self,
         id: ProcessId,
@@ -99,9 +104,9 @@ impl Run {
         state: SpecState,
         message: String,
     ) {
-        let skips = state == SpecState::Skipped;
+        let is_skipped = state == SpecState::Skipped;
         let is_stopped = self.process(id).is_some_and(|process| process.stop_order().is_some());
-        if is_stopped || !skips && !state.is_failure() {
+        if is_stopped || !is_skipped && !state.is_failure() {
             return;
         }
         if let Some(process) = self.process_mut(id).filter(|process| !process.has_requested_group())
@@ -111,9 +116,9 @@ impl Run {
         let Some(session) = self.sessions.get_mut(&id.session) else {
             return;
         };
-        if skips {
+        if is_skipped {
             let skip_message = session.skip_message.get_or_insert_default();
-            // Only process 1 has the message. The others merely hear that it skipped the suite.
+            // Only process 1 reports the message of `Skip()`, so keep the first message that is not empty.
             if skip_message.is_empty() {
                 *skip_message = message;
             }
@@ -126,11 +131,12 @@ impl Run {
     /// Whether the failed suite nodes of a process do not count.
     pub(crate) fn ignores_node_failures(&self, id: ProcessId) -> bool {
         let session_and_process = self.sessions.get(&id.session).zip(self.process(id));
-        session_and_process.is_some_and(|(session, process)| session.ignores_node_failures(process))
+        session_and_process
+            .is_some_and(|(session, process)| session.ignores_suite_node_failures(process))
     }
 
-    /// Records that a process has crashed before its first group. That counts as a failed before-suite, so it is not
-    /// tried again.
+    /// Records that a process crashed before its first group. This counts as a failed before-suite, so the session
+    /// starts no further process.
     fn handle_set_up_crash(&mut self, id: SessionId) {
         if let Some(session) = self.sessions.get_mut(&id) {
             session
@@ -140,9 +146,9 @@ impl Run {
         }
     }
 
-    fn stop_target(&mut self, session: SessionId, cause: Cause, min_verdict: Verdict) {
-        if let Some((_, target)) = self.session_mut(session) {
-            target.stop(Halt::Interrupt, cause);
+    fn stop_target(&mut self, session: SessionId, cause: NotRunCause, min_verdict: Verdict) {
+        if let Some((_, target)) = self.session_and_target_mut(session) {
+            target.stop(HaltMode::Interrupt, cause);
             target.worsen_verdict(min_verdict);
         }
     }
@@ -153,11 +159,11 @@ impl Run {
         let Some(session) = self.sessions.get_mut(&id) else {
             return;
         };
-        if session.before_suite == BeforeSuite::Pending {
-            session.before_suite = BeforeSuite::Done;
+        if session.before_suite == BeforeSuiteState::Pending {
+            session.before_suite = BeforeSuiteState::Done;
         }
-        let start_up = session.first_process().map(|first| now.since(first.since));
-        session.start_up = session.start_up.or(start_up);
+        let start_up = session.first_process().map(|first| now.since(first.started_at));
+        session.start_up_time = session.start_up_time.or(start_up);
         if session.phase == Phase::Starting {
             self.set_phase(id, Phase::Parallel);
         }
@@ -177,22 +183,22 @@ impl Run {
             let workers = session.processes.values().map(|process| process.worker.clone());
             let others = workers.filter(|worker| Some(worker) != first_worker.as_ref());
             for worker in BTreeSet::from_iter(others) {
-                self.out.push(Output::SendFact { worker, session: id, fact: fact.clone() });
+                self.outputs.push(Output::SendFact { worker, session: id, fact: fact.clone() });
             }
         }
-        self.apply_fact(id, &fact);
+        self.apply_set_up_result(id, &fact);
     }
 
     /// Updates a session and its target with the result of a set-up node.
-    pub(super) fn apply_fact(&mut self, id: SessionId, fact: &SessionFact) {
-        let Some((session, target)) = self.session_mut(id) else { return };
+    pub(super) fn apply_set_up_result(&mut self, id: SessionId, fact: &SessionFact) {
+        let Some((session, target)) = self.session_and_target_mut(id) else { return };
         let (state, node) = match fact {
             SessionFact::ReportBeforeSuite { state } => (*state, "ReportBeforeSuite"),
             SessionFact::BeforeSuite { state, .. } => (*state, "BeforeSuite"),
         };
         let is_before_suite = matches!(fact, SessionFact::BeforeSuite { .. });
         if is_before_suite && state == SpecState::Skipped {
-            // No process runs any spec then.
+            // A skipped before-suite skips all specs in all processes.
             session.skip_message.get_or_insert_default();
         } else if state.is_failure() {
             let exclusion = Exclusion::BeforeSuite(format!("its {node} ended as {state}"));

@@ -12,7 +12,7 @@ use multibeam_model::{ProcessId, ProcessNumber, SessionId};
 use crate::messages::{Order, Output};
 use crate::state::process::{Process, StopReason};
 use crate::state::run::Run;
-use crate::state::session::{BeforeSuite, Session};
+use crate::state::session::{BeforeSuiteState, Session};
 use crate::state::target::Exclusion;
 use crate::tuning::MAX_UNPRODUCTIVE_STARTS;
 
@@ -42,45 +42,50 @@ impl Run {
 
     // === the serial part ===
 
-    /// Sends process 1, the only process left, its serial attempts, as soon as it can get no further parallel group.
+    /// Starts the serial phase of a session in which only process 1 is left, once that process can get no further
+    /// parallel group. If the process is stopping or skipping, it gets no serial groups, which lets it exit.
     fn enter_serial_phase(&mut self, id: SessionId) {
         let session = &self.sessions[&id];
         let is_killed = |process: &Process| {
             process.stop_order().is_some_and(|stop| stop.mode == StopMode::Kill)
         };
-        let first = session
-            .first_process()
-            .filter(|first| !first.knows_others_ended() && !is_killed(first));
-        let Some(first) = first else {
+        let first_process = session.first_process().filter(|first_process| {
+            !first_process.was_told_peers_exited() && !is_killed(first_process)
+        });
+        let Some(first_process) = first_process else {
             return;
         };
-        let (process, worker) = (first.id, first.worker.clone());
+        let (process, worker) = (first_process.id, first_process.worker.clone());
         let (target, cluster) = (session.target, session.cluster);
-        let is_stopped = first.stop_order().is_some();
+        let is_stopped = first_process.stop_order().is_some();
         // Process 1 may still get parallel groups.
-        if !is_stopped && !first.is_released() {
+        if !is_stopped && !first_process.is_released() {
             return;
         }
         // Delay the serial phase while another process is needed for groups that process 1 cannot run.
         if !is_stopped && self.process_to_add(id).is_some() {
             return;
         }
-        let runs_share = !is_stopped && !first.is_skipping() && self.is_session_active(session);
-        if runs_share && self.has_stale_share(session) {
-            // A new process 1 will run the remaining groups.
+        let runs_share =
+            !is_stopped && !first_process.is_skipping() && self.is_session_active(session);
+        if runs_share && self.has_stale_serial_share(session) {
+            // Process 1 was started with serial groups that have since finished or moved elsewhere. Replace it with a
+            // new process 1, which runs only the remaining groups.
             return self.stop_process(process, StopMode::Interrupt, StopReason::SessionUnusable);
         }
         let mut attempts = Vec::new();
         let mut decisions = Vec::new();
         if runs_share {
             let share = self.serial_groups_left(session);
-            let state = &self.clusters[&cluster];
+            let cluster_state = &self.clusters[&cluster];
             let is_blocked =
-                share.iter().any(|group| state.has_pending_cleanup_for(target, *group));
+                share.iter().any(|group| cluster_state.has_pending_cleanup_for(target, *group));
             let has_attempt_numbers = share
                 .iter()
                 .all(|group| self.targets[&target].groups[group].has_next_attempt_number());
-            if !share.is_empty() && (!state.is_usable() || is_blocked || !has_attempt_numbers) {
+            if !share.is_empty()
+                && (!cluster_state.is_usable() || is_blocked || !has_attempt_numbers)
+            {
                 return;
             }
             for group in share {
@@ -92,14 +97,14 @@ impl Run {
         }
         let order = ProcessOrder::SerialPhase { attempts: attempts.clone() };
         let now = self.now;
-        if let Some(first) = self.process_mut(process) {
-            first.enter_serial_phase(attempts, now);
+        if let Some(first_process) = self.process_mut(process) {
+            first_process.enter_serial_phase(attempts, now);
         }
         if decisions.is_empty() {
             self.send_order(worker, process, order);
         } else {
             let then = vec![Order { worker, process, order }];
-            self.out.push(Output::Commit { decisions, then });
+            self.outputs.push(Output::Commit { decisions, then });
             self.set_phase(id, Phase::Serial);
         }
     }
@@ -115,8 +120,9 @@ impl Run {
     pub(super) fn start_next_serial(&mut self, id: ProcessId) {
         let process = self
             .process(id)
-            .filter(|process| process.running().is_empty() && !process.is_recalled());
-        if let Some(attempt) = process.and_then(|process| process.waiting_serial().next()) {
+            .filter(|process| process.running_attempts().is_empty() && !process.is_recalled());
+        if let Some(attempt) = process.and_then(|process| process.waiting_serial_attempts().next())
+        {
             self.start_attempt(id, attempt);
         }
     }
@@ -128,20 +134,23 @@ impl Run {
         let session = &self.sessions[&id];
         let (target, cluster) = (session.target, session.cluster);
         let share = self.serial_groups_left(session);
-        let first = session.process_numbers.get(&ProcessNumber::FIRST).copied().unwrap_or_default();
+        let first_process =
+            session.process_numbers.get(&ProcessNumber::FIRST).copied().unwrap_or_default();
         let has_work = !share.is_empty() || self.count_unclaimed_groups(target, cluster) > 0;
-        let state = &self.clusters[&cluster];
-        if !state.given_up
-            && session.before_suite == BeforeSuite::Done
-            && !first.finished
+        let cluster_state = &self.clusters[&cluster];
+        if !cluster_state.given_up
+            && session.before_suite == BeforeSuiteState::Done
+            && !first_process.finished
             && !session.closing
             && has_work
             && self.is_session_active(session)
             && let Some(worker) = self.worker_with_free_slot(target, cluster)
         {
             let is_blocked =
-                share.iter().any(|group| state.has_pending_cleanup_for(target, *group));
-            if self.unconfirmed_attempts.contains_target(target) || !state.is_ready() || is_blocked
+                share.iter().any(|group| cluster_state.has_pending_cleanup_for(target, *group));
+            if self.unconfirmed_attempts.contains_target(target)
+                || !cluster_state.is_ready()
+                || is_blocked
             {
                 // Keep the session open until process 1 can restart.
                 return;
@@ -157,12 +166,12 @@ impl Run {
             return;
         };
         let lost = session.discards_suite_nodes();
-        self.passes.needs_full_pass = true;
+        self.pass_schedule.needs_full_pass = true;
         if let Some(cluster) = self.clusters.get_mut(&session.cluster) {
             cluster.session.take_if(|open| *open == id);
         }
         let target = self.target_mut(session.target);
-        session.serial_share.iter().for_each(|group| target.remove_from_share(*group, id));
+        session.serial_share.iter().for_each(|group| target.remove_from_serial_share(*group, id));
         if session.process_numbers.get(&ProcessNumber::FIRST).is_some_and(|first| first.finished) {
             target.unfinished_suites.completed.insert(session.cluster);
         }
@@ -174,10 +183,10 @@ impl Run {
         } else if session.unproductive_exits > 0 {
             *unproductive_sessions += 1;
         }
-        if let Some(exclusion) = exclusion(&session, *unproductive_sessions) {
+        if let Some(exclusion) = cluster_exclusion(&session, *unproductive_sessions) {
             target.excluded_clusters.entry(session.cluster).or_insert(exclusion);
         }
-        if lost && session.has_failed_node {
+        if lost && session.has_failed_suite_node {
             let name = &self.clusters[&session.cluster].name;
             let message = format!(
                 "the failed suite node on cluster {name} does not count, because Multibeam started the suite there again only for specs that skipped themselves"
@@ -189,9 +198,9 @@ impl Run {
     }
 }
 
-/// Why a closed session's target can no longer use the cluster, if so. `unproductive_sessions` counts the sessions in a
-/// row that got nothing done.
-fn exclusion(session: &Session, unproductive_sessions: u32) -> Option<Exclusion> {
+/// Decides after a session has closed whether its target must stop using the cluster, and returns the reason.
+/// `unproductive_sessions` counts the consecutive sessions there that finished no group.
+fn cluster_exclusion(session: &Session, unproductive_sessions: u32) -> Option<Exclusion> {
     if session.finished_attempts == 0 {
         if let Some(reason) = &session.before_suite_failure {
             return Some(Exclusion::BeforeSuite(reason.clone()));
@@ -203,12 +212,12 @@ fn exclusion(session: &Session, unproductive_sessions: u32) -> Option<Exclusion>
         }
     }
     (unproductive_sessions >= MAX_UNPRODUCTIVE_STARTS).then(|| {
-        let last = match session.last_output.trim() {
+        let output_suffix = match session.last_output.trim() {
             "" => String::new(),
             text => format!("; last output: {text}"),
         };
         Exclusion::Refused(format!(
-            "its suite processes ended {MAX_UNPRODUCTIVE_STARTS} times before they ran anything{last}"
+            "its suite processes ended {MAX_UNPRODUCTIVE_STARTS} times before they ran anything{output_suffix}"
         ))
     })
 }

@@ -7,7 +7,7 @@ use multibeam_model::link::{ProcessOrder, StopMode};
 use crate::state::process::{Process, StopReason};
 use crate::state::run::Run;
 use crate::state::session::Session;
-use crate::state::target::{Exclusion, Halt};
+use crate::state::target::{Exclusion, HaltMode};
 
 impl Run {
     /// Orders a process to stop, unless it is already being stopped at least as forcefully. A process from an earlier
@@ -55,33 +55,33 @@ impl Run {
         if self.clusters[&session.cluster].given_up {
             return Some((StopMode::Kill, StopReason::ClusterGivenUp));
         }
-        // In a lost session, interrupt only idle processes. Otherwise the interrupt would cut an after-suite short, or
-        // fail an unrelated spec.
-        let is_ending = process.teardown_since().is_some();
-        if session.is_lost() && target.halt_mode() < Some(Halt::Interrupt) {
-            return (process.has_no_attempts() && !is_ending)
+        // A session is lost if its process 1 died in the before-suite. Interrupt only its idle processes, because an
+        // interrupt would cut an after-suite short, or fail an unrelated spec.
+        let is_tearing_down = process.teardown_since().is_some();
+        if session.is_lost() && target.halt_mode() < Some(HaltMode::Interrupt) {
+            return (process.has_no_attempts() && !is_tearing_down)
                 .then_some((StopMode::Interrupt, StopReason::SessionUnusable));
         }
         match target.excluded_clusters.get(&session.cluster) {
-            // After a failed before-suite the suite skips everything by itself, and its clean-up is not to be
-            // disturbed.
+            // After a failed or skipped before-suite, Ginkgo skips all specs anyway. An interrupt would only disturb
+            // the clean-up.
             Some(Exclusion::BeforeSuite(_) | Exclusion::Skipped(_))
-                if target.halt_mode() <= Some(Halt::Drain) =>
+                if target.halt_mode() <= Some(HaltMode::Drain) =>
             {
                 return None;
             }
-            Some(Exclusion::Refused(_)) if target.halt_mode() <= Some(Halt::Interrupt) => {
-                let stops = !is_ending || target.halt_mode() == Some(Halt::Interrupt);
+            Some(Exclusion::Refused(_)) if target.halt_mode() <= Some(HaltMode::Interrupt) => {
+                let stops = !is_tearing_down || target.halt_mode() == Some(HaltMode::Interrupt);
                 return stops.then_some((StopMode::Interrupt, StopReason::SessionUnusable));
             }
             _ => {}
         }
         match target.halt_mode() {
-            Some(Halt::Kill) => Some((StopMode::Kill, StopReason::TargetStops)),
-            Some(Halt::Interrupt) => Some((StopMode::Interrupt, StopReason::TargetStops)),
-            // Other processes exit when they are told that there are no more groups. Process 1 would continue with its
-            // serial share, which only an interrupt prevents or ends.
-            Some(Halt::Drain)
+            Some(HaltMode::Kill) => Some((StopMode::Kill, StopReason::TargetStops)),
+            Some(HaltMode::Interrupt) => Some((StopMode::Interrupt, StopReason::TargetStops)),
+            // While the target drains, most processes exit once they are told that there are no more groups. Process 1
+            // would go on to its serial groups instead, so it has to be interrupted.
+            Some(HaltMode::Drain)
                 if process.id.number.is_first() && !session.serial_share.is_empty() =>
             {
                 let is_between_groups = process.has_no_attempts()

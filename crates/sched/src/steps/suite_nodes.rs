@@ -9,7 +9,9 @@ use crate::state::run::Run;
 use crate::state::target::Exclusion;
 
 impl Run {
-    pub(super) fn watch_before_suite(&mut self, id: SessionId) {
+    /// Warns once about a stalled before-suite. After its deadline, also stops using the cluster for the target, and
+    /// reports that with a `SetAside` notice.
+    pub(super) fn check_before_suite_stall(&mut self, id: SessionId) {
         let session = &self.sessions[&id];
         let is_due = |at: Option<_>| at.is_some_and(|at| at <= self.now);
         let Some(since) =
@@ -20,26 +22,27 @@ impl Run {
         let (target, cluster) = (session.target, session.cluster);
         let (secs, gives_up) =
             (self.now.since(since).as_secs(), is_due(self.before_suite_deadline(session)));
-        let (name, cluster_name) = (&self.targets[&target].name, &self.clusters[&cluster].name);
+        let (target_name, cluster_name) =
+            (&self.targets[&target].name, &self.clusters[&cluster].name);
         let message = format!(
-            "the before-suite of target {name} on cluster {cluster_name} has not ended after {secs} s"
+            "the before-suite of target {target_name} on cluster {cluster_name} has not ended after {secs} s"
         );
-        let Some((session, state)) = self.session_mut(id) else { return };
+        let Some((session, target_state)) = self.session_and_target_mut(id) else { return };
         let is_first_warning = !std::mem::replace(&mut session.before_suite_stalled, true);
         if gives_up {
             // Excluding the cluster interrupts the session's processes, which then run their after-suites.
             let reason = format!("its before-suite did not end within {secs} s");
             session.is_abandoned = true;
-            state.excluded_clusters.insert(cluster, Exclusion::Refused(reason.clone()));
+            target_state.excluded_clusters.insert(cluster, Exclusion::Refused(reason.clone()));
             self.notices.push(SchedulerNotice::SetAside { target, cluster, reason });
-            self.passes.changed = true;
+            self.pass_schedule.changed = true;
         }
         if is_first_warning {
             self.emit(EventKind::Warning { message });
         }
     }
 
-    pub(super) fn watch_after_suite(&mut self, id: SessionId) {
+    pub(super) fn check_after_suite_stall(&mut self, id: SessionId) {
         let stalls =
             self.after_suite_stall_times(&self.sessions[&id]).filter(|(_, at)| *at <= self.now);
         let Some(((since, _), session)) = stalls.zip(self.sessions.get_mut(&id)) else { return };

@@ -1,14 +1,14 @@
 //! Takes over from an earlier coordinator: its sessions continue with the processes that are still running. A session
 //! is one Ginkgo run on one cluster. A worker's inventory lists its processes and their states.
 //!
-//! The ledger names every process that may be alive, with its worker, and every live attempt. From the first
-//! input on such a process belongs to its session and awaits the inventory of its worker. Until then it keeps
-//! its number, its slot, and its attempts. So nothing is assigned twice, no session closes, and no process 1 is
-//! told that it is alone. Then
-//! - a process in the inventory continues from its listed state;
-//! - an assigned attempt that the inventory lacks never arrived, and is returned;
-//! - a process that the inventory lacks never started, and one that the scheduler does not know is killed;
-//! - a worker that does not reconnect in time is lost with all its processes.
+//! The ledger lists every process that may be alive, and every attempt (execution of a spec group) in progress. Until
+//! its worker sends an inventory, such a process is assumed to be running, and keeps its number, slot, and attempts.
+//! This prevents double assignments, and keeps sessions from closing or starting their serial phase too early. The
+//! inventory then settles each case:
+//! - A listed process continues from its listed state, or is killed if the scheduler does not know it.
+//! - A process that is not listed never started, and is removed.
+//! - An assigned attempt that is not listed never reached the worker, and is requeued.
+//! - If a worker does not reconnect in time, it is lost with all its processes.
 
 use multibeam_model::command::Decision;
 use multibeam_model::event::{EventKind, Phase};
@@ -16,16 +16,16 @@ use multibeam_model::inventory::{ListedAttempt, ListedProcess};
 use multibeam_model::link::{ProcessEvent, ProcessOrder, StopMode};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{
-    AttemptId, Cause, LossCause, Moment, ProcessId, SessionId, TargetId, WorkerId,
+    AttemptId, LossCause, Moment, NotRunCause, ProcessId, SessionId, TargetId, WorkerId,
 };
 
 use crate::messages::{Input, Output};
 use crate::state::group::GroupEnd;
 use crate::state::process::{Process, RunningAttempt};
 use crate::state::recovered::{RecoveredSession, Takeover};
-use crate::state::run::{Adoption, Run};
-use crate::state::session::{BeforeSuite, ProcessNumberState, Session};
-use crate::state::target::{Halt, Target};
+use crate::state::run::{FailoverState, Run};
+use crate::state::session::{BeforeSuiteState, ProcessNumberState, Session};
+use crate::state::target::{HaltMode, Target};
 
 // === what the ledger says ===
 
@@ -34,7 +34,7 @@ impl Run {
     pub(super) fn take_over(&mut self, takeover: Takeover) {
         let deadline = self.now + takeover.patience;
         let (unstarted, resumed) = (takeover.queued, takeover.resumed);
-        self.adoption = Some(Adoption { deadline, unstarted, resumed });
+        self.failover = Some(FailoverState { deadline, unstarted, resumed });
         for ((target, cluster), session) in takeover.served {
             if let Some(cluster) = self.clusters.get_mut(&cluster) {
                 cluster.last_session_by_target.insert(target, session);
@@ -56,14 +56,16 @@ impl Run {
         let first = recovered.processes.iter().rfind(|(id, _)| id.number.is_first());
         let share = first.into_iter().flat_map(|(_, process)| &process.share).copied().collect();
         let mut session = Session::new(id, target, cluster, share);
-        session.announced_total =
+        session.parallel_total =
             recovered.processes.values().map(|p| p.total).min().unwrap_or_default();
-        session.is_repeat = self.targets[&target].unfinished_suites.completed.contains(&cluster);
+        session.repeats_suite =
+            self.targets[&target].unfinished_suites.completed.contains(&cluster);
         session.has_run_spec = true;
         if recovered.before_suite_done {
-            session.before_suite = BeforeSuite::Done;
+            session.before_suite = BeforeSuiteState::Done;
         }
-        // In the order of their incarnations: only the last one of each number can be alive.
+        // A restarted process keeps its number. Restarts are sorted oldest first, so the latest one overwrites the
+        // others.
         for (id, process) in recovered.processes {
             let finished = process.ended.unwrap_or_default();
             session
@@ -71,7 +73,7 @@ impl Run {
                 .insert(id.number, ProcessNumberState { incarnations: id.incarnation, finished });
             session.processes.remove(&id.number);
             if process.ended.is_none() {
-                let alive = Process::inherited(id, process.worker, self.now);
+                let alive = Process::from_before_failover(id, process.worker, self.now);
                 session.processes.insert(id.number, alive);
             }
         }
@@ -79,7 +81,7 @@ impl Run {
         self.sessions.insert(id, session);
         self.emit(EventKind::SessionOpened { session: id, target, cluster, processes });
         for fact in recovered.facts {
-            self.apply_fact(id, &fact);
+            self.apply_set_up_result(id, &fact);
             if let Some(session) = self.sessions.get_mut(&id) {
                 session.facts.push(fact);
             }
@@ -98,18 +100,19 @@ impl Run {
     pub(super) fn apply_in_order(&mut self, input: Input) {
         match input {
             Input::Tick => {}
-            Input::TargetPrepared(_) | Input::TargetRefused { .. } => self.apply(input),
+            Input::TargetPrepared(_) | Input::TargetRefused { .. } => self.apply_input(input),
             other => self.deferred_inputs.push_back(other),
         }
-        while !self.lacks_plans()
+        while !self.awaits_target_plans()
             && !self.is_fenced
             && let Some(input) = self.deferred_inputs.pop_front()
         {
-            self.apply(input);
+            self.apply_input(input);
         }
     }
 
-    /// Gives the live attempts of a target to the processes that should have them, once its plan has come.
+    /// Once a target's plan (its list of groups) has arrived, restores each session's serial groups, and attaches the
+    /// attempts in progress to their processes.
     pub(super) fn restore_live_attempts(&mut self, id: TargetId) {
         let Some(target) = self.targets.get_mut(&id) else {
             return;
@@ -117,23 +120,26 @@ impl Run {
         for session in self.sessions.values().filter(|session| session.target == id) {
             for id in &session.serial_share {
                 let Some(group) = target.groups.get_mut(id) else { continue };
-                // The recorded share still lists groups that the session skipped, or that a later session took over.
-                let runs_here = group.live.iter().any(|live| live.process.session == session.id);
+                // The ledger's list of the session's serial groups may be outdated. Leave out groups that have since
+                // skipped themselves here, or moved to a later session.
+                let runs_here =
+                    group.live_attempts.iter().any(|live| live.process.session == session.id);
                 if runs_here || group.needs_attempt_on(session.cluster) {
-                    group.shares.retain(|_| group.offer.is_some());
-                    target.add_to_share(*id, session.id);
+                    group.serial_sessions.retain(|_| group.skip_retry.is_some());
+                    target.add_to_serial_share(*id, session.id);
                 }
             }
         }
         let has_failed = target.groups.values().any(|group| group.has_failed);
         let live = Vec::from_iter(target.groups.iter().flat_map(|(&group, state)| {
-            state.live.iter().map(move |live| {
+            state.live_attempts.iter().map(move |live| {
                 (AttemptId { target: id, group, number: live.number }, live.process)
             })
         }));
-        // A resumed run continues after a failure, because the user asked for that.
-        if has_failed && self.fail_fast && self.adoption.is_some() {
-            target.stop(Halt::Drain, Cause::FailFast);
+        // After a failover, an earlier failure still triggers fail-fast. After a resume it does not, because the user
+        // has asked to continue.
+        if has_failed && self.fail_fast && self.failover.is_some() {
+            target.stop(HaltMode::Drain, NotRunCause::FailFast);
         }
         for (attempt, process) in live {
             let inherited =
@@ -149,7 +155,7 @@ impl Run {
     /// that. In a resumed run they get another attempt.
     pub(super) fn give_up_exhausted_groups(&mut self, id: TargetId) {
         let attempts = self.limits.attempts;
-        let limit_applies = self.adoption.as_ref().is_some_and(|adoption| !adoption.resumed);
+        let limit_applies = self.failover.as_ref().is_some_and(|failover| !failover.resumed);
         let Some(target) = self.targets.get_mut(&id).filter(|_| limit_applies) else {
             return;
         };
@@ -178,7 +184,7 @@ impl Run {
             match self.process(id) {
                 Some(existing) if existing.worker == *worker => {
                     // Ignore an inventory that arrives twice.
-                    if existing.awaits_inventory() {
+                    if existing.is_unknown_since_failover() {
                         self.adopt_process(listed);
                     }
                 }
@@ -187,7 +193,7 @@ impl Run {
             }
         }
         let worker_processes = self.processes().filter(|(_, process)| process.worker == *worker);
-        let missing = worker_processes.filter(|(_, process)| process.awaits_inventory());
+        let missing = worker_processes.filter(|(_, process)| process.is_unknown_since_failover());
         for id in missing.map(|(_, process)| process.id).collect::<Vec<_>>() {
             self.remove_unstarted_process(id);
         }
@@ -195,24 +201,25 @@ impl Run {
             if session.processes.values().any(|process| process.worker == *worker) {
                 for fact in &session.facts {
                     let (worker, fact) = (worker.clone(), fact.clone());
-                    self.out.push(Output::SendFact { worker, session: session.id, fact });
+                    self.outputs.push(Output::SendFact { worker, session: session.id, fact });
                 }
             }
         }
     }
 
+    /// Restores one process from the inventory, and replays its past events. Its exit, if any, is replayed last.
     fn adopt_process(&mut self, listed: ListedProcess) {
         let (id, now) = (listed.process, self.now);
         let interrupted_by_scheduler =
             listed.stop == Some(StopMode::Interrupt) && self.cancelled.is_none();
-        let Some((session, target)) = self.session_mut(id.session) else { return };
+        let Some((session, target)) = self.session_and_target_mut(id.session) else { return };
         session.is_abandoned |=
             interrupted_by_scheduler && !listed.asked && target.clusters.len() > 1;
         let running =
             listed.running.iter().map(|attempt| running_attempt(target, attempt, now)).collect();
         let Some(process) = self.process_mut(id) else { return };
         let assigned = process.adopt(&listed, running, now);
-        let is_serial = process.knows_others_ended() && !process.has_no_attempts();
+        let is_serial = process.was_told_peers_exited() && !process.has_no_attempts();
         let is_released = process.is_released();
         if id.number.is_first() {
             if listed.asked {
@@ -225,7 +232,7 @@ impl Run {
             }
         }
         self.restore_exclusive_attempt(id);
-        let (ends, update): (Vec<_>, Vec<_>) = listed
+        let (exit_events, update): (Vec<_>, Vec<_>) = listed
             .news
             .into_iter()
             .partition(|update| matches!(update, ProcessEvent::Ended { .. }));
@@ -234,10 +241,10 @@ impl Run {
         }
         let adopted = self.process(id).map(Process::attempts).unwrap_or_default();
         self.return_attempts(assigned.into_iter().filter(|attempt| !adopted.contains(attempt)));
-        for end in ends {
+        for exit_event in exit_events {
             // Act as if a pass had run between the process's last event and its exit.
             self.start_next_serial(id);
-            self.replay(id, end);
+            self.replay(id, exit_event);
         }
     }
 
@@ -249,10 +256,10 @@ impl Run {
                 return;
             }
         }
-        self.apply(Input::Process { process: id, news: event });
+        self.apply_input(Input::Process { process: id, news: event });
     }
 
-    /// Keeps the worker of a process free of others if an attempt there has to run alone.
+    /// Marks a process's worker as exclusively used if the process has an attempt that must run alone.
     fn restore_exclusive_attempt(&mut self, id: ProcessId) {
         let attempts = self.limits.attempts;
         let Some(process) = self.process(id) else {
@@ -260,7 +267,7 @@ impl Run {
         };
         let runs_alone = |attempt: &AttemptId| {
             let group = self.group(attempt.target, attempt.group);
-            group.is_some_and(|group| !group.plan.serial && group.runs_alone(attempts))
+            group.is_some_and(|group| !group.plan.serial && group.needs_exclusive_worker(attempts))
         };
         let alone = process.attempts().into_iter().find(runs_alone);
         let worker = process.worker.clone();
@@ -279,7 +286,7 @@ impl Run {
 
     /// The workers that should have processes and have not come back.
     pub(super) fn missing_workers(&self) -> impl Iterator<Item = &WorkerId> {
-        let waiting = self.processes().filter(|(_, process)| process.awaits_inventory());
+        let waiting = self.processes().filter(|(_, process)| process.is_unknown_since_failover());
         let workers = waiting.map(|(_, process)| &process.worker);
         // A worker that has reconnected will send its inventory, or be reported as lost.
         workers.filter(|worker| !self.workers.contains_key(*worker))
@@ -287,7 +294,7 @@ impl Run {
 
     /// Gives up the workers that have not come back in time.
     pub(super) fn lose_missing_workers(&mut self) {
-        if self.adoption.as_ref().is_some_and(|adoption| adoption.deadline <= self.now) {
+        if self.failover.as_ref().is_some_and(|failover| failover.deadline <= self.now) {
             for worker in self.missing_workers().cloned().collect::<Vec<_>>() {
                 self.remove_worker(&worker, ProcessEnd::LeaseExpired);
             }
@@ -300,7 +307,7 @@ fn running_attempt(target: &Target, listed: &ListedAttempt, now: Moment) -> Runn
     let plan = target.groups.get(&listed.attempt.group).map(|group| &group.plan);
     RunningAttempt {
         attempt: listed.attempt,
-        since: moment_before(now, listed.elapsed),
+        started_at: moment_before(now, listed.elapsed),
         last_report: moment_before(now, listed.quiet),
         expected: plan.map_or(Default::default(), |plan| plan.expected),
         limit: plan.and_then(|plan| plan.limit),

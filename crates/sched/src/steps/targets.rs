@@ -1,36 +1,37 @@
 //! Ends targets whose work is done, or that have no usable cluster or worker. A session is one Ginkgo run on one
 //! cluster.
 
-use multibeam_model::{Cause, ClusterId, TargetId};
+use multibeam_model::{ClusterId, NotRunCause, TargetId};
 
 use crate::messages::Output;
 use crate::state::cluster::{Cluster, Worker};
 use crate::state::run::Run;
-use crate::state::target::{Exclusion, Halt, Target};
+use crate::state::target::{Exclusion, HaltMode, Target};
 use crate::tuning::PREPARE_TIMEOUT;
 
 impl Run {
     /// Ends the targets that are done or stopped and have no session any more.
     pub(super) fn end_targets(&mut self) {
-        let awaited = self.targets.keys().copied().filter(|id| self.awaits_teardown_session(*id));
-        let busy: Vec<_> =
-            self.sessions.values().map(|session| session.target).chain(awaited).collect();
+        let awaiting_teardown =
+            self.targets.keys().copied().filter(|id| self.awaits_teardown_session(*id));
+        let busy_targets: Vec<_> =
+            self.sessions.values().map(|session| session.target).chain(awaiting_teardown).collect();
         for (&id, target) in &mut self.targets {
             let is_over = target.halt_mode().is_some() || target.is_finished();
             if target.ended.is_none()
                 && is_over
-                && !busy.contains(&id)
+                && !busy_targets.contains(&id)
                 && !self.unconfirmed_attempts.contains_target(id)
             {
                 let (verdict, cause) = target.final_verdict(self.certified);
                 target.ended = Some(verdict);
-                self.out.push(Output::TargetEnded { target: id, verdict, cause });
+                self.outputs.push(Output::TargetEnded { target: id, verdict, cause });
             }
         }
     }
 
-    /// Whether a cluster should get a session only to run the suite's teardown, for itself or in place of an
-    /// unavailable cluster.
+    /// Whether a cluster should get a session that only runs the suite's teardown. It should if the suite did not
+    /// complete there, or if the suite still has to complete somewhere and the affected clusters are unavailable.
     pub(super) fn needs_teardown_session(&self, id: TargetId, cluster: ClusterId) -> bool {
         self.target(id).filter(|target| target.may_need_teardown_session()).is_some_and(|target| {
             target.unfinished_suites.clusters.contains(&cluster)
@@ -40,7 +41,8 @@ impl Run {
         })
     }
 
-    /// Whether a cluster on which the suite did not complete has a worker to complete it, or will soon.
+    /// Whether the target should wait for a teardown session: a cluster on which the suite did not complete has a
+    /// worker that is ready, or is still preparing.
     fn awaits_teardown_session(&self, id: TargetId) -> bool {
         self.target(id).filter(|target| target.may_need_teardown_session()).is_some_and(|target| {
             self.workers.values().any(|worker| {
@@ -66,44 +68,48 @@ impl Run {
             let (now, limit) = (self.now, self.limits.no_worker);
             let target = self.target_mut(id);
             if let Some(cause) = cause {
-                // Draining is enough: running processes are stopped according to why their cluster is unusable.
-                target.stop(Halt::Drain, cause);
+                // `Drain` only stops new assignments. Running processes are stopped separately, in a way that depends
+                // on why their cluster is unusable.
+                target.stop(HaltMode::Drain, cause);
             } else if has_worker {
                 target.no_worker_since = None;
             } else if *target.no_worker_since.get_or_insert(now) + limit <= now {
                 let secs = limit.as_secs();
                 let text = format!("no worker could run {} for {secs} s", target.name);
-                target.stop(Halt::Interrupt, Cause::NoCluster(text));
+                target.stop(HaltMode::Interrupt, NotRunCause::NoCluster(text));
             }
         }
     }
 
-    /// Why none of a target's clusters can run it any more, if that is so.
-    fn no_cluster_cause(&self, target: &Target) -> Option<Cause> {
-        let (mut skipped, mut before_suite, mut others) = (Vec::new(), Vec::new(), Vec::new());
+    /// Why none of a target's clusters can run it any more. `None` if at least one still can.
+    fn no_cluster_cause(&self, target: &Target) -> Option<NotRunCause> {
+        let (mut skip_reasons, mut before_suite_reasons, mut other_reasons) =
+            (Vec::new(), Vec::new(), Vec::new());
         for id in &target.clusters {
             let cluster = self.clusters.get(id)?;
             let describe = |reason: &str| format!("{}: {reason}", cluster.name);
             match target.excluded_clusters.get(id) {
-                Some(Exclusion::BeforeSuite(reason)) => before_suite.push(describe(reason)),
-                Some(Exclusion::Skipped(reason)) => skipped.push(describe(reason)),
-                Some(Exclusion::Refused(reason)) => others.push(describe(reason)),
-                None if cluster.given_up => others.push(describe("its API server was unavailable")),
+                Some(Exclusion::BeforeSuite(reason)) => before_suite_reasons.push(describe(reason)),
+                Some(Exclusion::Skipped(reason)) => skip_reasons.push(describe(reason)),
+                Some(Exclusion::Refused(reason)) => other_reasons.push(describe(reason)),
+                None if cluster.given_up => {
+                    other_reasons.push(describe("its API server was unavailable"))
+                }
                 None => return None,
             }
         }
-        if others.is_empty() && before_suite.is_empty() && !skipped.is_empty() {
+        if other_reasons.is_empty() && before_suite_reasons.is_empty() && !skip_reasons.is_empty() {
             let certified =
                 if self.certified { ", and a certified run has to run its specs" } else { "" };
-            let text = format!("the suite skipped itself{certified}: {}", skipped.join("; "));
-            return Some(Cause::Refused(text));
+            let text = format!("the suite skipped itself{certified}: {}", skip_reasons.join("; "));
+            return Some(NotRunCause::Refused(text));
         }
-        before_suite.extend(skipped);
-        if others.is_empty() && !before_suite.is_empty() {
-            return Some(Cause::BeforeSuiteFailed(before_suite.join("; ")));
+        before_suite_reasons.extend(skip_reasons);
+        if other_reasons.is_empty() && !before_suite_reasons.is_empty() {
+            return Some(NotRunCause::BeforeSuiteFailed(before_suite_reasons.join("; ")));
         }
-        others.extend(before_suite);
-        Some(Cause::NoCluster(others.join("; ")))
+        other_reasons.extend(before_suite_reasons);
+        Some(NotRunCause::NoCluster(other_reasons.join("; ")))
     }
 
     /// Whether a usable cluster of a target has a worker that can run it, or may soon be able to.
@@ -117,7 +123,7 @@ impl Run {
         };
         self.workers.values().any(|worker| {
             target.clusters.contains(&worker.cluster)
-                && !self.is_excluded(id, worker.cluster)
+                && !self.is_cluster_excluded(id, worker.cluster)
                 && self.clusters.get(&worker.cluster).is_some_and(Cluster::is_usable)
                 && can_run(worker)
         })

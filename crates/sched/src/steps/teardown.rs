@@ -20,17 +20,18 @@ impl Run {
             return;
         };
         worker.is_shutting_down = true;
-        self.passes.needs_full_pass = true;
+        self.pass_schedule.needs_full_pass = true;
         let processes =
             self.sessions.values_mut().flat_map(|session| session.processes.values_mut());
         processes.filter(|process| process.worker == *id).for_each(Process::start_skipping);
     }
 
-    /// If all workers of a session are leaving, tells process 1 whether the others have left yet.
+    /// If all workers of a session are shutting down, tells process 1 whether the other workers' processes have exited
+    /// yet.
     pub(super) fn advance_teardown(&mut self, id: SessionId) {
         let Some(session) = self.sessions.get(&id) else { return };
         let Some(first) = session.first_process() else { return };
-        if !session.processes.values().all(|process| self.is_leaving(process)) {
+        if !session.processes.values().all(|process| self.is_on_stopping_worker(process)) {
             return;
         }
         let (process, worker) = (first.id, first.worker.clone());
@@ -47,15 +48,15 @@ impl Run {
         }
     }
 
-    /// Kills the processes of all workers that are leaving.
+    /// Kills the processes of all workers that are shutting down.
     pub(crate) fn cut_teardown_short(&mut self) {
-        let leaving = self.processes().filter(|(_, process)| self.is_leaving(process));
+        let leaving = self.processes().filter(|(_, process)| self.is_on_stopping_worker(process));
         for id in Vec::from_iter(leaving.map(|(_, process)| process.id)) {
             self.stop_process(id, StopMode::Kill, StopReason::SessionUnusable);
         }
     }
 
-    fn is_leaving(&self, process: &Process) -> bool {
+    fn is_on_stopping_worker(&self, process: &Process) -> bool {
         self.workers.get(&process.worker).is_some_and(|worker| worker.is_shutting_down)
     }
 }

@@ -1,18 +1,18 @@
 //! The scheduler's timers. A session is one Ginkgo run on one cluster. An attempt is one execution of a group (a single
 //! spec or an Ordered container).
 //!
-//! | timer | runs while | then |
+//! | timer | runs while | on expiry |
 //! |---|---|---|
-//! | time limit of a spec | an attempt runs; it starts again with each report | the process is stopped as hung |
-//! | stop | a process is interrupted | it is killed |
-//! | cluster not ready | its API server does not answer, from the end of the disruptive group that has caused that | it is given up for the run |
+//! | spec timeout | a spec runs | the process is stopped as hung |
+//! | stop | an interrupted process has not exited | the process is killed |
+//! | cluster not ready | the API server is down, except during a disruptive group | the cluster is given up |
 //! | no worker | no usable cluster of a target has a worker | the target ends |
-//! | preparation | a worker has not prepared a target | it does not count as one of its workers |
-//! | takeover | a worker that should have processes has not come back | its processes are lost |
-//! | waiting for another cluster | a process waits although there are groups | that is reconsidered |
-//! | health | a cluster is held back or has no worker, or a suite node runs | see `policy::availability`, `policy::suite_nodes` |
-//! | ramp | a group or process on a shared host is new | it weighs less (`policy::hosts`) |
-//! | clean-up | a worker cleans up | it is no longer waited for |
+//! | preparation | a worker has not prepared a target | the target stops waiting for the worker |
+//! | takeover | a worker has not reconnected after a failover | its processes count as lost |
+//! | idle process | a process leaves waiting groups to another cluster | the decision is rechecked |
+//! | health | a cluster is throttled or has no worker, or a suite node runs | cluster health is updated |
+//! | ramp-up | a group or process on a shared host has just started | it counts with its normal load weight |
+//! | clean-up | a worker removes a dead process's objects | the scheduler stops waiting for the clean-up |
 
 use multibeam_model::event::EventKind;
 use multibeam_model::link::StopMode;
@@ -42,16 +42,18 @@ impl Run {
             let since = target.no_worker_since?;
             target.is_active().then(|| since + self.limits.no_worker)
         });
-        // Whether a worker still counts matters only before the first session of a target, and before its last one.
+        // The preparation timeout matters only while a target waits for its first session, or for a final teardown
+        // session.
         let needs_worker = self.targets.values().any(|target| {
             (!target.prepared || target.may_need_teardown_session()) && target.ended.is_none()
         });
         let unprepared = self.workers.values().map(|worker| worker.joined_at + PREPARE_TIMEOUT);
         let unprepared = unprepared.filter(|at| needs_worker && *at > self.now);
-        let adoption = self.adoption.as_ref().filter(|_| self.missing_workers().next().is_some());
-        let reconsider = self.passes.has_waiting_process.then(|| self.now + RECHECK_INTERVAL);
+        let failover = self.failover.as_ref().filter(|_| self.missing_workers().next().is_some());
+        let reconsider =
+            self.pass_schedule.has_waiting_process.then(|| self.now + RECHECK_INTERVAL);
         processes
-            .chain(adoption.map(|adoption| adoption.deadline))
+            .chain(failover.map(|failover| failover.deadline))
             .chain(reconsider)
             .chain(clusters)
             .chain(targets)
@@ -96,13 +98,14 @@ impl Run {
     /// starts when they have exited.
     fn kill_deadline(&self, session: &Session, process: &Process) -> Option<Moment> {
         let stop = process.stop_order().filter(|stop| stop.mode != StopMode::Kill)?;
-        // A recalled process finishes its group first. So does a process that moved on to another spec before the order
-        // to stop its hung spec arrived. Its worker enforces the new spec's time limit.
+        // In two cases the running group may finish first, so there is no deadline yet: the process is only being
+        // stopped to redistribute its serial groups (`Recall`), or the spec that hung ended before the stop order
+        // arrived. The worker enforces the time limit of any spec that follows.
         let may_finish_first = |running: &RunningAttempt| match stop.mode {
             StopMode::Hung => !process.is_hung(running.attempt) || running.last_report > stop.at,
             mode => mode == StopMode::Recall,
         };
-        if process.running().iter().any(may_finish_first) {
+        if process.running_attempts().iter().any(may_finish_first) {
             return None;
         }
         let mut since = stop.at;
@@ -111,19 +114,20 @@ impl Run {
                 return None;
             }
             // The others may have ended just now.
-            since = since.max(session.alone_since.unwrap_or(self.now));
+            since = since.max(session.first_process_alone_since.unwrap_or(self.now));
         }
         Some(since + self.limits.teardown_timeout().max(self.limits.grace * 2 + STOP_MARGIN))
     }
 
-    /// Restarts the timer of each outage whose disruptive attempt is still running.
-    pub(super) fn reset_expected_outages(&mut self) {
+    /// Restarts the outage timer of each cluster on which the disruptive attempt that caused the outage is still
+    /// running. Such an outage is expected.
+    pub(super) fn restart_disruption_timers(&mut self) {
         let disrupted =
             self.clusters.iter().filter_map(|(id, cluster)| Some((*id, cluster.disrupted_by?)));
-        let expected =
+        let expected_outages =
             disrupted.filter(|(id, attempt)| self.disruptive_attempt(*id) == Some(*attempt));
-        let expected: Vec<ClusterId> = expected.map(|(id, _)| id).collect();
-        for id in expected {
+        let expected_outages: Vec<ClusterId> = expected_outages.map(|(id, _)| id).collect();
+        for id in expected_outages {
             if let Some(cluster) = self.clusters.get_mut(&id) {
                 cluster.unready_since = Some(self.now);
             }
@@ -138,7 +142,7 @@ impl Run {
                 cluster.cleanups.clear();
                 let (name, secs) = (&cluster.name, limit.as_secs());
                 let reason = format!("the API server of {name} was unavailable for {secs} s");
-                self.out.push(Output::Event(EventKind::ClusterGivenUp { cluster: id, reason }));
+                self.outputs.push(Output::Event(EventKind::ClusterGivenUp { cluster: id, reason }));
             }
         }
     }
@@ -149,7 +153,7 @@ pub(super) fn hang_deadline(process: &Process) -> Option<(Moment, AttemptId)> {
     if process.stop_order().is_some_and(|stop| stop.mode >= StopMode::Hung) {
         return None;
     }
-    let due = process.running().iter().filter_map(|running| {
+    let due = process.running_attempts().iter().filter_map(|running| {
         let limit = running.limit?;
         Some((running.last_report + limit, running.attempt))
     });

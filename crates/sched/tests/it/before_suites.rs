@@ -1,4 +1,4 @@
-//! Before-suites that fail or skip the suite.
+//! Tests of `BeforeSuite` nodes that fail or skip the suite.
 
 use multibeam_model::SpecState;
 use multibeam_model::link::{ProcessEvent, SessionFact};
@@ -10,24 +10,24 @@ fn a_failed_before_suite_ends_the_target_on_that_cluster() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("w", 0, 2);
     rig.plan(0, vec![parallel(0, 9), parallel(1, 5)]);
-    rig.skip();
+    rig.clear_outputs();
     let fact = SessionFact::BeforeSuite { state: SpecState::Failed, data: None };
-    rig.news("s1p1", ProcessEvent::Fact(fact));
+    rig.send_event("s1p1", ProcessEvent::Fact(fact));
     // No spec runs, but the clean-up of the suite does, so nothing is interrupted.
-    rig.wants(["no more s1p1", "no more s1p2"]);
+    rig.expect_outputs(["no more s1p1", "no more s1p2"]);
     rig.ended("s1p2");
-    rig.wants(["serial s1p1 []"]);
+    rig.expect_outputs(["serial s1p1 []"]);
     rig.ended("s1p1");
-    rig.wants(["close s1", "end t0 incomplete", "end of run incomplete"]);
+    rig.expect_outputs(["close s1", "end t0 incomplete", "end of run incomplete"]);
 }
 
-fn fails_before(rig: &mut Rig, process: &str) {
-    let news = ProcessEvent::SuiteNodeDone {
+fn fail_before_suite(rig: &mut Rig, process: &str) {
+    let event = ProcessEvent::SuiteNodeDone {
         node: "SynchronizedBeforeSuite".to_owned(),
         state: SpecState::Failed,
         message: "no".to_owned(),
     };
-    rig.news(process, news);
+    rig.send_event(process, event);
 }
 
 #[test]
@@ -35,23 +35,26 @@ fn a_before_suite_that_fails_in_every_process_is_not_tried_for_ever() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("w", 0, 2);
     rig.plan(0, vec![parallel(0, 5), parallel(1, 5), serial(2, 1)]);
-    rig.passed("s1p1");
-    rig.skip();
-    fails_before(&mut rig, "s1p2");
-    rig.wants(["no more s1p2"]);
-    fails_before(&mut rig, "s1p1");
-    rig.wants(["no more s1p1"]);
+    rig.pass_before_suite("s1p1");
+    rig.clear_outputs();
+    fail_before_suite(&mut rig, "s1p2");
+    rig.expect_outputs(["no more s1p2"]);
+    fail_before_suite(&mut rig, "s1p1");
+    rig.expect_outputs(["no more s1p1"]);
     rig.ended("s1p2");
     // No further process starts. Process 1 waits in its after-suite and runs nothing of its share.
-    rig.wants(["serial s1p1 []"]);
+    rig.expect_outputs(["serial s1p1 []"]);
     rig.ended("s1p1");
-    rig.wants(["close s1", "end t0 incomplete", "end of run incomplete"]);
+    rig.expect_outputs(["close s1", "end t0 incomplete", "end of run incomplete"]);
 }
 
-fn skips(rig: &mut Rig, process: &str, node: &str, message: &str) {
+fn skip_in_suite_node(rig: &mut Rig, process: &str, node: &str, message: &str) {
     let (node, message) = (node.to_owned(), message.to_owned());
-    rig.news(process, ProcessEvent::SuiteNodeDone { node, state: SpecState::Skipped, message });
-    rig.ask(process);
+    rig.send_event(
+        process,
+        ProcessEvent::SuiteNodeDone { node, state: SpecState::Skipped, message },
+    );
+    rig.request_group(process);
 }
 
 #[test]
@@ -64,20 +67,20 @@ fn a_suite_that_skips_itself_on_every_cluster_has_passed_unless_it_is_certified(
         rig.worker("v", 0, 2);
         rig.worker("w", 1, 1);
         rig.plan(0, vec![parallel(0, 5), parallel(1, 5), serial(2, 1)]);
-        rig.skip();
+        rig.clear_outputs();
         // On one cluster it is a SynchronizedBeforeSuite that skips, on the other a BeforeSuite.
         let fact = SessionFact::BeforeSuite { state: SpecState::Skipped, data: None };
-        rig.news("s1p1", ProcessEvent::Fact(fact));
-        skips(&mut rig, "s1p2", "SynchronizedBeforeSuite", "");
-        skips(&mut rig, "s1p1", "SynchronizedBeforeSuite", "no such cloud");
-        skips(&mut rig, "s2p1", "BeforeSuite", "no cloud at all");
-        rig.skip();
+        rig.send_event("s1p1", ProcessEvent::Fact(fact));
+        skip_in_suite_node(&mut rig, "s1p2", "SynchronizedBeforeSuite", "");
+        skip_in_suite_node(&mut rig, "s1p1", "SynchronizedBeforeSuite", "no such cloud");
+        skip_in_suite_node(&mut rig, "s2p1", "BeforeSuite", "no cloud at all");
+        rig.clear_outputs();
         for process in ["s1p2", "s1p1"] {
             rig.ended(process);
         }
-        rig.skip();
+        rig.clear_outputs();
         rig.ended("s2p1");
-        rig.wants(if certified {
+        rig.expect_outputs(if certified {
             ["close s2", "end t0 incomplete", "end of run incomplete"]
         } else {
             ["close s2", "end t0 passed", "end of run passed"]
@@ -91,19 +94,19 @@ fn where_one_cluster_is_skipped_another_one_does_the_work() {
     rig.worker("v", 0, 1);
     rig.worker("w", 1, 1);
     rig.plan(0, vec![parallel(0, 5), parallel(1, 5)]);
-    rig.skip();
-    skips(&mut rig, "s1p1", "BeforeSuite", "no such cloud");
+    rig.clear_outputs();
+    skip_in_suite_node(&mut rig, "s1p1", "BeforeSuite", "no such cloud");
     rig.ended("s1p1");
-    rig.skip();
-    rig.passed("s2p1");
+    rig.clear_outputs();
+    rig.pass_before_suite("s2p1");
     for group in ["g0#1", "g1#1"] {
         rig.started("s2p1", group);
         rig.sealed("s2p1", group);
-        rig.ask("s2p1");
+        rig.request_group("s2p1");
     }
-    rig.skip();
+    rig.clear_outputs();
     rig.ended("s2p1");
-    rig.wants(["close s2", "end t0 passed", "end of run passed"]);
+    rig.expect_outputs(["close s2", "end t0 passed", "end of run passed"]);
 }
 
 #[test]
@@ -111,12 +114,12 @@ fn a_process_that_skips_its_specs_leaves_them_to_others() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("w", 0, 2);
     rig.plan(0, vec![parallel(0, 5), parallel(1, 5)]);
-    rig.skip();
-    skips(&mut rig, "s1p2", "BeforeSuite", "not here");
-    rig.wants(["no more s1p2"]);
+    rig.clear_outputs();
+    skip_in_suite_node(&mut rig, "s1p2", "BeforeSuite", "not here");
+    rig.expect_outputs(["no more s1p2"]);
     rig.ended("s1p2");
-    rig.wants([]);
-    rig.passed("s1p1");
-    rig.ask("s1p1");
-    rig.wants(["g0#1 to s1p1"]);
+    rig.expect_outputs([]);
+    rig.pass_before_suite("s1p1");
+    rig.request_group("s1p1");
+    rig.expect_outputs(["g0#1 to s1p1"]);
 }

@@ -1,4 +1,4 @@
-//! A coordinator dies before the clean-up after a lost attempt is done.
+//! Tests of a coordinator that dies before it has cleaned up after a lost attempt.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use multibeam_sched::{Input, RecoveredRun};
 
 use crate::rig::{Rig, parallel, process};
 
-/// A run whose only attempt was lost with its worker. `ended` is what the ledger has of its process.
+/// A run whose only attempt was lost with its worker. `ended` is the process's end as recorded in the ledger.
 fn record(ended: Option<bool>) -> RunRecord {
     let attempt = AttemptRecord {
         number: 1,
@@ -49,11 +49,11 @@ fn record(ended: Option<bool>) -> RunRecord {
 }
 
 fn take_over(ended: Option<bool>) -> Rig {
-    go_on(RecoveredRun::take_over(&record(ended), Duration::from_secs(71)))
+    recovered_rig(RecoveredRun::take_over(&record(ended), Duration::from_secs(71)))
 }
 
-fn go_on(past: RecoveredRun) -> Rig {
-    let mut rig = Rig::with(Rig::new(&[&[0]], 1).shape, Some(past));
+fn recovered_rig(recovered: RecoveredRun) -> Rig {
+    let mut rig = Rig::with_config(Rig::new(&[&[0]], 1).config, Some(recovered));
     rig.plan(0, vec![parallel(0, 5)]);
     rig
 }
@@ -62,25 +62,25 @@ fn go_on(past: RecoveredRun) -> Rig {
 fn the_next_coordinator_repeats_the_clean_up_before_the_next_attempt() {
     let mut rig = take_over(Some(false));
     rig.worker("w", 0, 1);
-    rig.wants(["clean up s1p1"]);
-    rig.tell(Input::CleanedUp { process: process("s1p1") });
-    rig.wants(["open s2 t0 c0", "start s2p1 on w total 2"]);
+    rig.expect_outputs(["clean up s1p1"]);
+    rig.send(Input::CleanedUp { process: process("s1p1") });
+    rig.expect_outputs(["open s2 t0 c0", "start s2p1 on w total 2"]);
 }
 
 #[test]
 fn the_loss_alone_shows_that_the_process_is_dead() {
     let mut rig = take_over(None);
     rig.worker("w", 0, 1);
-    rig.wants(["clean up s1p1"]);
+    rig.expect_outputs(["clean up s1p1"]);
 }
 
 #[test]
 fn after_a_resume_a_new_worker_runs_the_clean_up() {
-    let mut rig = go_on(RecoveredRun::from_record(&record(Some(false))));
+    let mut rig = recovered_rig(RecoveredRun::from_record(&record(Some(false))));
     rig.worker("new", 0, 1);
-    rig.wants(["clean up s1p1"]);
-    rig.tell(Input::CleanedUp { process: process("s1p1") });
-    rig.wants(["open s2 t0 c0", "start s2p1 on new total 2"]);
+    rig.expect_outputs(["clean up s1p1"]);
+    rig.send(Input::CleanedUp { process: process("s1p1") });
+    rig.expect_outputs(["open s2 t0 c0", "start s2p1 on new total 2"]);
 }
 
 #[test]

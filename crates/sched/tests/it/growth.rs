@@ -1,10 +1,10 @@
-//! The work of the scheduler grows with the number of groups, and no faster.
+//! Tests that the scheduler's work is linear in the number of groups.
 #![cfg(debug_assertions)]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use multibeam_forecast::{Next, Orders};
+use multibeam_forecast::{PendingOrders, ProcessAction};
 use multibeam_model::command::Decision;
 use multibeam_model::link::{ProcessEvent, ProcessOrder};
 use multibeam_model::load::Load;
@@ -13,7 +13,7 @@ use multibeam_model::plan::{BuiltInLimit, GroupPlan, TargetPlan};
 use multibeam_model::{
     AttemptId, ClusterId, Moment, ProcessId, SessionId, SpecIndex, SpecState, TargetId, WorkerId,
 };
-use multibeam_sched::{Hints, Input, Output, Scheduler, VISITS};
+use multibeam_sched::{Hints, Input, Output, POOL_VISIT_COUNT, Scheduler};
 
 use crate::rig::{Rig, parallel, serial};
 
@@ -23,7 +23,7 @@ const TARGET: TargetId = TargetId(0);
 /// A target on four clusters.
 struct Case {
     group: fn(u32) -> GroupPlan,
-    /// What a spec does on a cluster.
+    /// The result of every spec on a given cluster.
     state: fn(ClusterId) -> SpecState,
     is_auto: bool,
 }
@@ -33,33 +33,33 @@ struct World {
     sched: Scheduler,
     now: Moment,
     clusters: BTreeMap<SessionId, ClusterId>,
-    processes: BTreeMap<ProcessId, Orders>,
+    processes: BTreeMap<ProcessId, PendingOrders>,
     results: BTreeSet<(AttemptId, ClusterId)>,
 }
 
 impl World {
     fn new(case: &Case, groups: u32) -> Self {
-        let mut sched = Scheduler::new(Rig::new(&[&CLUSTERS], 4).shape, None);
+        let mut sched = Scheduler::new(Rig::new(&[&CLUSTERS], 4).config, None);
         let groups = Vec::from_iter((0..groups).map(case.group));
         let guessed = groups.iter().map(|group| group.id).collect();
         sched.set_hints(TARGET, Hints { guessed, ..Hints::default() });
-        sched.track_clusters(TARGET, BTreeSet::new(), None);
+        sched.enable_cluster_tracking(TARGET, BTreeSet::new(), None);
         let (now, clusters, processes, results) = Default::default();
         let mut world = Self { sched, now, clusters, processes, results };
         for cluster in CLUSTERS.map(ClusterId) {
             let worker = WorkerId(cluster.to_string());
             if case.is_auto {
                 let load = Load { processes: 3, ..Load::ASSUMED };
-                world.sched.observe(now, worker.clone(), load, &mut Vec::new());
+                world.sched.handle_load_sample(now, worker.clone(), load, &mut Vec::new());
             }
-            world.tell(Input::WorkerJoined { worker: worker.clone(), cluster, slots: 3 });
-            world.tell(Input::WorkerPrepared { worker, target: TARGET });
+            world.send(Input::WorkerJoined { worker: worker.clone(), cluster, slots: 3 });
+            world.send(Input::WorkerPrepared { worker, target: TARGET });
         }
-        world.tell(Input::TargetPrepared(TargetPlan { target: TARGET, groups }));
+        world.send(Input::TargetPrepared(TargetPlan { target: TARGET, groups }));
         world
     }
 
-    fn tell(&mut self, input: Input) {
+    fn send(&mut self, input: Input) {
         let (mut out, mut orders, mut attempts) = (Vec::new(), Vec::new(), Vec::new());
         self.sched.handle(self.now, input, &mut out);
         for output in out {
@@ -83,10 +83,10 @@ impl World {
         // No process is quick enough to give a group back.
         orders.retain(|order| !matches!(order.order, ProcessOrder::TakeBack { .. }));
         for order in orders {
-            self.processes.entry(order.process).or_default().take(order.order);
+            self.processes.entry(order.process).or_default().apply(order.order);
         }
         if !attempts.is_empty() {
-            self.tell(Input::EndsTaken { attempts });
+            self.send(Input::EndsTaken { attempts });
         }
     }
 
@@ -94,42 +94,42 @@ impl World {
         let cluster = self.clusters[&process.session];
         let orders = self.processes.get_mut(&process).expect("it has not ended");
         let next = orders.next(process.number.is_first());
-        let news = match next {
-            Next::Wait => Vec::new(),
-            Next::Ask => vec![ProcessEvent::WantsGroup],
-            Next::Skip { attempt, .. } => vec![ProcessEvent::NotRun { attempt }],
-            Next::Finish => {
+        let events = match next {
+            ProcessAction::Wait => Vec::new(),
+            ProcessAction::Ask => vec![ProcessEvent::WantsGroup],
+            ProcessAction::Skip { attempt, .. } => vec![ProcessEvent::NotRun { attempt }],
+            ProcessAction::Finish => {
                 self.processes.remove(&process);
                 let (end, last_output) = (ProcessEnd::Exit(0), String::new());
                 vec![ProcessEvent::Ended { end, complete: true, last_output }]
             }
-            Next::Begin { attempt, asks } => {
+            ProcessAction::Begin { attempt, asks } => {
                 let (spec, state) = (SpecIndex(attempt.group.0), (case.state)(cluster));
                 if state == SpecState::Skipped {
                     self.sched.note_skip(attempt, spec);
                 }
                 self.results.insert((AttemptId { number: 0, ..attempt }, cluster));
                 let message = String::new();
-                let news = [
+                let events = [
                     Some(ProcessEvent::Started { attempt }),
                     asks.then_some(ProcessEvent::WantsGroup),
                     Some(ProcessEvent::SpecDone { attempt, spec, state, run_time_us: 1, message }),
                     Some(ProcessEvent::Sealed { attempt, failed: state.is_failure() }),
                 ];
-                news.into_iter().flatten().collect()
+                events.into_iter().flatten().collect()
             }
         };
-        news.into_iter().for_each(|news| self.tell(Input::Process { process, news }));
+        events.into_iter().for_each(|events| self.send(Input::Process { process, news: events }));
     }
 }
 
-/// Runs a case with so many groups. Returns the groups that were looked at, and the results.
+/// Runs a case with `groups` groups. Returns the numbers of group visits and of results.
 fn run(case: &Case, groups: u32) -> (u64, usize) {
-    VISITS.set(0);
+    POOL_VISIT_COUNT.set(0);
     let mut world = World::new(case, groups);
     for millisecond in 0..100 * groups {
         if world.sched.is_over() {
-            return (VISITS.get(), world.results.len());
+            return (POOL_VISIT_COUNT.get(), world.results.len());
         }
         world.now = world.now + Duration::from_millis(1);
         let is_due = |id: &&ProcessId| millisecond % (world.clusters[&id.session].0 + 1) == 0;
@@ -141,16 +141,20 @@ fn run(case: &Case, groups: u32) -> (u64, usize) {
 }
 
 #[track_caller]
-fn is_linear(case: &Case, results_per_group: usize) {
-    let [(few, _), (many, results)] = [200, 2_000].map(|groups| run(case, groups));
+fn assert_linear(case: &Case, results_per_group: usize) {
+    let [(small_run_visits, _), (large_run_visits, results)] =
+        [200, 2_000].map(|groups| run(case, groups));
     assert_eq!(results, 2_000 * results_per_group);
-    assert!(few > 200 && many < 12 * few, "{few} steps, and {many} for ten times the groups");
+    assert!(
+        small_run_visits > 200 && large_run_visits < 12 * small_run_visits,
+        "{small_run_visits} steps, and {large_run_visits} for ten times the groups"
+    );
 }
 
 #[test]
-fn skips_that_pile_up_for_slow_clusters() {
+fn work_is_linear_when_skips_pile_up_for_slow_clusters() {
     for is_auto in [false, true] {
-        is_linear(
+        assert_linear(
             &Case { group: |id| parallel(id, 10), state: |_| SpecState::Skipped, is_auto },
             4,
         );
@@ -158,24 +162,24 @@ fn skips_that_pile_up_for_slow_clusters() {
 }
 
 #[test]
-fn serial_groups() {
+fn work_is_linear_for_serial_groups() {
     let group = |id| GroupPlan { twin: Some(id), ..serial(id, 10) };
-    is_linear(&Case { group, state: |_| SpecState::Passed, is_auto: false }, 1);
-    is_linear(&Case { group, state: |_| SpecState::Skipped, is_auto: false }, 4);
+    assert_linear(&Case { group, state: |_| SpecState::Passed, is_auto: false }, 1);
+    assert_linear(&Case { group, state: |_| SpecState::Skipped, is_auto: false }, 4);
 }
 
 #[test]
-fn a_cluster_that_is_set_aside_and_waits() {
+fn work_is_linear_with_a_quarantined_cluster() {
     let state =
         |cluster| if cluster == ClusterId(0) { SpecState::Failed } else { SpecState::Passed };
-    is_linear(&Case { group: |id| parallel(id, 10), state, is_auto: false }, 1);
+    assert_linear(&Case { group: |id| parallel(id, 10), state, is_auto: false }, 1);
 }
 
 #[test]
-fn long_groups_that_have_to_run_last() {
+fn work_is_linear_when_long_groups_must_run_last() {
     let group = |id| match id % 5 {
         0 => GroupPlan { tag_limits: vec![BuiltInLimit::Disruptive as u32], ..parallel(id, 20) },
         _ => parallel(id, 10),
     };
-    is_linear(&Case { group, state: |_| SpecState::Passed, is_auto: true }, 1);
+    assert_linear(&Case { group, state: |_| SpecState::Passed, is_auto: true }, 1);
 }

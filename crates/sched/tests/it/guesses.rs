@@ -1,8 +1,8 @@
-//! The order of groups whose durations are guesses.
+//! Tests the order of groups whose durations are guessed.
 
 use crate::rig::{Rig, parallel};
 
-/// A group: its container, its guess, and the seconds that it really takes.
+/// A group's container, guessed duration, and actual duration, both in seconds.
 type Group = (u32, u64, u64);
 
 /// The order in which one process runs the groups. It asks for each one when the last has ended.
@@ -15,12 +15,13 @@ fn order(groups: &[Group], prepare: impl FnOnce(&mut Rig)) -> Vec<usize> {
     rig.containers(&containers);
     prepare(&mut rig);
     rig.plan(0, ids.iter().zip(groups).map(|(id, group)| parallel(*id, group.1)).collect());
-    rig.skip();
-    rig.passed("s1p1");
-    rig.ask("s1p1");
+    rig.clear_outputs();
+    rig.pass_before_suite("s1p1");
+    rig.request_group("s1p1");
     let run_one = |_| {
-        let said = rig.take();
-        let attempt = said.iter().find_map(|line| line.strip_suffix(" to s1p1")).expect("a group");
+        let outputs = rig.take_outputs();
+        let attempt =
+            outputs.iter().find_map(|line| line.strip_suffix(" to s1p1")).expect("a group");
         let id: usize =
             attempt.trim_start_matches('g').trim_end_matches("#1").parse().expect("an id");
         rig.started("s1p1", attempt);
@@ -52,9 +53,9 @@ fn a_longer_guess_counts_more_than_a_container() {
 
 #[test]
 fn known_durations_priorities_and_groups_without_containers_keep_their_order() {
-    let turns: Vec<(u32, u32)> = (0..6).zip(0..).collect();
+    let priorities: Vec<(u32, u32)> = (0..6).zip(0..).collect();
     assert_eq!(order(&GROUPS, |rig| rig.guess(&[])), [0, 1, 2, 3, 4, 5]);
-    assert_eq!(order(&GROUPS, |rig| rig.turns(&turns)), [0, 1, 2, 3, 4, 5]);
+    assert_eq!(order(&GROUPS, |rig| rig.set_priorities(&priorities)), [0, 1, 2, 3, 4, 5]);
     assert_eq!(order(&GROUPS, |rig| rig.containers(&[])), [0, 1, 2, 3, 4, 5]);
 }
 
@@ -66,15 +67,15 @@ fn a_lost_attempt_does_not_make_its_container_short() {
     rig.guess(&[0, 1, 2, 3]);
     rig.containers(&[0, 1, 0, 1]);
     rig.plan(0, (0..4).map(|id| parallel(id, 5)).collect());
-    rig.passed("s1p1");
-    rig.ask("s1p1");
-    rig.ask("s1p2");
+    rig.pass_before_suite("s1p1");
+    rig.request_group("s1p1");
+    rig.request_group("s1p2");
     rig.started("s1p1", "g0#1");
     rig.started("s1p2", "g1#1");
     rig.wait(1);
     rig.died("s1p2");
     rig.wait(8);
-    rig.skip();
+    rig.clear_outputs();
     rig.sealed("s1p1", "g0#1");
-    assert_eq!(rig.take()[0], "g1#2 to s1p1");
+    assert_eq!(rig.take_outputs()[0], "g1#2 to s1p1");
 }

@@ -15,20 +15,20 @@ fn a_refused_attempt_does_not_reopen_a_group_that_an_earlier_one_has_sealed() {
     rig.no_cleanup();
     rig.worker("w", 0, 2);
     rig.plan(0, vec![parallel(0, 5), parallel(1, 5)]);
-    rig.ask("s1p1");
-    rig.ask("s1p2");
+    rig.request_group("s1p1");
+    rig.request_group("s1p2");
     rig.started("s1p1", "g0#1");
     rig.started("s1p2", "g1#1");
     rig.hold_answers();
     rig.died("s1p2");
-    rig.skip();
+    rig.clear_outputs();
     rig.sealed("s1p1", "g0#1");
-    rig.ask("s1p1");
-    rig.wants(["g1#2 to s1p1"]);
-    rig.tell(Input::LossVoided { attempt: attempt("g1#1"), failed: false });
-    rig.tell(Input::CommitRefused { refused: vec![(attempt("g1#2"), Refusal::LiveAttempt)] });
-    let told = rig.take();
-    assert!(!told.iter().any(|line| line.starts_with("g1#")), "{told:?}");
+    rig.request_group("s1p1");
+    rig.expect_outputs(["g1#2 to s1p1"]);
+    rig.send(Input::LossVoided { attempt: attempt("g1#1"), failed: false });
+    rig.send(Input::CommitRefused { refused: vec![(attempt("g1#2"), Refusal::LiveAttempt)] });
+    let outputs = rig.take_outputs();
+    assert!(!outputs.iter().any(|line| line.starts_with("g1#")), "{outputs:?}");
 }
 
 #[test]
@@ -36,14 +36,14 @@ fn leftovers_of_an_outage_are_removed_when_the_process_is_restarted() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("w", 0, 2);
     rig.plan(0, vec![parallel(0, 9), parallel(1, 5)]);
-    rig.passed("s1p1");
-    rig.ask("s1p2");
+    rig.pass_before_suite("s1p1");
+    rig.request_group("s1p2");
     rig.started("s1p2", "g0#1");
     let cause = LossCause::ClusterLost { cluster: "c0".to_owned() };
-    rig.news("s1p2", ProcessEvent::Lost { attempt: attempt("g0#1"), cause });
-    rig.skip();
-    rig.ends("s1p2", ProcessEnd::Signal(9));
-    assert!(rig.take().contains(&"clean up s1p2".to_owned()));
+    rig.send_event("s1p2", ProcessEvent::Lost { attempt: attempt("g0#1"), cause });
+    rig.clear_outputs();
+    rig.ended_abnormally("s1p2", ProcessEnd::Signal(9));
+    assert!(rig.take_outputs().contains(&"clean up s1p2".to_owned()));
 }
 
 #[test]
@@ -51,46 +51,46 @@ fn a_group_that_ends_its_process_twice_is_given_up() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("w", 0, 2);
     rig.plan(0, vec![parallel(0, 9), parallel(1, 5)]);
-    rig.passed("s1p1");
-    rig.ask("s1p2");
+    rig.pass_before_suite("s1p1");
+    rig.request_group("s1p2");
     rig.started("s1p2", "g0#1");
-    rig.ask("s1p1");
+    rig.request_group("s1p1");
     rig.started("s1p1", "g1#1");
-    rig.skip();
-    rig.ends("s1p2", ProcessEnd::Exit(2));
-    rig.wants(["lose g0#1", "clean up s1p2"]); // Nothing else can begin before that is done.
-    rig.tell(Input::CleanedUp { process: crate::rig::process("s1p2") });
-    rig.wants(["start s1p2.2 on w total 2"]);
-    rig.ask("s1p2.2");
+    rig.clear_outputs();
+    rig.ended_abnormally("s1p2", ProcessEnd::Exit(2));
+    rig.expect_outputs(["lose g0#1", "clean up s1p2"]); // Nothing else starts until the clean-up is done.
+    rig.send(Input::CleanedUp { process: crate::rig::process("s1p2") });
+    rig.expect_outputs(["start s1p2.2 on w total 2"]);
+    rig.request_group("s1p2.2");
     rig.started("s1p2.2", "g0#2");
-    rig.skip();
-    rig.ends("s1p2.2", ProcessEnd::Exit(2));
-    rig.wants(["lose g0#2", "give up 0", "clean up s1p2.2"]);
+    rig.clear_outputs();
+    rig.ended_abnormally("s1p2.2", ProcessEnd::Exit(2));
+    rig.expect_outputs(["lose g0#2", "give up 0", "clean up s1p2.2"]);
     rig.sealed("s1p1", "g1#1");
-    rig.wants(["no more s1p1", "serial s1p1 []"]);
+    rig.expect_outputs(["no more s1p1", "serial s1p1 []"]);
     rig.ended("s1p1");
-    rig.wants(["close s1", "end t0 incomplete", "end of run incomplete"]);
+    rig.expect_outputs(["close s1", "end t0 incomplete", "end of run incomplete"]);
 }
 
-/// The next attempt would meet what the lost one has made.
+/// Otherwise the next attempt would find the resources that the lost one created.
 #[test]
 fn another_worker_cleans_up_after_a_lost_one() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("a", 0, 1);
     rig.worker("b", 0, 1);
     rig.plan(0, vec![parallel(0, 5), parallel(1, 9)]);
-    rig.passed("s1p1");
-    rig.ask("s1p2");
+    rig.pass_before_suite("s1p1");
+    rig.request_group("s1p2");
     rig.started("s1p2", "g1#1");
-    rig.ask("s1p1");
+    rig.request_group("s1p1");
     rig.started("s1p1", "g0#1");
-    rig.skip();
-    rig.tell(Input::WorkerLost { worker: WorkerId::from("b") });
-    rig.wants(["lose g1#1", "clean up s1p2"]);
+    rig.clear_outputs();
+    rig.send(Input::WorkerLost { worker: WorkerId::from("b") });
+    rig.expect_outputs(["lose g1#1", "clean up s1p2"]);
     rig.sealed("s1p1", "g0#1");
-    rig.wants([]);
-    rig.tell(Input::CleanedUp { process: crate::rig::process("s1p2") });
-    rig.wants(["g1#2 to s1p1"]);
+    rig.expect_outputs([]);
+    rig.send(Input::CleanedUp { process: crate::rig::process("s1p2") });
+    rig.expect_outputs(["g1#2 to s1p1"]);
 }
 
 #[test]
@@ -98,22 +98,22 @@ fn the_next_worker_cleans_up_if_there_is_no_other() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("a", 0, 1);
     rig.plan(0, vec![parallel(0, 5)]);
-    rig.ask("s1p1");
+    rig.request_group("s1p1");
     rig.started("s1p1", "g0#1");
-    rig.skip();
-    rig.tell(Input::WorkerLost { worker: WorkerId::from("a") });
-    rig.wants(["lose g0#1", "close s1"]);
-    rig.wait(400); // Nobody has begun to clean up, so that is still to be done.
+    rig.clear_outputs();
+    rig.send(Input::WorkerLost { worker: WorkerId::from("a") });
+    rig.expect_outputs(["lose g0#1", "close s1"]);
+    rig.wait(400); // No worker has started the clean-up, so it is still pending.
     rig.worker("b", 0, 1);
-    rig.wants(["clean up s1p1"]); // Nothing else can begin before that is done.
-    // That one is lost, too.
-    rig.tell(Input::WorkerLost { worker: WorkerId::from("b") });
+    rig.expect_outputs(["clean up s1p1"]); // Nothing else starts until the clean-up is done.
+    // The worker that cleans up is lost too.
+    rig.send(Input::WorkerLost { worker: WorkerId::from("b") });
     rig.worker("c", 0, 1);
-    rig.wants(["clean up s1p1"]);
-    rig.tell(Input::CleanedUp { process: crate::rig::process("s1p1") });
-    rig.wants(["open s2 t0 c0", "start s2p1 on c total 2"]);
-    rig.ask("s2p1");
-    rig.wants(["g0#2 to s2p1"]);
+    rig.expect_outputs(["clean up s1p1"]);
+    rig.send(Input::CleanedUp { process: crate::rig::process("s1p1") });
+    rig.expect_outputs(["open s2 t0 c0", "start s2p1 on c total 2"]);
+    rig.request_group("s2p1");
+    rig.expect_outputs(["g0#2 to s2p1"]);
 }
 
 #[test]
@@ -127,16 +127,16 @@ fn the_third_attempt_runs_alone_on_its_worker() {
     rig.recover(4, past);
     rig.worker("w", 0, 2);
     rig.plan(0, vec![parallel(0, 3), parallel(1, 9)]);
-    rig.wants(["open s4 t0 c0", "start s4p1 on w total 2", "start s4p2 on w total 2"]);
-    rig.passed("s4p1");
-    rig.ask("s4p1");
-    rig.wants([]); // The worker is reserved for the group, and the other process has not come up yet.
-    rig.ask("s4p2");
-    rig.wants(["g0#3 to s4p1"]);
+    rig.expect_outputs(["open s4 t0 c0", "start s4p1 on w total 2", "start s4p2 on w total 2"]);
+    rig.pass_before_suite("s4p1");
+    rig.request_group("s4p1");
+    rig.expect_outputs([]); // The worker is reserved for the group, and the other process has not come up yet.
+    rig.request_group("s4p2");
+    rig.expect_outputs(["g0#3 to s4p1"]);
     rig.started("s4p1", "g0#3");
-    rig.wants([]);
+    rig.expect_outputs([]);
     rig.sealed("s4p1", "g0#3");
-    rig.wants(["g1#1 to s4p1", "no more s4p2"]);
+    rig.expect_outputs(["g1#1 to s4p1", "no more s4p2"]);
 }
 
 #[test]
@@ -144,35 +144,35 @@ fn process_1_dies_after_its_before_suite() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("w", 0, 2);
     rig.plan(0, vec![parallel(0, 9), parallel(1, 5), serial(2, 1)]);
-    rig.passed("s1p1");
-    rig.ask("s1p1");
+    rig.pass_before_suite("s1p1");
+    rig.request_group("s1p1");
     rig.started("s1p1", "g0#1");
-    rig.ask("s1p2");
+    rig.request_group("s1p2");
     rig.started("s1p2", "g1#1");
-    rig.skip();
+    rig.clear_outputs();
     rig.no_cleanup();
     rig.died("s1p1");
-    rig.wants(["lose g0#1"]); // Number 1 has to wait, and the suite was told of no third.
+    rig.expect_outputs(["lose g0#1"]); // Process 1 cannot restart yet, and the total of 2 allows no third process.
     rig.sealed("s1p2", "g1#1");
-    rig.wants(["g0#2 to s1p2"]);
+    rig.expect_outputs(["g0#2 to s1p2"]);
     rig.started("s1p2", "g0#2");
     rig.sealed("s1p2", "g0#2");
-    rig.wants(["no more s1p2"]);
+    rig.expect_outputs(["no more s1p2"]);
     rig.ended("s1p2");
-    rig.wants(["start s1p1.2 on w total 2 serial [2]"]);
+    rig.expect_outputs(["start s1p1.2 on w total 2 serial [2]"]);
 }
 
-/// While serial specs are near, lost worker pods are not replaced.
+/// The phase matters because lost worker pods are not replaced shortly before serial specs.
 #[test]
 fn a_draining_session_returns_to_the_parallel_phase_when_process_1_dies() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.no_cleanup();
     rig.worker("w", 0, 2);
     rig.plan(0, vec![parallel(0, 9), parallel(1, 5), serial(2, 1)]);
-    rig.passed("s1p1");
-    rig.ask("s1p1");
+    rig.pass_before_suite("s1p1");
+    rig.request_group("s1p1");
     rig.started("s1p1", "g0#1");
-    rig.ask("s1p2");
+    rig.request_group("s1p2");
     rig.started("s1p2", "g1#1");
     rig.sealed("s1p1", "g0#1");
     assert_eq!(rig.phase, Some(Phase::Draining));
@@ -185,13 +185,13 @@ fn process_1_dies_before_its_before_suite() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("w", 0, 2);
     rig.plan(0, vec![parallel(0, 9), parallel(1, 5)]);
-    rig.skip();
+    rig.clear_outputs();
     for session in 1..=2 {
         rig.died(&format!("s{session}p1"));
-        rig.wants([&format!("stop s{session}p2 Interrupt")]);
+        rig.expect_outputs([&format!("stop s{session}p2 Interrupt")]);
         rig.died(&format!("s{session}p2"));
         let next = session + 1;
-        rig.wants([
+        rig.expect_outputs([
             &format!("close s{session} lost"),
             &format!("open s{next} t0 c0"),
             &format!("start s{next}p1 on w total 2"),
@@ -199,9 +199,9 @@ fn process_1_dies_before_its_before_suite() {
         ]);
     }
     rig.died("s3p1");
-    rig.skip();
+    rig.clear_outputs();
     rig.died("s3p2");
-    rig.wants([
+    rig.expect_outputs([
         "close s3 lost",
         "end t0 incomplete (environment)",
         "end of run incomplete (environment)",
@@ -214,14 +214,14 @@ fn leftover_serial_groups_move_to_another_cluster() {
     rig.worker("a", 0, 1);
     rig.worker("b", 1, 1);
     rig.plan(0, vec![serial(0, 4), serial(1, 4)]);
-    rig.skip();
-    rig.tell(Input::WorkerLost { worker: WorkerId::from("b") });
-    rig.wants(["close s2 lost"]);
+    rig.clear_outputs();
+    rig.send(Input::WorkerLost { worker: WorkerId::from("b") });
+    rig.expect_outputs(["close s2 lost"]);
     rig.goes_serial("s1p1");
-    rig.wants(["no more s1p1", "g0#1 to s1p1", "serial s1p1 [g0#1]"]);
+    rig.expect_outputs(["no more s1p1", "g0#1 to s1p1", "serial s1p1 [g0#1]"]);
     rig.sealed("s1p1", "g0#1");
     rig.ended("s1p1");
-    rig.wants(["close s1", "open s3 t0 c0", "start s3p1 on a total 2 serial [1]"]);
+    rig.expect_outputs(["close s1", "open s3 t0 c0", "start s3p1 on a total 2 serial [1]"]);
 }
 
 #[test]
@@ -230,12 +230,12 @@ fn unstarted_attempts_of_a_lost_process_are_returned() {
     rig.no_cleanup();
     rig.worker("w", 0, 1);
     rig.plan(0, vec![parallel(0, 5), parallel(1, 4), parallel(2, 3)]);
-    rig.skip();
-    rig.ask("s1p1");
-    rig.wants(["g0#1 to s1p1"]);
+    rig.clear_outputs();
+    rig.request_group("s1p1");
+    rig.expect_outputs(["g0#1 to s1p1"]);
     rig.started("s1p1", "g0#1");
-    rig.wants(["g1#1 to s1p1"]); // One is queued.
-    rig.news(
+    rig.expect_outputs(["g1#1 to s1p1"]); // One is queued.
+    rig.send_event(
         "s1p1",
         ProcessEvent::Ended {
             end: ProcessEnd::Exit(2),
@@ -243,7 +243,7 @@ fn unstarted_attempts_of_a_lost_process_are_returned() {
             last_output: String::new(),
         },
     );
-    rig.wants(["lose g0#1", "return g1#1", "start s1p1.2 on w total 2"]);
+    rig.expect_outputs(["lose g0#1", "return g1#1", "start s1p1.2 on w total 2"]);
 }
 
 #[test]
@@ -251,12 +251,12 @@ fn a_refused_hand_out_is_retried_with_the_right_number() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("w", 0, 1);
     rig.plan(0, vec![parallel(0, 5)]);
-    rig.skip();
-    rig.ask("s1p1");
-    rig.wants(["g0#1 to s1p1"]);
+    rig.clear_outputs();
+    rig.request_group("s1p1");
+    rig.expect_outputs(["g0#1 to s1p1"]);
     let refusal = Refusal::WrongNumber { expected: 4 };
-    rig.tell(Input::CommitRefused { refused: vec![(crate::rig::attempt("g0#1"), refusal)] });
-    rig.wants(["g0#4 to s1p1"]);
+    rig.send(Input::CommitRefused { refused: vec![(crate::rig::attempt("g0#1"), refusal)] });
+    rig.expect_outputs(["g0#4 to s1p1"]);
 }
 
 #[test]
@@ -265,19 +265,19 @@ fn a_seal_that_came_first_voids_the_loss() {
     rig.no_cleanup();
     rig.worker("w", 0, 1);
     rig.plan(0, vec![parallel(0, 5)]);
-    rig.ask("s1p1");
+    rig.request_group("s1p1");
     rig.started("s1p1", "g0#1");
-    rig.skip();
-    rig.tell(Input::WorkerLost { worker: WorkerId::from("w") });
-    rig.wants(["lose g0#1", "close s1"]);
+    rig.clear_outputs();
+    rig.send(Input::WorkerLost { worker: WorkerId::from("w") });
+    rig.expect_outputs(["lose g0#1", "close s1"]);
     let attempt = AttemptId { target: TargetId(0), group: GroupId(0), number: 1 };
-    rig.tell(Input::LossVoided { attempt, failed: false });
-    rig.wants([]); // The after-suite has not run.
+    rig.send(Input::LossVoided { attempt, failed: false });
+    rig.expect_outputs([]); // The after-suite has not run.
     rig.worker("v", 0, 1);
     rig.goes_serial("s2p1");
-    rig.skip();
+    rig.clear_outputs();
     rig.ended("s2p1");
-    rig.wants(["close s2", "end t0 passed", "end of run passed"]);
+    rig.expect_outputs(["close s2", "end t0 passed", "end of run passed"]);
 }
 
 /// A loss turns out to be void while the next attempt is on its way to the ledger.
@@ -288,23 +288,23 @@ fn a_process_that_was_assigned_a_sealed_group_continues() {
     rig.worker("a", 0, 1);
     rig.worker("b", 0, 1);
     rig.plan(0, vec![parallel(0, 5), parallel(1, 5)]);
-    rig.wants(["open s1 t0 c0", "start s1p1 on a total 2", "start s1p2 on b total 2"]);
-    rig.ask("s1p1");
+    rig.expect_outputs(["open s1 t0 c0", "start s1p1 on a total 2", "start s1p2 on b total 2"]);
+    rig.request_group("s1p1");
     rig.started("s1p1", "g0#1");
-    rig.ask("s1p2");
+    rig.request_group("s1p2");
     rig.started("s1p2", "g1#1");
-    rig.skip();
-    rig.tell(Input::WorkerLost { worker: WorkerId::from("b") });
-    rig.wants(["lose g1#1"]);
+    rig.clear_outputs();
+    rig.send(Input::WorkerLost { worker: WorkerId::from("b") });
+    rig.expect_outputs(["lose g1#1"]);
     rig.sealed("s1p1", "g0#1");
-    rig.wants(["g1#2 to s1p1"]);
+    rig.expect_outputs(["g1#2 to s1p1"]);
     let attempt = |text| AttemptId { target: TargetId(0), ..crate::rig::attempt(text) };
-    rig.tell(Input::LossVoided { attempt: attempt("g1#1"), failed: false });
-    rig.wants([]);
-    // The ledger has the seal, so it refuses the second attempt, which nobody will ever report.
+    rig.send(Input::LossVoided { attempt: attempt("g1#1"), failed: false });
+    rig.expect_outputs([]);
+    // The ledger has the seal, so it refuses the second attempt, which will never be reported.
     let refused = vec![(attempt("g1#2"), Refusal::GroupDone)];
-    rig.tell(Input::CommitRefused { refused });
-    rig.wants(["no more s1p1", "serial s1p1 []"]);
+    rig.send(Input::CommitRefused { refused });
+    rig.expect_outputs(["no more s1p1", "serial s1p1 []"]);
 }
 
 #[test]
@@ -312,9 +312,9 @@ fn a_stopped_worker_has_not_lost_its_lease() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("a", 0, 1);
     rig.plan(0, vec![parallel(0, 5)]);
-    rig.tell(Input::WorkerStopped { worker: WorkerId::from("a") });
+    rig.send(Input::WorkerStopped { worker: WorkerId::from("a") });
     assert_eq!(rig.end, Some(ProcessEnd::INTERRUPTED));
     rig.worker("b", 0, 1);
-    rig.tell(Input::WorkerLost { worker: WorkerId::from("b") });
+    rig.send(Input::WorkerLost { worker: WorkerId::from("b") });
     assert_eq!(rig.end, Some(ProcessEnd::LeaseExpired));
 }

@@ -5,12 +5,12 @@ use multibeam_model::link::ProcessEvent;
 
 /// Six serial groups of 100 s on two clusters. The second cluster has finished its three at once; the first
 /// one runs its first and has two left.
-fn one_is_slow(start_up: u64) -> Rig {
+fn rig_with_one_slow_cluster(start_up: u64) -> Rig {
     let mut rig = Rig::new(&[&[0, 1]], 2);
     rig.worker("a", 0, 1);
     rig.worker("b", 1, 1);
     rig.plan(0, (0..6).map(|id| serial(id, 100)).collect());
-    rig.wants([
+    rig.expect_outputs([
         "open s1 t0 c0",
         "start s1p1 on a total 2 serial [0, 2, 4]",
         "open s2 t0 c1",
@@ -19,29 +19,29 @@ fn one_is_slow(start_up: u64) -> Rig {
     rig.wait(start_up);
     rig.goes_serial("s1p1");
     rig.goes_serial("s2p1");
-    rig.skip();
+    rig.clear_outputs();
     rig.started("s1p1", "g0#1");
-    for of in ["g1#1", "g3#1", "g5#1"] {
-        rig.started("s2p1", of);
+    for attempt_id in ["g1#1", "g3#1", "g5#1"] {
+        rig.started("s2p1", attempt_id);
         rig.wait(1);
-        rig.sealed("s2p1", of);
+        rig.sealed("s2p1", attempt_id);
     }
-    rig.wants([]);
+    rig.expect_outputs([]);
     rig.ended("s2p1");
     rig
 }
 
 #[test]
 fn unstarted_serial_groups_are_redistributed() {
-    let mut rig = one_is_slow(5);
-    rig.wants(["close s2", "stop s1p1 Recall"]);
+    let mut rig = rig_with_one_slow_cluster(5);
+    rig.expect_outputs(["close s2", "stop s1p1 Recall"]);
     rig.sealed("s1p1", "g0#1");
-    rig.wants([]); // Its process is held, and then skips the rest.
-    rig.news("s1p1", ProcessEvent::NotRun { attempt: attempt("g2#1") });
-    rig.news("s1p1", ProcessEvent::NotRun { attempt: attempt("g4#1") });
-    rig.skip();
+    rig.expect_outputs([]); // Its process is held, and then skips the rest.
+    rig.send_event("s1p1", ProcessEvent::NotRun { attempt: attempt("g2#1") });
+    rig.send_event("s1p1", ProcessEvent::NotRun { attempt: attempt("g4#1") });
+    rig.clear_outputs();
     rig.ended("s1p1");
-    rig.wants([
+    rig.expect_outputs([
         "close s1",
         "open s3 t0 c0",
         "start s3p1 on a total 2 serial [2]",
@@ -52,6 +52,6 @@ fn unstarted_serial_groups_are_redistributed() {
 
 #[test]
 fn nothing_is_recalled_if_a_start_up_costs_more() {
-    let mut rig = one_is_slow(60);
-    rig.wants(["close s2"]);
+    let mut rig = rig_with_one_slow_cluster(60);
+    rig.expect_outputs(["close s2"]);
 }

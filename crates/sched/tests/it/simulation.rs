@@ -6,12 +6,12 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::sim::world::World;
 
-fn number(name: &str) -> Option<u64> {
+fn env_number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
 pub(crate) fn seeds() -> std::ops::Range<u64> {
-    number("SIM_SEED").map_or(0..number("SIM_SEEDS").unwrap_or(1000), |seed| seed..seed + 1)
+    env_number("SIM_SEED").map_or(0..env_number("SIM_SEEDS").unwrap_or(1000), |seed| seed..seed + 1)
 }
 
 fn run(seed: u64) -> World {
@@ -32,17 +32,17 @@ pub(crate) fn finish(mut world: World, seed: u64) -> World {
 
 #[test]
 fn rules_hold_under_faults() {
-    if let Some(seed) = number("SIM_SEED") {
+    if let Some(seed) = env_number("SIM_SEED") {
         run(seed);
         return;
     }
-    let mut seen: BTreeMap<&str, u32> = BTreeMap::new();
+    let mut coverage: BTreeMap<&str, u32> = BTreeMap::new();
     for seed in seeds() {
-        for (what, count) in run(seed).seen {
-            *seen.entry(what).or_default() += count;
+        for (situation, count) in run(seed).coverage {
+            *coverage.entry(situation).or_default() += count;
         }
     }
-    println!("{seen:#?}");
+    println!("{coverage:#?}");
     for path in [
         "a full pass deferred",
         "cancelled",
@@ -98,7 +98,7 @@ fn rules_hold_under_faults() {
         "takeover: an inventory sent twice",
         "unready",
     ] {
-        assert!(seen.contains_key(path), "no seed went through: {path}");
+        assert!(coverage.contains_key(path), "no seed went through: {path}");
     }
 }
 

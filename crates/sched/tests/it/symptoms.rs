@@ -5,15 +5,15 @@ use multibeam_model::remark::ClusterFinding;
 
 use crate::rig::{Rig, parallel};
 
-/// Two clusters with one process each, which ask for the first of so many groups.
+/// Two clusters with one process each, and `groups` groups. Both processes have requested a group.
 fn two_clusters(groups: u32) -> Rig {
-    let mut rig = Rig::new(&[&[0, 1]], 2).watched();
+    let mut rig = Rig::new(&[&[0, 1]], 2).with_health_tracking();
     rig.worker("a", 0, 1);
     rig.worker("b", 1, 1);
     rig.plan(0, (0..groups).map(|id| parallel(id, 1)).collect());
     for process in ["s1p1", "s2p1"] {
-        rig.passed(process);
-        rig.ask(process);
+        rig.pass_before_suite(process);
+        rig.request_group(process);
     }
     rig
 }
@@ -23,25 +23,25 @@ fn broken() -> ClusterFinding {
 }
 
 #[test]
-fn a_probe_sets_a_cluster_aside_only_if_another_one_works() {
-    for (other, is_set_aside) in [(ClusterFinding::Works, true), (broken(), false)] {
+fn a_probe_quarantines_a_cluster_only_if_another_one_works() {
+    for (other, is_quarantined) in [(ClusterFinding::Healthy, true), (broken(), false)] {
         let mut rig = two_clusters(20);
-        rig.found(1, broken());
-        assert_eq!(rig.set_aside(), [], "the other may have the same fault");
-        rig.found(0, other);
-        let expected = is_set_aside.then(|| (1, "its probe failed: no DNS".to_owned()));
-        assert_eq!(rig.set_aside(), Vec::from_iter(expected));
+        rig.report_finding(1, broken());
+        assert_eq!(rig.take_quarantined(), [], "the other may have the same fault");
+        rig.report_finding(0, other);
+        let expected = is_quarantined.then(|| (1, "its probe failed: no DNS".to_owned()));
+        assert_eq!(rig.take_quarantined(), Vec::from_iter(expected));
     }
 }
 
 #[test]
-fn a_cluster_comes_back_when_the_probes_agree() {
-    for (cluster, finding) in [(1, ClusterFinding::Works), (0, broken())] {
+fn a_quarantine_is_lifted_when_the_probes_agree() {
+    for (cluster, finding) in [(1, ClusterFinding::Healthy), (0, broken())] {
         let mut rig = two_clusters(20);
-        rig.found(0, ClusterFinding::Works);
-        rig.found(1, broken());
+        rig.report_finding(0, ClusterFinding::Healthy);
+        rig.report_finding(1, broken());
         assert!(!rig.has_restored());
-        rig.found(cluster, finding);
+        rig.report_finding(cluster, finding);
         assert!(rig.has_restored());
     }
 }

@@ -1,17 +1,17 @@
 //! Keeps `sort` for compatibility with earlier releases, and rewrites the free-text notes of `run.json` for a merged
 //! run.
 
-use multibeam_results::plugins::ONLY_PLUGINS;
+use multibeam_results::plugins::ONLY_PLUGINS_REASON;
 use multibeam_results::{RunJson, TargetJson};
 
+use super::grouping::{MergedTarget, group_into_targets};
 use super::invocation::Invocation;
 use super::job::Job;
-use super::sort::{Target, group_into_targets};
 use crate::shard::Shard;
 
 /// Sorts results into targets by their names and labels.
 #[must_use]
-pub fn sort(jobs: &[Job]) -> Vec<Target<'_>> {
+pub fn sort(jobs: &[Job]) -> Vec<MergedTarget<'_>> {
     group_into_targets(jobs, &vec![Invocation::default(); jobs.len()])
 }
 
@@ -27,12 +27,12 @@ pub(super) fn rewrite_note(
     let outdated = [
         verdict_text,
         Some("has not ended".to_owned()),
-        Shard::of(&target.labels).map(Shard::warning),
+        Shard::from_labels(&target.labels).map(Shard::not_certifiable_reason),
     ];
     match target.strip_name_prefix(line) {
         Some(text) if outdated.iter().flatten().any(|old| old == text) => None,
         Some(text) => Some(format!("{name}: {text}")),
-        None if line == ONLY_PLUGINS => Some(format!("{name}: {line}")),
+        None if line == ONLY_PLUGINS_REASON => Some(format!("{name}: {line}")),
         None => run
             .targets
             .iter()

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_ginkgo::argv::given::take;
+use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_model::outcome::Verdict;
 
 use super::job::Part;
@@ -32,28 +32,29 @@ const CLUSTER_DEPENDENT_FLAGS: [&str; 3] =
 #[derive(Clone, Debug, Default)]
 pub struct Invocation {
     /// A hash that identifies the job's `ginkgo` command across attempts.
-    pub command: Option<String>,
+    pub command_hash: Option<String>,
     /// The SHA-256 of each target's environment variables.
-    pub variables: BTreeMap<String, String>,
+    pub env_digests: BTreeMap<String, String>,
 }
 
-/// If `earlier` did not pass and `later` was invoked differently, describes the difference.
+/// `earlier` and `later` are two jobs' results for the same target. If `earlier` did not pass and `later` was invoked
+/// differently, returns a description of the difference.
 pub(super) fn invocation_mismatch(
     earlier: &Part<'_>,
     later: &Part<'_>,
     invocations: &[Invocation],
 ) -> Option<String> {
-    earlier.target().filter(|target| target.verdict != Some(Verdict::Passed))?;
+    earlier.target_summary().filter(|target| target.verdict != Some(Verdict::Passed))?;
     let parts = [earlier, later];
-    let commands_differ = differ(parts.map(|part| invocations[part.job].command.as_ref()));
+    let commands_differ = differ(parts.map(|part| invocations[part.job].command_hash.as_ref()));
     // Prefer the command hash, because unlike the arguments it does not depend on the source directory.
     if commands_differ.or_else(|| differ(parts.map(comparable_arguments))) == Some(true) {
         return Some("it had another command line".to_owned());
     }
     let values_differ =
-        differ(parts.map(|part| invocations[part.job].variables.get(part.target_name)));
+        differ(parts.map(|part| invocations[part.job].env_digests.get(part.target_name)));
     let names_differ =
-        || differ(parts.map(|part| Some(&part.target()?.suite.as_ref()?.environment)));
+        || differ(parts.map(|part| Some(&part.target_summary()?.suite.as_ref()?.environment)));
     values_differ.or_else(names_differ)?.then(|| "its suite had other variables".to_owned())
 }
 
@@ -63,7 +64,7 @@ fn differ<T: PartialEq>([first, second]: [Option<T>; 2]) -> Option<bool> {
 }
 
 fn comparable_arguments(part: &Part<'_>) -> Option<Vec<String>> {
-    let mut arguments = part.target()?.suite.as_ref()?.arguments.clone();
-    take(&mut arguments, &[&PER_ATTEMPT_FLAGS[..], &CLUSTER_DEPENDENT_FLAGS].concat());
+    let mut arguments = part.target_summary()?.suite.as_ref()?.arguments.clone();
+    take_flag_values(&mut arguments, &[&PER_ATTEMPT_FLAGS[..], &CLUSTER_DEPENDENT_FLAGS].concat());
     Some(arguments)
 }

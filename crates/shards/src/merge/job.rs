@@ -6,11 +6,11 @@ use std::fmt;
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::timeline::Timeline;
 use multibeam_results::{RunJson, TargetJson};
-use multibeam_text::cut;
+use multibeam_text::truncate_to_bytes;
 use multibeam_text::version::ClusterVersion;
 
-use crate::record::{DivisionRecord, Record, SHARD_JSON};
-use crate::shard::{LABEL, Shard};
+use crate::record::{DivisionRecord, SHARD_JSON, ShardRecord};
+use crate::shard::{SHARD_LABEL, Shard};
 
 const SHOWN_DIGEST_LENGTH: usize = 12;
 
@@ -22,12 +22,12 @@ const FILTER_PREFIXES: [&str; 4] =
 #[derive(Clone, Debug)]
 pub struct Job {
     /// The run's `shard.json`; `None` if the run is not sharded.
-    pub record: Option<Record>,
+    pub record: Option<ShardRecord>,
     /// The run's `run.json`, or why there is none.
     pub summary: Result<RunJson, String>,
     /// The run's `timeline.json`.
     pub timeline: Timeline,
-    /// The names of the plugins of each target, by its name.
+    /// The names of each target's plugins, by target name.
     pub plugins: BTreeMap<String, Vec<String>>,
 }
 
@@ -45,6 +45,8 @@ pub struct Part<'a> {
     pub(super) target_name: &'a str,
     pub(super) labels: BTreeMap<String, String>,
     pub(super) started: GoTime,
+    /// How the job divided the target's specs among the shards; `None` if the job is not a shard, or ended before
+    /// dividing them.
     pub(super) division_record: Option<&'a DivisionRecord>,
     /// The summaries of its run and its target, or why they are missing.
     pub(super) summary: Result<(&'a RunJson, &'a TargetJson), PartError>,
@@ -55,7 +57,7 @@ pub struct Part<'a> {
 pub(super) enum PartError {
     /// A reason that the job reported, or an error from reading its files.
     #[error("{0}")]
-    Stated(String),
+    Other(String),
     #[error("its {SHARD_JSON} is missing")]
     NoRecord,
     #[error("its run.json does not belong to its {SHARD_JSON}")]
@@ -82,8 +84,9 @@ impl Job {
         match (&self.record, &self.summary) {
             (Some(record), _) => self.parts_of_shard(job, record),
             (None, Ok(run)) => Vec::from_iter(run.targets.iter().map(|target| {
-                let (shard, mut labels) = (Shard::of(&target.labels), target.labels.clone());
-                let summary = match labels.remove(LABEL) {
+                let (shard, mut labels) =
+                    (Shard::from_labels(&target.labels), target.labels.clone());
+                let summary = match labels.remove(SHARD_LABEL) {
                     Some(_) if target.suite.is_some() => Err(PartError::NoRecord),
                     _ => Ok((run, target)),
                 };
@@ -104,13 +107,13 @@ impl Job {
         }
     }
 
-    fn parts_of_shard<'a>(&'a self, job: usize, record: &'a Record) -> Vec<Part<'a>> {
+    fn parts_of_shard<'a>(&'a self, job: usize, record: &'a ShardRecord) -> Vec<Part<'a>> {
         let parts = record.targets.iter().map(|target| {
-            let run = self.summary.as_ref().map_err(|reason| PartError::Stated(reason.clone()));
+            let run = self.summary.as_ref().map_err(|reason| PartError::Other(reason.clone()));
             let summary = run.and_then(|run| {
                 let entry = run.targets.iter().find(|entry| entry.name == target.name);
                 let entry = entry.filter(|entry| {
-                    run.run == record.run && Shard::of(&entry.labels) == Some(record.shard)
+                    run.run == record.run && Shard::from_labels(&entry.labels) == Some(record.shard)
                 });
                 Ok((run, entry.ok_or(PartError::SummaryMismatch)?))
             });
@@ -134,7 +137,8 @@ impl Job {
 impl<'a> Part<'a> {
     /// The summary of the part's target, if it has one.
     #[must_use]
-    pub fn target(&self) -> Option<&'a TargetJson> {
+    #[doc(hidden)]
+    pub fn target_summary(&self) -> Option<&'a TargetJson> {
         self.summary.as_ref().ok().map(|(_, target)| *target)
     }
 
@@ -146,16 +150,19 @@ impl<'a> Part<'a> {
 
     /// The digest of the part's suite, if the job got far enough to record it.
     pub(super) fn suite_digest(&self) -> Option<&'a str> {
-        let from_summary =
-            self.target().and_then(|target| target.suite.as_ref()).map(|suite| &suite.digest);
-        from_summary.or(self.division_record.map(|divided| &divided.suite)).map(String::as_str)
+        let from_summary = self
+            .target_summary()
+            .and_then(|target| target.suite.as_ref())
+            .map(|suite| &suite.digest);
+        from_summary.or(self.division_record.map(|record| &record.suite)).map(String::as_str)
     }
 
     /// How this part differs from `other` in what it tested: the plugins, the suite, the specs, or the version of the
     /// cluster.
-    pub(super) fn test_mismatch(&self, other: &Self) -> Option<String> {
-        // A job without results has not shown what it was going to test.
-        let has_results = |part: &Self| part.target().is_none_or(|target| !target.dir.is_empty());
+    pub(super) fn difference_in_tests(&self, other: &Self) -> Option<String> {
+        // If a job has no results, it is unknown whether it would have run a suite, so skip this comparison.
+        let has_results =
+            |part: &Self| part.target_summary().is_none_or(|target| !target.dir.is_empty());
         if has_results(self)
             && has_results(other)
             && self.has_only_plugins() != other.has_only_plugins()
@@ -169,7 +176,10 @@ impl<'a> Part<'a> {
         if let Some((ours, theirs)) =
             self.suite_digest().zip(other.suite_digest()).filter(|(a, b)| a != b)
         {
-            let (ours, theirs) = (cut(ours, SHOWN_DIGEST_LENGTH), cut(theirs, SHOWN_DIGEST_LENGTH));
+            let (ours, theirs) = (
+                truncate_to_bytes(ours, SHOWN_DIGEST_LENGTH),
+                truncate_to_bytes(theirs, SHOWN_DIGEST_LENGTH),
+            );
             return Some(format!("its suite has the SHA-256 {ours}, not {theirs}"));
         }
         let Some((ours, theirs)) = self.division_record.zip(other.division_record) else {
@@ -178,12 +188,12 @@ impl<'a> Part<'a> {
         };
         let [version, other_version] =
             [ours, theirs].map(|record| record.cluster_version.as_deref().unwrap_or("none"));
-        // A target whose clusters run different vendor builds records only the version of the first cluster that
-        // responds.
+        // A target with several clusters may mix vendor builds of one release, and records the version of whichever
+        // cluster responds first. So for such targets, tolerate versions that differ only in the build.
         let may_mix_builds = |part: &Self| {
-            part.summary
-                .as_ref()
-                .is_ok_and(|(run, target)| !run.asks_for_certificate() && target.clusters.len() > 1)
+            part.summary.as_ref().is_ok_and(|(run, target)| {
+                !run.requests_certification() && target.clusters.len() > 1
+            })
         };
         let differs_only_in_build = || {
             ClusterVersion::parse(version).is_other_build_of(&ClusterVersion::parse(other_version))
@@ -198,7 +208,7 @@ impl<'a> Part<'a> {
             .then(|| format!("it selects other specs ({}, not {})", ours.len(), theirs.len()))
     }
 
-    /// Why this part is not a shard of the same run as `other`.
+    /// Checks that this part and `other` are shards of the same run. Returns the reason if they are not.
     pub(super) fn run_mismatch(&self, other: &Self) -> Option<String> {
         let [ours, theirs] = [self, other].map(|part| part.shard.map(Shard::count));
         if ours != theirs {
@@ -207,7 +217,7 @@ impl<'a> Part<'a> {
                 None => "expected a run without shards".to_owned(),
             });
         }
-        self.test_mismatch(other).or_else(|| {
+        self.difference_in_tests(other).or_else(|| {
             let (ours, theirs) =
                 self.job_files.record.as_ref().zip(other.job_files.record.as_ref())?;
             let pipelines = ours.pipeline.as_ref().zip(theirs.pipeline.as_ref());
@@ -216,7 +226,10 @@ impl<'a> Part<'a> {
             }
             if ours.durations != theirs.durations {
                 let [ours, theirs] = [ours, theirs].map(|record| {
-                    cut(record.durations.as_deref().unwrap_or("built-in"), SHOWN_DIGEST_LENGTH)
+                    truncate_to_bytes(
+                        record.durations.as_deref().unwrap_or("built-in"),
+                        SHOWN_DIGEST_LENGTH,
+                    )
                 });
                 return Some(format!("it was divided by other durations ({ours}, not {theirs})"));
             }
@@ -229,7 +242,7 @@ impl<'a> Part<'a> {
 
     /// The filter arguments and the number of selected specs, if the part is not a shard.
     fn filters(&self) -> Option<(Vec<&'a String>, u32)> {
-        let target = self.target().filter(|_| self.shard.is_none())?;
+        let target = self.target_summary().filter(|_| self.shard.is_none())?;
         let is_filter =
             |argument: &&String| FILTER_PREFIXES.iter().any(|flag| argument.starts_with(flag));
         let filters = target.suite.as_ref()?.arguments.iter().filter(is_filter).collect();

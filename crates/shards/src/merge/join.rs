@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use multibeam_ginkgo::compat;
-use multibeam_ginkgo::report::{GoTime, SpecSummary, Substitute, SuiteHeader};
+use multibeam_ginkgo::report::{GoTime, SpecSummary, SuiteHeader, SyntheticOutcome};
 use multibeam_ginkgo::spec::SpecState;
 use multibeam_model::outcome::Verdict;
 use multibeam_results::TargetJson;
-use multibeam_text::list;
+use multibeam_text::join_with_and;
 
+use super::grouping::MergedTarget;
 use super::job::{Part, PartError};
-use super::sort::Target;
 use super::validate::{Report, name_in_division, validate_report};
 use crate::division::skipped_substitute;
 use crate::shard::Shard;
@@ -18,12 +18,12 @@ use crate::shard::Shard;
 /// The merged report of a target.
 #[derive(Clone, Debug)]
 pub struct JoinedReport {
-    /// The indexes in [`Target::parts`] of the parts whose results are included.
+    /// The indexes in [`MergedTarget::parts`] of the parts whose results are included.
     pub used: Vec<usize>,
     /// The suite header; `None` if no part has a report.
     pub suite: Option<SuiteHeader>,
     /// The specs and suite nodes, in report order.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<MergedEntry>,
     /// How the target ended.
     pub verdict: Verdict,
     /// Why the target is incomplete.
@@ -32,13 +32,13 @@ pub struct JoinedReport {
 
 /// A spec or suite node of a merged report.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Entry {
-    /// The index in [`Target::parts`] of the part whose report has this entry.
+pub struct MergedEntry {
+    /// The index in [`MergedTarget::parts`] of the part whose report has this entry.
     pub part: usize,
     /// The entry's index in that part's report.
     pub position: usize,
     /// The result to report instead, for a spec whose shard has no results.
-    pub substitute: Option<Substitute>,
+    pub substitute: Option<SyntheticOutcome>,
 }
 
 /// A part whose report has passed the checks.
@@ -51,11 +51,11 @@ struct ValidPart<'a> {
 
 /// Joins the reports of a target. `reports` has each part's report, or why it cannot be read.
 #[must_use]
-pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> JoinedReport {
+pub fn join_reports(target: &MergedTarget<'_>, reports: &[Result<Report, String>]) -> JoinedReport {
     let (mut problems, mut causes) = (target.problems.clone(), Vec::new());
-    let (mut used, mut plugin_part, mut verdict) = (Vec::new(), None, Verdict::Passed);
+    let (mut valid_parts, mut plugin_part, mut verdict) = (Vec::new(), None, Verdict::Passed);
     for (index, (part, report)) in target.parts.iter().zip(reports).enumerate() {
-        let summary = part.target();
+        let summary = part.target_summary();
         verdict =
             verdict.max(summary.and_then(|summary| summary.verdict).unwrap_or(Verdict::Incomplete));
         let cause = summary.and_then(|summary| {
@@ -71,11 +71,11 @@ pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> JoinedRe
         }
         let checked = part.summary.clone().and_then(|(_, target)| {
             if target.suite.is_none() {
-                return Err(PartError::Stated(
+                return Err(PartError::Other(
                     cause.unwrap_or("its suite did not start").to_owned(),
                 ));
             }
-            let report = report.as_ref().map_err(|reason| PartError::Stated(reason.clone()))?;
+            let report = report.as_ref().map_err(|reason| PartError::Other(reason.clone()))?;
             validate_report(part, target, report).map(|()| ValidPart {
                 index,
                 part,
@@ -86,27 +86,27 @@ pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> JoinedRe
         match checked {
             Ok(valid) => {
                 causes.extend(cause.map(|cause| format!("{part}: {cause}")));
-                used.push(valid);
+                valid_parts.push(valid);
             }
             Err(reason) => problems.push(format!("{part} has no usable results: {reason}")),
         }
     }
-    problems.extend(partial_skip_problem(&used));
+    problems.extend(partial_skip_problem(&valid_parts));
     let has_failed = |shard: &ValidPart<'_>| {
         !shard.report.suite.suite_succeeded
             || shard.report.specs.iter().any(|spec| spec.state.is_failure())
     };
-    if used.iter().any(has_failed) {
+    if valid_parts.iter().any(has_failed) {
         verdict = verdict.max(Verdict::Failed);
     }
     if !problems.is_empty() {
         verdict = verdict.max(Verdict::Incomplete);
     }
-    let suite = merge_headers(&used, &problems, verdict);
+    let suite = merge_headers(&valid_parts, &problems, verdict);
     problems.append(&mut causes);
     JoinedReport {
-        entries: ordered_entries(&used),
-        used: used.iter().map(|shard| shard.index).chain(plugin_part).collect(),
+        entries: ordered_entries(&valid_parts),
+        used: valid_parts.iter().map(|shard| shard.index).chain(plugin_part).collect(),
         suite,
         verdict,
         causes: problems,
@@ -124,8 +124,8 @@ fn worse_job_verdict(part: &Part<'_>) -> Option<Verdict> {
         .then_some(job_verdict)
 }
 
-/// A suite whose `BeforeSuite` skips everything passes. If that happens in only some shards, part of the run is
-/// missing.
+/// Returns a problem if `BeforeSuite` skipped the suite in some shards but not in others. Ginkgo reports a skipped
+/// suite as passed, which would hide that those shards' specs never ran.
 fn partial_skip_problem(valid_parts: &[ValidPart<'_>]) -> Option<String> {
     let with_specs = valid_parts
         .iter()
@@ -134,7 +134,10 @@ fn partial_skip_problem(valid_parts: &[ValidPart<'_>]) -> Option<String> {
         with_specs.partition(|shard| shard.report.was_skipped_in_before_suite());
     let skipped = Vec::from_iter(skipped.iter().map(|shard| shard.part));
     (!skipped.is_empty() && !ran.is_empty()).then(|| {
-        format!("the suite has skipped itself in {}, but not in the others", list(&skipped))
+        format!(
+            "the suite has skipped itself in {}, but not in the others",
+            join_with_and(&skipped)
+        )
     })
 }
 
@@ -147,7 +150,7 @@ fn merge_headers(
     let first = valid_parts.first()?;
     let suites = || valid_parts.iter().map(|shard| &shard.report.suite);
     let mut suite = first.report.suite.clone();
-    // A label may rule out a certificate, even if only one shard has it.
+    // Keep the suite labels of all shards, because a label that rules out certification must not be lost.
     for label in valid_parts.iter().flat_map(|part| &part.report.suite.suite_labels) {
         if !suite.suite_labels.contains(label) {
             suite.suite_labels.push(label.clone());
@@ -180,7 +183,10 @@ fn merge_headers(
 
 /// Orders the entries as an unsharded run would: the reports of everything that ran (rank 0), then the selected specs
 /// without a report (1), then the unselected specs (2).
-fn ordered_entries(used: &[ValidPart<'_>]) -> Vec<Entry> {
+///
+/// Every shard's report lists all specs, so each spec is taken from its owner, the shard that it was assigned to.
+/// Unselected specs, and specs whose owner has no results, are taken from the first report.
+fn ordered_entries(used: &[ValidPart<'_>]) -> Vec<MergedEntry> {
     let Some(first) = used.first() else { return Vec::new() };
     let mut owners = first
         .part
@@ -206,16 +212,20 @@ fn ordered_entries(used: &[ValidPart<'_>]) -> Vec<Entry> {
                 Some(Some(owner)) if present_shards.contains(&owner) => continue,
                 Some(Some(_)) => (1, not_run_substitute(spec, owners.get_mut(text.as_str()))),
             };
-            entries.push((rank, Entry { part: valid.index, position, substitute }));
+            entries.push((rank, MergedEntry { part: valid.index, position, substitute }));
         }
     }
     entries.sort_by_key(|(rank, _)| *rank);
     entries.into_iter().map(|(_, entry)| entry).collect()
 }
 
-/// A "not run" report for a spec whose shard has no results. `None` if the spec merely shares its text with a selected
-/// one.
-fn not_run_substitute(spec: &SpecSummary, owner: Option<&mut (u32, usize)>) -> Option<Substitute> {
+/// A "not run" report for a spec whose shard has no results. `owner` holds that shard's number, and how many selected
+/// specs with this text still need a report. Returns `None` if the spec is pending or that count is used up: the spec
+/// is then unselected, and merely has the same text as a selected one.
+fn not_run_substitute(
+    spec: &SpecSummary,
+    owner: Option<&mut (u32, usize)>,
+) -> Option<SyntheticOutcome> {
     let (shard, remaining) = owner.filter(|_| spec.state != SpecState::Pending)?;
     *remaining = remaining.checked_sub(1)?;
     Some(skipped_substitute(compat::not_run_message(&format!(

@@ -7,16 +7,16 @@ use multibeam_model::timeline::Timeline;
 use multibeam_results::expected::{ExpectedResults, ExpectedTarget};
 use multibeam_results::run_json::SpecsJson;
 use multibeam_results::{RunJson, TargetJson};
-use multibeam_text::{count, list};
+use multibeam_text::{count, join_with_and};
 
 use super::compat::rewrite_note;
+use super::grouping::MergedTarget;
 use super::job::Part;
 use super::join::JoinedReport;
-use super::sort::Target;
 
 /// A merged run, to which the targets are added one by one.
 #[derive(Clone, Debug)]
-pub struct Summary {
+pub struct MergedSummary {
     /// The content of `run.json`.
     pub run: RunJson,
     /// The content of `timeline.json`.
@@ -28,20 +28,20 @@ pub struct Summary {
     next_session: u32,
 }
 
-/// Renames a part's clusters, processes, and attempts to be unique in the merged run. Most jobs use the same cluster
-/// name.
+/// Renames a part's clusters, processes, and attempts to be unique in the merged run. This is needed because separate
+/// CI jobs usually give their clusters the same name.
 struct PartRenamer {
-    /// The directory of the target, if there are several.
+    /// The prefix for cluster names: the target's directory name if the run has several targets.
     prefix: Option<String>,
     suffix: String,
     session_offset: u32,
     target_index: usize,
 }
 
-impl Summary {
+impl MergedSummary {
     /// Starts the summary of the merged run `id`; `None` if `targets` have no parts.
     #[must_use]
-    pub fn new(id: &str, targets: &[Target<'_>]) -> Option<Self> {
+    pub fn new(id: &str, targets: &[MergedTarget<'_>]) -> Option<Self> {
         let parts = || targets.iter().flat_map(|target| &target.parts);
         let runs = || parts().filter_map(|part| Some(part.summary.as_ref().ok()?.0));
         let first = parts().next()?;
@@ -77,10 +77,10 @@ impl Summary {
     }
 
     /// Adds a target.
-    pub fn add(&mut self, target: &Target<'_>, joined: &JoinedReport) {
+    pub fn add(&mut self, target: &MergedTarget<'_>, joined: &JoinedReport) {
         let used = Vec::from_iter(joined.used.iter().map(|index| &target.parts[*index]));
         let suite = joined.suite.as_ref();
-        let first = used.first().and_then(|part| part.target());
+        let first = used.first().and_then(|part| part.target_summary());
         let mut merged = TargetJson {
             name: target.name.clone(),
             dir: target.dir.clone(),
@@ -137,16 +137,17 @@ impl Summary {
         self.run.targets.push(merged);
     }
 
-    /// Makes the run incomplete unless it has `expected` targets. Nothing else detects a target whose jobs all left no
-    /// results.
-    pub fn expect_targets(&mut self, expected: usize) -> Option<String> {
+    /// Marks the run as incomplete unless it has `expected` targets, and returns the problem. Without this check, a
+    /// target would go unnoticed if none of its jobs left any results.
+    #[doc(hidden)]
+    pub fn check_target_count(&mut self, expected: usize) -> Option<String> {
         let names = Vec::from_iter(self.run.targets.iter().map(|target| &target.name));
         (names.len() != expected).then_some(())?;
         let problem = format!(
             "expected {}, found {}: {}",
             count(expected, "target"),
             names.len(),
-            list(&names)
+            join_with_and(&names)
         );
         Some(self.mark_incomplete(problem))
     }
@@ -157,9 +158,10 @@ impl Summary {
     pub fn check_expected_targets(
         &mut self,
         record: &mut ExpectedResults,
-        targets: &[Target<'_>],
+        targets: &[MergedTarget<'_>],
     ) -> Option<String> {
-        // The names in the merged run may have labels added.
+        // Compare with each part's original target name, because label values may have been appended to the merged
+        // target's name.
         let parts = || targets.iter().flat_map(|target| &target.parts);
         record.targets.retain(|name, _| parts().all(|part| part.target_name != name));
         let missing = Vec::from_iter(record.targets.keys().cloned());
@@ -167,13 +169,15 @@ impl Summary {
             let jobs = target.parts.iter().map(|part| part.run.to_owned()).collect();
             record.targets.insert(
                 target.name.clone(),
-                ExpectedTarget { labels: target.labels.clone(), jobs },
+                ExpectedTarget { labels: target.labels.clone(), merged_run_ids: jobs },
             );
         }
         match missing.as_slice() {
             [] => None,
             [single] => Some(self.mark_incomplete(format!("target {single} is missing"))),
-            several => Some(self.mark_incomplete(format!("targets {} are missing", list(several)))),
+            several => Some(
+                self.mark_incomplete(format!("targets {} are missing", join_with_and(several))),
+            ),
         }
     }
 
@@ -184,6 +188,8 @@ impl Summary {
         problem
     }
 
+    /// Copies a part's planned schedule, lost attempts, and incidents into the merged timeline. Planned times are
+    /// shifted to be relative to the start of the merged target.
     fn add_timeline(
         &mut self,
         merged: &TargetJson,
@@ -216,7 +222,8 @@ impl Summary {
         }
     }
 
-    /// Copies a job's notes about its run and about one target, except the target's verdict.
+    /// Copies a job's notes about its run and about the target `source`, except notes about that target's verdict. Also
+    /// copies the records of what was cleaned up in the target's clusters.
     fn add_notes(
         &mut self,
         merged: &TargetJson,
@@ -244,13 +251,14 @@ impl Summary {
     }
 }
 
-/// Notes that a target was sharded, and how the arguments of its shards differ.
+/// Returns notes for `run.json` that say that a target was sharded, and how the arguments of its shards differ.
 fn sharding_notes(used: &[&Part<'_>]) -> Vec<String> {
     let Some(shard) = used.first().and_then(|part| part.shard) else { return Vec::new() };
     let jobs = count(shard.count() as usize, "job");
-    let mut notes = vec![format!("it was sharded over {jobs}, and merged from {}", list(used))];
+    let mut notes =
+        vec![format!("it was sharded over {jobs}, and merged from {}", join_with_and(used))];
     let arguments = Vec::from_iter(
-        used.iter().filter_map(|part| Some(&part.target()?.suite.as_ref()?.arguments)),
+        used.iter().filter_map(|part| Some(&part.target_summary()?.suite.as_ref()?.arguments)),
     );
     for (part, part_args) in
         used.iter().zip(&arguments).skip(1).filter(|(_, part_args)| **part_args != arguments[0])
@@ -259,7 +267,7 @@ fn sharding_notes(used: &[&Part<'_>]) -> Vec<String> {
             args.iter().filter(|name| !excluded.contains(name)),
         ) {
             none if none.is_empty() => "none".to_owned(),
-            some => list(&some),
+            some => join_with_and(&some),
         };
         let (part_args, first) =
             (difference(part_args, arguments[0]), difference(arguments[0], part_args));
@@ -306,7 +314,8 @@ fn add_part(merged: &mut TargetJson, mut source: TargetJson, renamer: &PartRenam
 
 impl PartRenamer {
     fn cluster(&self, name: &str) -> String {
-        // A matrix cell's cluster is often named after the cell, so avoid repeating the name.
+        // In a CI matrix, a cluster often has the same name as its target, or the end of that name. Do not repeat the
+        // name in that case.
         match self.prefix.as_deref().filter(|target| *target != name) {
             Some(target) if target.ends_with(&format!("-{name}")) => {
                 format!("{target}{}", self.suffix)
@@ -316,7 +325,7 @@ impl PartRenamer {
         }
     }
 
-    /// Renumbers the session in a process name such as `s0p3`.
+    /// Renumbers the session in a process name such as `s0p3` (session 0, process 3).
     fn process(&self, name: &str) -> Option<String> {
         let (session, process_number) = name.strip_prefix('s')?.split_once('p')?;
         Some(format!(
@@ -325,7 +334,7 @@ impl PartRenamer {
         ))
     }
 
-    /// Replaces the target index in an attempt name such as `t0g12#1`.
+    /// Replaces the target index in an attempt name such as `t0g12#1` (target 0, spec group 12, attempt 1).
     fn attempt(&self, name: &str) -> String {
         name.split_once('g').map_or_else(
             || name.to_owned(),

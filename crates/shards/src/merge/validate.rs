@@ -80,7 +80,7 @@ pub(super) fn validate_report(
     let division_record = part.division_record.ok_or(PartError::Undivided)?;
     // For each text: how many specs are selected, how many are in the report, and how many have a result.
     let mut counts_by_text: BTreeMap<&str, [usize; 3]> = BTreeMap::new();
-    for text in division_record.division.part(shard) {
+    for text in division_record.division.specs_of_shard(shard) {
         counts_by_text.entry(text).or_default()[0] += 1;
     }
     for spec in specs() {
@@ -95,7 +95,8 @@ pub(super) fn validate_report(
             None => {}
         }
     }
-    // After an interrupt, Ginkgo skips specs silently. The verdict already shows the problem then.
+    // Require a result for every spec only if the target passed. After an interrupt, Ginkgo silently skips the
+    // remaining specs, and the target's verdict already reports that problem.
     let requires_all_results =
         target.verdict == Some(Verdict::Passed) && !report.was_skipped_in_before_suite();
     for (text, [selected, reports, results]) in counts_by_text {

@@ -1,6 +1,6 @@
 //! Tests of how suites are divided, for arbitrary suites and shard counts.
 
-use multibeam_ginkgo::admission::Admission;
+use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::sample;
 use proptest::prelude::*;
 
@@ -13,7 +13,7 @@ proptest! {
     fn each_selected_spec_is_in_one_shard_with_its_group_and_its_twins(groups in groups(), count in 1..12_u32) {
         let whole = catalog(&groups);
         let division = Division::of(&whole, count, duration);
-        let shards = Vec::from_iter(Shard::all(count).map(|shard| division.catalog(&whole, shard)));
+        let shards = Vec::from_iter(Shard::all(count).map(|shard| division.catalog_for_shard(&whole, shard)));
         let owners = |at: usize| Vec::from_iter((0..shards.len()).filter(|shard| shards[*shard].specs[at].is_selected()));
         for (at, spec) in whole.specs.iter().enumerate() {
             prop_assert_eq!(owners(at).len(), usize::from(spec.is_selected()));
@@ -24,7 +24,7 @@ proptest! {
             }
         }
         for shard in shards {
-            prop_assert_eq!(shard.pre_run_stats.specs_that_will_run as usize, shard.selected_specs());
+            prop_assert_eq!(shard.pre_run_stats.specs_that_will_run as usize, shard.selected_spec_count());
         }
     }
 
@@ -40,11 +40,13 @@ proptest! {
 
 #[test]
 fn the_dry_run_of_a_shard_agrees_with_its_catalog() {
-    let whole =
-        Admission::decode(&sample::admission(["spec 1", "spec 2", "spec 3"]).into()).unwrap();
-    let division = Division::of(&whole.catalog, 2, duration);
-    let second = division.admission(&whole, "2/2".parse().unwrap()).unwrap();
-    let Admission { catalog, dry_run, .. } = Admission::decode(&second.into()).unwrap();
+    let unsharded = DiscoveryRecord::decode(
+        &sample::encoded_discovery_record(["spec 1", "spec 2", "spec 3"]).into(),
+    )
+    .unwrap();
+    let division = Division::of(&unsharded.catalog, 2, duration);
+    let second = division.admission_for_shard(&unsharded, "2/2".parse().unwrap()).unwrap();
+    let DiscoveryRecord { catalog, dry_run, .. } = DiscoveryRecord::decode(&second.into()).unwrap();
     assert_eq!(
         Vec::from_iter(catalog.specs.iter().map(|spec| spec.is_selected())),
         [true, true, false]

@@ -12,9 +12,9 @@ use proptest::prelude::*;
 use serde_json::{Value, from_value, json};
 
 use crate::division::Division;
-use crate::merge::{Job, Report, Summary, join, sort};
-use crate::record::{DivisionRecord, Record};
-use crate::shard::{LABEL, Shard};
+use crate::merge::{Job, MergedSummary, Report, join_reports, sort};
+use crate::record::{DivisionRecord, ShardRecord};
+use crate::shard::{SHARD_LABEL, Shard};
 use crate::tests::suite::{catalog, duration, groups};
 
 /// The simulated results of one job.
@@ -32,10 +32,13 @@ fn at(second: i64) -> GoTime {
 }
 
 /// The results of a run of ten seconds in which the specs in these lines fail.
-fn run(whole: &Catalog, shard: Option<Shard>, failing: &[u32], second: i64) -> JobOutput {
-    let division = Division::of(whole, shard.map_or(1, Shard::count), duration);
-    let own = shard.map_or_else(|| whole.clone(), |shard| division.catalog(whole, shard));
-    let mut specs = own.specs.clone();
+fn run(full_catalog: &Catalog, shard: Option<Shard>, failing: &[u32], second: i64) -> JobOutput {
+    let division = Division::of(full_catalog, shard.map_or(1, Shard::count), duration);
+    let shard_catalog = shard.map_or_else(
+        || full_catalog.clone(),
+        |shard| division.catalog_for_shard(full_catalog, shard),
+    );
+    let mut specs = shard_catalog.specs.clone();
     specs.sort_by_key(|spec| !spec.is_selected());
     let (mut reports, mut states, mut failures) = (Vec::new(), BTreeMap::new(), Vec::new());
     for spec in specs {
@@ -47,38 +50,37 @@ fn run(whole: &Catalog, shard: Option<Shard>, failing: &[u32], second: i64) -> J
         };
         *states.entry(state).or_insert(0) += u32::from(spec.is_selected());
         failures.extend((state == "failed").then(|| json!({"spec": spec.leaf, "state": state})));
-        let place = json!({"LineNumber": spec.location.line});
-        let report = json!({"LeafNodeType": "It", "LeafNodeText": spec.leaf, "LeafNodeLocation": place, "State": state});
+        let location = json!({"LineNumber": spec.location.line});
+        let report = json!({"LeafNodeType": "It", "LeafNodeText": spec.leaf, "LeafNodeLocation": location, "State": state});
         reports.push(from_value::<SpecSummary>(report).unwrap());
     }
     states.retain(|_, count| *count > 0);
     let verdict = if failures.is_empty() { "passed" } else { "failed" };
     let (id, started, ended) =
         (format!("r{second}-{}", shard.map_or(0, Shard::number)), at(second), at(second + 10));
-    let labels = BTreeMap::from_iter(shard.map(|shard| (LABEL, shard)));
+    let labels = BTreeMap::from_iter(shard.map(|shard| (SHARD_LABEL, shard)));
     let target = json!({
         "name": "t", "dir": "t", "labels": labels, "clusters": ["kind"], "verdict": verdict, "started": started,
         "ended": ended, "failures": failures, "lostAttempts": [],
-        "suite": {"digest": own.suite_digest, "catalogDigest": "c", "ginkgo": "2.28.3", "arguments": own.arguments},
+        "suite": {"digest": shard_catalog.suite_digest, "catalogDigest": "c", "ginkgo": "2.28.3", "arguments": shard_catalog.arguments},
         "specs": {
-            "total": own.specs.len(), "selected": own.selected_specs(), "states": states, "lost": 0, "notRun": 0,
+            "total": shard_catalog.specs.len(), "selected": shard_catalog.selected_spec_count(), "states": states, "lost": 0, "notRun": 0,
             "failedSuiteNodes": 0,
         },
-        "sessions": [{"session": 0, "cluster": "kind", "lost": false, "reports": own.selected_specs()}],
+        "sessions": [{"session": 0, "cluster": "kind", "lost": false, "reports": shard_catalog.selected_spec_count()}],
     });
     let summary = json!({
         "format": 1, "run": id, "name": "n", "started": started, "ended": ended, "resumed": [], "verdict": verdict,
-        "notCertifiable": Vec::from_iter(shard.map(|shard| format!("t: {}", shard.warning()))),
+        "notCertifiable": Vec::from_iter(shard.map(|shard| format!("t: {}", shard.not_certifiable_reason()))),
         "seed": 1, "matrixJunit": false, "cleaned": [], "targets": [target],
     });
-    let divided =
-        json!({"suite": own.suite_digest, "clusterVersion": "v1.36.2", "division": division});
+    let divided = json!({"suite": shard_catalog.suite_digest, "clusterVersion": "v1.36.2", "division": division});
     let record = shard.map_or(Value::Null, |shard| json!({
         "format": 1, "run": id, "name": "n", "started": started, "shard": shard, "pipeline": "7",
         "targets": [{"name": "t", "labels": {}, "divided": divided}],
     }));
     let suite = json!({
-        "SuiteSucceeded": verdict == "passed", "StartTime": started, "EndTime": ended, "PreRunStats": own.pre_run_stats,
+        "SuiteSucceeded": verdict == "passed", "StartTime": started, "EndTime": ended, "PreRunStats": shard_catalog.pre_run_stats,
     });
     let (record, summary) = (from_value(record).unwrap(), Ok(from_value(summary).unwrap()));
     let report = Ok(Report { suite: from_value(suite).unwrap(), specs: reports });
@@ -88,18 +90,21 @@ fn run(whole: &Catalog, shard: Option<Shard>, failing: &[u32], second: i64) -> J
     }
 }
 
-fn shards(whole: &Catalog, count: u32, failing: &[u32]) -> Vec<JobOutput> {
-    Shard::all(count).map(|shard| run(whole, Some(shard), failing, shard.number().into())).collect()
+fn shards(full_catalog: &Catalog, count: u32, failing: &[u32]) -> Vec<JobOutput> {
+    Shard::all(count)
+        .map(|shard| run(full_catalog, Some(shard), failing, shard.number().into()))
+        .collect()
 }
 
 /// The merged run, and the specs in the report of its last target.
-fn merge(all: &[JobOutput]) -> (RunJson, States) {
-    let jobs = Vec::from_iter(all.iter().map(|left| left.job.clone()));
+fn merge(outputs: &[JobOutput]) -> (RunJson, States) {
+    let jobs = Vec::from_iter(outputs.iter().map(|output| output.job.clone()));
     let targets = sort(&jobs);
-    let (mut summary, mut states) = (Summary::new("merged", &targets).unwrap(), Vec::new());
+    let (mut summary, mut states) = (MergedSummary::new("merged", &targets).unwrap(), Vec::new());
     for target in &targets {
-        let reports = Vec::from_iter(target.parts.iter().map(|part| all[part.job].report.clone()));
-        let joined = join(target, &reports);
+        let reports =
+            Vec::from_iter(target.parts.iter().map(|part| outputs[part.job].report.clone()));
+        let joined = join_reports(target, &reports);
         let passed = joined.suite.as_ref().is_some_and(|suite| suite.suite_succeeded);
         assert_eq!(passed, joined.verdict == Verdict::Passed);
         states = Vec::from_iter(joined.entries.iter().map(|entry| {
@@ -151,7 +156,7 @@ proptest! {
 }
 
 impl JobOutput {
-    fn record(&mut self) -> &mut Record {
+    fn record(&mut self) -> &mut ShardRecord {
         self.job.record.as_mut().unwrap()
     }
 
@@ -187,8 +192,8 @@ fn suite(specs: u32) -> Catalog {
     catalog(&Vec::from_iter((0..specs).map(|number| (false, vec![(number, Selection::Selected)]))))
 }
 
-fn third(whole: &Catalog, failing: &[u32], second: i64) -> JobOutput {
-    run(whole, Some("3/3".parse().unwrap()), failing, second)
+fn third_shard(full_catalog: &Catalog, failing: &[u32], second: i64) -> JobOutput {
+    run(full_catalog, Some("3/3".parse().unwrap()), failing, second)
 }
 
 #[test]
@@ -196,9 +201,9 @@ fn a_truncated_or_unrelated_shard_is_reported() {
     type Corruption = fn(&mut JobOutput);
     let cases: &[(&str, Corruption)] = &[
         ("SHA-256 other, not abc", |shard| {
-            *shard = third(&Catalog { suite_digest: "other".into(), ..suite(12) }, &[], 3)
+            *shard = third_shard(&Catalog { suite_digest: "other".into(), ..suite(12) }, &[], 3)
         }),
-        ("selects other specs (11, not 12)", |shard| *shard = third(&suite(11), &[], 3)),
+        ("selects other specs (11, not 12)", |shard| *shard = third_shard(&suite(11), &[], 3)),
         ("expected one of 3 shards", |shard| {
             *shard = run(&suite(12), Some("3/4".parse().unwrap()), &[], 3)
         }),
@@ -252,48 +257,55 @@ fn a_truncated_or_unrelated_shard_is_reported() {
     ];
     let good = shards(&suite(12), 3, &[]);
     assert_eq!(merge(&good).0.verdict, Some(Verdict::Passed));
-    for (words, spoil) in cases {
-        let mut all = good.clone();
-        spoil(&mut all[2]);
-        let target = merge(&all).0.targets.remove(0);
+    for (expected, corrupt) in cases {
+        let mut outputs = good.clone();
+        corrupt(&mut outputs[2]);
+        let target = merge(&outputs).0.targets.remove(0);
         let cause = target.cause.unwrap_or_default();
-        assert!(cause.contains(words) && cause.contains("run r3-"), "{words}: {cause}");
-        assert_eq!(target.verdict, Some(Verdict::Incomplete), "{words}");
+        assert!(cause.contains(expected) && cause.contains("run r3-"), "{expected}: {cause}");
+        assert_eq!(target.verdict, Some(Verdict::Incomplete), "{expected}");
     }
 }
 
 #[test]
 fn the_newer_result_of_a_retried_job_counts() {
-    let (whole, every) = (suite(12), Vec::from_iter(0..12));
-    let with = |first: &[u32], again: JobOutput| {
-        let mut all = shards(&whole, 3, &[]);
-        all[2] = third(&whole, first, 3);
-        all.insert(0, again);
-        merge(&all).0
+    let (full_catalog, all_lines) = (suite(12), Vec::from_iter(0..12));
+    let merge_with_retry = |first_failures: &[u32], retry: JobOutput| {
+        let mut outputs = shards(&full_catalog, 3, &[]);
+        outputs[2] = third_shard(&full_catalog, first_failures, 3);
+        outputs.insert(0, retry);
+        merge(&outputs).0
     };
-    let healed = with(&every, third(&whole, &[], 60));
-    assert_eq!(healed.verdict, Some(Verdict::Passed));
+    let passed_on_retry = merge_with_retry(&all_lines, third_shard(&full_catalog, &[], 60));
+    assert_eq!(passed_on_retry.verdict, Some(Verdict::Passed));
     assert_eq!(
-        healed.notes[1],
+        passed_on_retry.notes[1],
         "t: shard 3/3 (run r60-3) repeats run r3-3, which ended as failed and does not count"
     );
-    assert_eq!(with(&[], third(&whole, &every, 60)).verdict, Some(Verdict::Failed));
-    assert_eq!(with(&[], third(&whole, &[], 3)).notes.len(), 1, "a copy is no repetition");
+    assert_eq!(
+        merge_with_retry(&[], third_shard(&full_catalog, &all_lines, 60)).verdict,
+        Some(Verdict::Failed)
+    );
+    assert_eq!(
+        merge_with_retry(&[], third_shard(&full_catalog, &[], 3)).notes.len(),
+        1,
+        "a copy is no repetition"
+    );
 
-    let mut killed = third(&whole, &[], 60);
+    let mut killed = third_shard(&full_catalog, &[], 60);
     (killed.job.summary, killed.record().targets[0].divided) = (Err("killed".into()), None);
-    assert_eq!(with(&[], killed).verdict, Some(Verdict::Incomplete));
+    assert_eq!(merge_with_retry(&[], killed).verdict, Some(Verdict::Incomplete));
 
-    let mut renamed = third(&whole, &[], 60);
+    let mut renamed = third_shard(&full_catalog, &[], 60);
     renamed.record().name = "other".into();
-    for (again, words) in [
-        (third(&whole, &[], 5), "at the same time"),
-        (third(&suite(11), &[], 60), "other specs"),
+    for (retry, expected) in [
+        (third_shard(&full_catalog, &[], 5), "at the same time"),
+        (third_shard(&suite(11), &[], 60), "other specs"),
         (renamed, "the name other"),
     ] {
-        let target = with(&every, again).targets.remove(0);
-        assert_eq!(target.verdict, Some(Verdict::Incomplete), "{words}");
-        assert!(target.cause.unwrap().contains(words), "{words}");
+        let target = merge_with_retry(&all_lines, retry).targets.remove(0);
+        assert_eq!(target.verdict, Some(Verdict::Incomplete), "{expected}");
+        assert!(target.cause.unwrap().contains(expected), "{expected}");
     }
 }
 
@@ -305,13 +317,13 @@ fn a_whole_run_of_other_specs_does_not_replace_a_failed_one() {
 
 #[test]
 fn a_matrix_is_sorted_into_targets() {
-    let mut all = Vec::new();
+    let mut outputs = Vec::new();
     for (cni, failing) in [("calico", &[][..]), ("cilium/1.20", &[4])] {
         let mut cell = shards(&suite(12), 2, failing);
-        cell.iter_mut().for_each(|left| left.label(cni));
-        all.extend(cell);
+        cell.iter_mut().for_each(|output| output.label(cni));
+        outputs.extend(cell);
     }
-    let (merged, _) = merge(&all);
+    let (merged, _) = merge(&outputs);
     let actual = Vec::from_iter(
         merged.targets.iter().map(|target| (&*target.name, &*target.dir, target.verdict.unwrap())),
     );

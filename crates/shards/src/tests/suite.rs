@@ -8,7 +8,7 @@ use multibeam_ginkgo::sample;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-/// Specs that Ginkgo runs as a whole: whether they are serial, and the number in the text and the selection of each.
+/// A group of specs: whether it is serial, and for each spec the number in its text and its selection.
 pub(crate) type Group = (bool, Vec<(u32, Selection)>);
 
 /// Up to 30 groups. Some specs have the same text, also across groups.
@@ -21,11 +21,11 @@ pub(crate) fn catalog(groups: &[Group]) -> Catalog {
     let mut catalog = sample::catalog([]);
     for (is_serial, specs) in groups {
         let list = if *is_serial { &mut catalog.serial_groups } else { &mut catalog.groups };
-        let place = list.len() as u32;
+        let index = list.len() as u32;
         let placement = if *is_serial {
-            Placement::Serial(SerialIndex(place))
+            Placement::Serial(SerialIndex(index))
         } else {
-            Placement::Parallel(GroupIndex(place))
+            Placement::Parallel(GroupIndex(index))
         };
         list.push((catalog.specs.len() as u32..).take(specs.len()).map(SpecIndex).collect());
         for (number, selection) in specs {
@@ -35,11 +35,11 @@ pub(crate) fn catalog(groups: &[Group]) -> Catalog {
         }
     }
     catalog.pre_run_stats.total_specs = catalog.specs.len() as u32;
-    catalog.pre_run_stats.specs_that_will_run = catalog.selected_specs() as u32;
+    catalog.pre_run_stats.specs_that_will_run = catalog.selected_spec_count() as u32;
     catalog
 }
 
-/// From nothing to minutes, and often the same.
+/// Derives a duration from a spec's text: zero to a few minutes, with many ties.
 pub(crate) fn duration(text: &str) -> Duration {
     let number: u64 = text.strip_prefix("spec ").unwrap().parse().unwrap();
     Duration::from_secs((number % 7).pow(3))

@@ -6,9 +6,11 @@ use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
 
 use multibeam_reader::sonobuoy_results;
-use multibeam_results::export::sonobuoy::{HEALTH, INFO, Item, RESULTS};
+use multibeam_results::export::sonobuoy::{
+    CLUSTER_HEALTH_PATH, INFO_PATH, RESULTS_FILE, SonobuoyItem,
+};
 use multibeam_runner::Error;
-use multibeam_runner::files::{each_in_archive, write_creating_dirs};
+use multibeam_runner::files::{for_each_archive_file, write_creating_dirs};
 use serde_json::Value;
 
 /// The limit on the total size of an archive's summary files.
@@ -18,7 +20,7 @@ const MAX_BYTES: usize = 256 << 20;
 pub(super) struct ArchiveSummaries(BTreeMap<String, Vec<u8>>);
 
 fn results_path(plugin: &str) -> String {
-    format!("plugins/{plugin}/{RESULTS}")
+    format!("plugins/{plugin}/{RESULTS_FILE}")
 }
 
 impl ArchiveSummaries {
@@ -37,14 +39,14 @@ impl ArchiveSummaries {
         if archive.is_dir() {
             let plugins = fs::read_dir(archive.join("plugins")).into_iter().flatten().flatten();
             let names = plugins.map(|plugin| results_path(&plugin.file_name().to_string_lossy()));
-            for name in names.chain([INFO, HEALTH].map(str::to_owned)) {
+            for name in names.chain([INFO_PATH, CLUSTER_HEALTH_PATH].map(str::to_owned)) {
                 visit_archive_file(archive, &name, &mut |content| keep(&name, content))?;
             }
         } else {
             each_file(archive, &mut |name, content| {
                 let is_results =
                     name.split('/').nth(1).is_some_and(|plugin| name == results_path(plugin));
-                let is_summary = is_results || [INFO, HEALTH].contains(&name);
+                let is_summary = is_results || [INFO_PATH, CLUSTER_HEALTH_PATH].contains(&name);
                 if is_summary { keep(name, content) } else { Ok(()) }
             })?;
         }
@@ -62,7 +64,7 @@ impl ArchiveSummaries {
     }
 
     pub(super) fn plugins(&self) -> Result<Vec<String>, Error> {
-        let names = serde_json::from_value(self.json(INFO)?["plugins"].take()).ok();
+        let names = serde_json::from_value(self.json(INFO_PATH)?["plugins"].take()).ok();
         names
             .filter(|names: &Vec<String>| !names.is_empty())
             .ok_or_else(|| Error::input("the archive names no plugins"))
@@ -72,7 +74,7 @@ impl ArchiveSummaries {
         self.file(&results_path(plugin))
     }
 
-    pub(super) fn results(&self, plugin: &str) -> Result<Item, Error> {
+    pub(super) fn results(&self, plugin: &str) -> Result<SonobuoyItem, Error> {
         sonobuoy_results(self.results_file(plugin)?)
             .map_err(|error| Error::input(results_path(plugin)).caused_by(error))
     }
@@ -130,13 +132,14 @@ pub(super) fn unpack(archive: &Path, directory: &Path) -> Result<(), Error> {
     })
 }
 
-/// Passes each file of an archive to `visit`. No file name escapes the archive's root.
+/// Passes each file of an archive to `visit`. The names are safe to join to a directory, since none can lead outside
+/// the archive's root.
 fn each_file(
     archive: &Path,
     visit: &mut dyn FnMut(&str, &mut dyn Read) -> io::Result<()>,
 ) -> Result<(), Error> {
     let path = archive.display();
-    match File::open(archive).and_then(|file| each_in_archive(file, "it", visit)) {
+    match File::open(archive).and_then(|file| for_each_archive_file(file, "it", visit)) {
         Ok(true) => Ok(()),
         Ok(false) => Err(Error::input(format!("{path} is not an archive"))),
         Err(error) => Err(Error::input(path.to_string()).caused_by(error)),

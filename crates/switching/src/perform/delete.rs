@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use multibeam_kubernetes::pods::ManagedNamespace;
 use multibeam_kubernetes::{Cluster, ClusterError};
-use multibeam_results::layout::is_plain_name;
+use multibeam_results::layout::is_single_path_component;
 use multibeam_runner::{Error, Notices, dry_runs_dir};
-use multibeam_text::list;
+use multibeam_text::join_with_and;
 use tokio::time::{Instant, sleep};
 
-use super::call::{echo_and_run, print_escaped};
-use super::current::{CurrentRun, CurrentRunLink, cluster_error, connect};
+use super::child_process::{echo_and_run, print_escaped};
+use super::current_run::{CurrentRun, CurrentRunLink, cluster_error, connect};
 use crate::native::NativeCommand;
-use crate::request::{CurrentRunScope, Tool, Wait};
+use crate::request::{CurrentRunScope, Tool, WaitOptions};
 
 /// How often to check for terminating namespaces.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -23,12 +23,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 pub(super) async fn delete(
     scope: &CurrentRunScope,
     all: bool,
-    wait: Option<Wait>,
+    wait: Option<WaitOptions>,
     out: &mut dyn Write,
     notices: &Notices,
 ) -> Result<bool, Error> {
     let run_link = CurrentRunLink::at_address(scope, notices)?;
-    let run = run_link.get();
+    let run = run_link.linked_run();
     if let Some(run) = &run {
         if run.is_in_progress() {
             if !cancel_and_wait(run, notices).await? {
@@ -65,7 +65,7 @@ pub(super) async fn delete(
     let mut is_clean = !all || run_multibeam_clean(scope, false, notices).await?;
     if let Some((cluster, wait)) = cluster.as_ref().zip(wait.as_ref()) {
         wait_for_deletion(cluster, &run_link, wait.limit, notices).await?;
-        // The remaining leftovers may have been deleted with the namespaces.
+        // If the first clean-up was incomplete, try again: deleting the namespaces may have removed what remained.
         is_clean = is_clean || run_multibeam_clean(scope, false, notices).await?;
     }
     if !is_clean {
@@ -90,7 +90,7 @@ pub(super) async fn preview(
     all: bool,
     notices: &Notices,
 ) -> Result<bool, Error> {
-    if let Some(run) = CurrentRunLink::at_address(scope, notices)?.get() {
+    if let Some(run) = CurrentRunLink::at_address(scope, notices)?.linked_run() {
         let path = run.directory.path().display();
         notices.info(format_args!("the run in {path} would be ended and forgotten"));
     }
@@ -115,7 +115,8 @@ async fn delete_namespaces(cluster: &Cluster, run: &str) -> Result<(), ClusterEr
     Ok(())
 }
 
-/// Runs `multibeam clean`. A non-default namespace suggests a shared cluster, so the command is then only a dry run.
+/// Runs `multibeam clean`. If the user chose a namespace other than the tool's default, other people probably run tests
+/// on this cluster too. In that case only a dry run is made, to protect their resources.
 async fn run_multibeam_clean(
     scope: &CurrentRunScope,
     dry_run: bool,
@@ -131,16 +132,18 @@ async fn run_multibeam_clean(
     echo_and_run(&clean, notices).await
 }
 
-/// Waits for the terminating namespaces of this user's runs, including runs that an earlier `delete` has forgotten.
+/// Waits until the namespaces of this user's runs have finished terminating. This covers all local runs, because an
+/// earlier `delete` without `--wait` may already have removed the link to the current run.
 async fn wait_for_deletion(
     cluster: &Cluster,
     run_link: &CurrentRunLink,
     limit: Duration,
     notices: &Notices,
 ) -> Result<(), Error> {
-    let results_dirs = [run_link.results.clone(), dry_runs_dir(notices)];
-    let is_local_run =
-        |run: &str| is_plain_name(run) && results_dirs.iter().any(|runs| runs.join(run).is_dir());
+    let results_dirs = [run_link.results_dir.clone(), dry_runs_dir(notices)];
+    let is_local_run = |run: &str| {
+        is_single_path_component(run) && results_dirs.iter().any(|runs| runs.join(run).is_dir())
+    };
     let (started_at, mut last_reported) = (Instant::now(), String::new());
     loop {
         let mut terminating =
@@ -151,7 +154,8 @@ async fn wait_for_deletion(
         if terminating.is_empty() {
             return Ok(());
         }
-        let names = list(&Vec::from_iter(terminating.into_iter().map(|namespace| namespace.name)));
+        let names =
+            join_with_and(&Vec::from_iter(terminating.into_iter().map(|namespace| namespace.name)));
         if started_at.elapsed() >= limit {
             return Err(Error::environment(format!(
                 "timed out waiting, and these namespaces are still terminating: {names}"

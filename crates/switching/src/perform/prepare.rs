@@ -3,7 +3,7 @@
 use std::io::Write as _;
 
 use multibeam_images::internal::download_small_file;
-use multibeam_images::{ImageError, SuiteSource, release_of};
+use multibeam_images::{ImageError, SuiteSource, upstream_release};
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::files::{MAX_TEXT, write_error};
 use multibeam_runner::suites::images::{fetch_suite, suite_source};
@@ -15,13 +15,13 @@ use crate::native::{NativeCommand, REGISTRY_ENV, without_credentials};
 /// Downloads each `--plugin` URL to a temporary file, and substitutes its path. The files can be dropped once the run
 /// has started.
 pub(super) async fn download_plugins(
-    native: &mut NativeCommand,
+    command: &mut NativeCommand,
     notices: &Notices,
 ) -> Result<Vec<NamedTempFile>, Error> {
     let mut files = Vec::new();
-    for index in 1..native.words.len() {
-        let url = &native.words[index];
-        if native.words[index - 1] != "--plugin" || !url.contains("://") {
+    for index in 1..command.words.len() {
+        let url = &command.words[index];
+        if command.words[index - 1] != "--plugin" || !url.contains("://") {
             continue;
         }
         let safe_url = without_credentials(url);
@@ -31,26 +31,27 @@ pub(super) async fn download_plugins(
         let mut file = NamedTempFile::with_suffix(".yaml").or_fail(ErrorKind::Environment)?;
         file.write_all(&definition).map_err(|error| write_error(file.path(), error))?;
         notices.info(format_args!("downloaded the plugin {safe_url} to {}", file.path().display()));
-        native.words[index] = file.path().to_string_lossy().into_owned();
+        command.words[index] = file.path().to_string_lossy().into_owned();
         files.push(file);
     }
     Ok(files)
 }
 
-/// Fetches the suite, and falls back to `--in-cluster` if this machine cannot pull it. The nodes may have the image
-/// cached, or have their own mirror or credentials. `version` is the cluster's version.
+/// Downloads the suite's image to this machine. If that fails, adds `--in-cluster` to run the suite in pods: the
+/// cluster's nodes may have the image cached, or have their own mirror or credentials. `version` is the cluster's
+/// version.
 pub(super) async fn fetch_suite_or_use_pods(
-    native: &mut NativeCommand,
+    command: &mut NativeCommand,
     version: &str,
     notices: &Notices,
 ) {
-    let has_suite = native.value_of("mode").or(native.value_of("focus")).is_some();
-    if !has_suite || native.is_dry_run() || native.value_of("pod-image").is_some() {
+    let has_suite = command.flag_value("mode").or(command.flag_value("focus")).is_some();
+    if !has_suite || command.is_dry_run() || command.flag_value("pod-image").is_some() {
         return;
     }
-    let registry_var = native.env.iter().find(|(name, _)| *name == REGISTRY_ENV);
+    let registry_var = command.env.iter().find(|(name, _)| *name == REGISTRY_ENV);
     let source = suite_source(registry_var.map(|(_, registry)| registry.as_str()));
-    let release = release_of(native.value_of("suite").unwrap_or(version));
+    let release = upstream_release(command.flag_value("suite").unwrap_or(version));
     // Return silently here, because the run itself reports an invalid source or release.
     let (Ok(source @ SuiteSource::Registry(_)), Some(release)) = (source, release) else { return };
     if let Err(
@@ -63,6 +64,6 @@ pub(super) async fn fetch_suite_or_use_pods(
         notices.note(format_args!(
             "the suite runs in pods, because this machine cannot get it: {error}"
         ));
-        native.words.push("--in-cluster".to_owned());
+        command.words.push("--in-cluster".to_owned());
     }
 }

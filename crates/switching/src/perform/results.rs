@@ -3,16 +3,16 @@
 use std::fmt::Write as _;
 use std::io::{self, Write};
 
-use multibeam_results::export::sonobuoy::{HEALTH, Item};
+use multibeam_results::export::sonobuoy::{CLUSTER_HEALTH_PATH, SonobuoyItem};
 use multibeam_runner::Error;
 use multibeam_text::{sanitize_line, sanitize_lines};
 use serde_json::Value;
 
 use super::archive::{ArchiveSummaries, visit_archive_file};
-use super::call::print_escaped;
+use super::child_process::print_escaped;
 use crate::request::{ResultsMode, ResultsQuery};
 
-/// The health of the cluster is shown like a plugin with this name.
+/// The name of the pseudo-plugin under which the cluster's health is shown.
 const HEALTH_PLUGIN: &str = "sonobuoy";
 
 pub(super) fn show(query: &ResultsQuery, out: &mut dyn Write) -> Result<bool, Error> {
@@ -39,7 +39,7 @@ fn show_plugin(
     out: &mut dyn Write,
 ) -> Result<bool, Error> {
     let file = if plugin == HEALTH_PLUGIN {
-        summaries.file(HEALTH)?
+        summaries.file(CLUSTER_HEALTH_PATH)?
     } else {
         summaries.results_file(plugin)?
     };
@@ -58,21 +58,22 @@ fn show_plugin(
         (ResultsMode::Dump, _) | (ResultsMode::Detailed, HEALTH_PLUGIN) => {
             print_escaped(out, &file)
         }
-        (ResultsMode::Report, HEALTH_PLUGIN) => {
-            print_escaped(out, &sanitize_lines(&health_report(&summaries.json(HEALTH)?)))
-        }
-        (ResultsMode::Report, _) => print_escaped(out, &report(&tree()?)),
+        (ResultsMode::Report, HEALTH_PLUGIN) => print_escaped(
+            out,
+            &sanitize_lines(&health_report(&summaries.json(CLUSTER_HEALTH_PATH)?)),
+        ),
+        (ResultsMode::Report, _) => print_escaped(out, &counts_report(&tree()?)),
         (ResultsMode::Detailed, _) => print_details(&tree()?, &[], plugin, query, out),
     }
 }
 
-fn find<'a>(item: &'a Item, name: &str) -> Option<&'a Item> {
+fn find<'a>(item: &'a SonobuoyItem, name: &str) -> Option<&'a SonobuoyItem> {
     (item.name == name)
         .then_some(item)
         .or_else(|| item.items.iter().find_map(|child| find(child, name)))
 }
 
-fn report(item: &Item) -> String {
+fn counts_report(item: &SonobuoyItem) -> String {
     let mut counts = item.counts();
     let total: usize = counts.values().sum();
     let mut take_count = |status| counts.remove(status).unwrap_or(0);
@@ -101,7 +102,7 @@ fn report(item: &Item) -> String {
 /// Prints each test as JSON, and the content of each item that refers to a file. `parents` has the names of the item's
 /// ancestors.
 fn print_details(
-    item: &Item,
+    item: &SonobuoyItem,
     parents: &[&str],
     plugin: &str,
     query: &ResultsQuery,
@@ -134,6 +135,8 @@ fn print_details(
     print_escaped(out, "")
 }
 
+/// Renders the health of nodes and pods as Sonobuoy does. Sonobuoy's JSON uses the keys `healthy_nodes` and
+/// `total_nodes` for pods too.
 fn health_report(cluster: &Value) -> String {
     let as_string = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let mut text =

@@ -6,65 +6,68 @@ use std::io::{self, BufRead as _, BufReader, Write};
 use std::path::Path;
 use std::process::Stdio;
 
-use multibeam_reader::{Outcome, Role, RunResults};
-use multibeam_results::layout::{JUNIT, LOG, RunDirectory};
+use multibeam_reader::{Outcome, RunResults, TestRole};
+use multibeam_results::layout::{E2E_LOG, JUNIT, RunDirectory};
 use multibeam_results::plugins::LOGS;
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::files::{read_text, write_creating_dirs, write_error, write_file};
-use multibeam_runner::runs::conclusion::conclude;
+use multibeam_runner::runs::conclusion::read_conclusion;
 use multibeam_runner::{Error, ErrorKind, Notices, dry_runs_dir};
 use multibeam_text::{sanitize_line, sanitize_lines};
 
 use super::archive::unpack;
-use super::call::{self, echo_command, print_escaped};
-use super::current::{
-    CurrentRun, CurrentRunLink, NO_JOURNALS_MARKER, cluster_error, connect, ensure_archive,
+use super::child_process::{self, echo_command, print_escaped};
+use super::current_run::{
+    CurrentRun, CurrentRunLink, NO_SYSTEMD_LOGS_MARKER, cluster_error, connect, ensure_archive,
 };
 use super::prepare::{download_plugins, fetch_suite_or_use_pods};
 use crate::native::NativeCommand;
-use crate::request::{CurrentRunScope, Tool, Wait};
+use crate::request::{CurrentRunScope, Tool, WaitOptions};
 
 /// Starts a run in the background, and makes it the current run: the one that later commands for this cluster refer to.
 pub(super) async fn start(
     scope: &CurrentRunScope,
-    mut native: NativeCommand,
-    wait_options: Option<Wait>,
+    mut command: NativeCommand,
+    wait_options: Option<WaitOptions>,
     out: &mut dyn Write,
     notices: &Notices,
 ) -> Result<bool, Error> {
     let run_link = &CurrentRunLink::at_address(scope, notices)?;
     // Forget the previous run first. If the new run fails to start, a script must not retrieve the old results instead.
-    if run_link.get().is_none_or(|run| !run.is_in_progress()) {
+    if run_link.linked_run().is_none_or(|run| !run.is_in_progress()) {
         run_link.forget()?;
     }
     let (_, cluster, version) = connect(scope).await.map_err(|error| cluster_error(&error))?;
     run_link.forget_if_other_cluster(&cluster)?;
-    if run_link.get().is_some() {
+    if run_link.linked_run().is_some() {
         return Err(Error::input("a run for this cluster and namespace is in progress")
             .hint(in_progress_hint(run_link)));
     }
     if let Some(directory) = wait_options.as_ref().and_then(|wait| wait.output_dir.as_ref()) {
         fs::create_dir_all(directory).map_err(|error| write_error(directory, error))?;
     }
-    let downloads = download_plugins(&mut native, notices).await?;
-    fetch_suite_or_use_pods(&mut native, &version.suite_release().unwrap_or_default(), notices)
+    let downloads = download_plugins(&mut command, notices).await?;
+    fetch_suite_or_use_pods(&mut command, &version.suite_release().unwrap_or_default(), notices)
         .await;
-    // A dry run is always detached, and uses a separate results directory.
-    let is_dry_run = native.is_dry_run();
-    let results = if is_dry_run { dry_runs_dir(notices) } else { run_link.results.clone() };
-    native.words.extend(is_dry_run.then(|| "--detach".to_owned()));
-    echo_command(&native, notices);
+    // A dry run uses a separate results directory. Its `--detach` is part of the echoed command; for a real run,
+    // `--detach` and `--results` are added after the echo.
+    let is_dry_run = command.is_dry_run();
+    let results = if is_dry_run { dry_runs_dir(notices) } else { run_link.results_dir.clone() };
+    command.words.extend(is_dry_run.then(|| "--detach".to_owned()));
+    echo_command(&command, notices);
     if !is_dry_run {
-        native.words.push("--detach".to_owned());
-        native.add_flag("results", [results.to_string_lossy()]);
+        command.words.push("--detach".to_owned());
+        command.add_flag("results", [results.to_string_lossy()]);
     }
-    let Some(run) = call::run_command(&native, Stdio::piped()).await? else { return Ok(false) };
+    let Some(run) = child_process::run_command(&command, Stdio::piped()).await? else {
+        return Ok(false);
+    };
     drop(downloads);
     let directory = RunDirectory::new(&results, run.trim());
-    if !native.words.iter().any(|word| word.starts_with("--journal-pod")) {
-        write_file(&directory.hidden().join(NO_JOURNALS_MARKER), b"")?;
+    if !command.words.iter().any(|word| word.starts_with("--journal-pod")) {
+        write_file(&directory.internal_dir().join(NO_SYSTEMD_LOGS_MARKER), b"")?;
     }
-    run_link.set(&directory, &cluster)?;
+    run_link.link_to(&directory, &cluster)?;
     if is_dry_run {
         list_specs(&directory, out)?;
     }
@@ -78,7 +81,7 @@ pub(super) async fn start(
 fn list_specs(run: &RunDirectory, out: &mut dyn Write) -> Result<bool, Error> {
     let targets = RunResults::in_directory(run.path().to_owned())?.read().targets;
     let specs = targets.iter().flat_map(|target| &target.tests);
-    let specs = specs.filter(|test| test.role == Role::Test && test.outcome == Outcome::Passed);
+    let specs = specs.filter(|test| test.role == TestRole::Test && test.outcome == Outcome::Passed);
     print_escaped(out, &String::from_iter(specs.map(|spec| sanitize_line(&spec.name) + "\n")))
 }
 
@@ -91,15 +94,17 @@ fn in_progress_hint(run_link: &CurrentRunLink) -> &'static str {
     }
 }
 
+/// Waits for the current run to end. For Sonobuoy, returns whether the run is complete. For Hydrophone, which sets
+/// `output_dir`, copies the log and the JUnit file there, and returns whether the tests passed.
 pub(super) async fn wait(
     run_link: &CurrentRunLink,
-    options: &Wait,
+    options: &WaitOptions,
     notices: &Notices,
 ) -> Result<bool, Error> {
-    let run = run_link.require()?;
+    let run = run_link.require_run()?;
     let ended = async {
         if !options.is_silent && run.is_in_progress() {
-            call::run_command(&run.native_command("attach"), Stdio::inherit()).await?;
+            child_process::run_command(&run.native_command("attach"), Stdio::inherit()).await?;
         }
         run.wait_until_finished().await;
         run.results()
@@ -109,7 +114,7 @@ pub(super) async fn wait(
             .hint(in_progress_hint(run_link))
     };
     let run_results = tokio::time::timeout(options.limit, ended).await.map_err(timeout_error)??;
-    let conclusion = conclude(&run_results)?;
+    let conclusion = read_conclusion(&run_results)?;
     if !conclusion.is_complete() {
         notices.warn("the run is incomplete");
     }
@@ -119,7 +124,7 @@ pub(super) async fn wait(
     };
     fs::create_dir_all(directory).map_err(|error| write_error(directory, error))?;
     for target in run_results.summary.targets.iter().filter(|target| target.suite.is_some()) {
-        for name in [LOG, JUNIT] {
+        for name in [E2E_LOG, JUNIT] {
             let (from, to) =
                 (run_results.directory.join(&target.dir).join(name), directory.join(name));
             fs::copy(from, &to).map_err(|error| write_error(&to, error))?;
@@ -136,17 +141,17 @@ pub(super) async fn logs(
     follow: bool,
     out: &mut dyn Write,
 ) -> Result<bool, Error> {
-    let run = run_link.require()?;
+    let run = run_link.require_run()?;
     if !run.directory.ledger().is_dir() {
         if follow {
             run.wait_until_finished().await;
         }
         return print_dry_run_log(&run, out).and_then(|()| print_plugin_logs(&run, out));
     }
-    let mut native = run.native_command("logs");
-    native.words.extend(follow.then(|| "--follow".to_owned()));
-    let has_succeeded = call::run_command(&native, Stdio::inherit()).await?.is_some();
-    if follow && has_succeeded && !call::is_stdout_closed() {
+    let mut command = run.native_command("logs");
+    command.words.extend(follow.then(|| "--follow".to_owned()));
+    let has_succeeded = child_process::run_command(&command, Stdio::inherit()).await?.is_some();
+    if follow && has_succeeded && !child_process::is_stdout_closed() {
         // Wait for the result files too, because a script's next command fetches them.
         run.wait_until_finished().await;
     }
@@ -155,9 +160,11 @@ pub(super) async fn logs(
 
 /// Prints the suite's log from the result files of a dry run. Prints nothing for a run that has only plugins.
 fn print_dry_run_log(run: &CurrentRun, out: &mut dyn Write) -> Result<(), Error> {
-    let Some(run_results) = RunResults::of(run.directory.path()) else { return Ok(()) };
+    let Some(run_results) = RunResults::try_in_directory(run.directory.path()) else {
+        return Ok(());
+    };
     for target in run_results.summary.targets.iter().filter(|target| target.suite.is_some()) {
-        for line in BufReader::new(run_results.file(target, LOG)?.0).lines() {
+        for line in BufReader::new(run_results.open_target_file(target, E2E_LOG)?.0).lines() {
             print_escaped(out, &(sanitize_line(&line.or_fail(ErrorKind::Environment)?) + "\n"))?;
         }
     }
@@ -184,6 +191,7 @@ fn print_plugin_logs(run: &CurrentRun, out: &mut dyn Write) -> Result<bool, Erro
     Ok(true)
 }
 
+/// Copies the current run's archive into `directory` and prints its path, or with `extract` unpacks it there.
 pub(super) async fn retrieve(
     run_link: &CurrentRunLink,
     directory: &Path,
@@ -191,7 +199,7 @@ pub(super) async fn retrieve(
     extract: bool,
     out: &mut dyn Write,
 ) -> Result<bool, Error> {
-    let run = run_link.require()?;
+    let run = run_link.require_run()?;
     if run.is_in_progress() {
         return Err(Error::input("the results are not ready yet").hint(in_progress_hint(run_link)));
     }

@@ -8,9 +8,9 @@ use std::path::Path;
 
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
-use multibeam_results::export::sonobuoy::Item;
-use multibeam_results::plugins::{GLOBAL, State};
-use multibeam_results::status::status_of;
+use multibeam_results::export::sonobuoy::SonobuoyItem;
+use multibeam_results::plugins::{JOB_NODE_NAME, PluginState};
+use multibeam_results::status::status_from_run_json;
 use multibeam_results::summary::Summary;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::{Error, ErrorKind};
@@ -19,8 +19,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::archive::ArchiveSummaries;
-use super::call::print_escaped;
-use super::current::{CurrentRun, CurrentRunLink, ensure_archive};
+use super::child_process::print_escaped;
+use super::current_run::{CurrentRun, CurrentRunLink, ensure_archive};
 
 const RUNNING: &str = "running";
 const COMPLETE: &str = "complete";
@@ -65,7 +65,7 @@ pub(super) async fn show(
     show_all: bool,
     out: &mut dyn Write,
 ) -> Result<bool, Error> {
-    let run = run_link.require()?;
+    let run = run_link.require_run()?;
     let tar_info = json!({"name": "", "created": "0001-01-01T00:00:00Z", "sha256": "", "size": 0});
     let (status, error) = if run.is_in_progress() {
         (Status { plugins: plugins_in_progress(&run).await, status: RUNNING, tar_info }, None)
@@ -84,23 +84,29 @@ pub(super) async fn show(
 }
 
 async fn plugins_in_progress(run: &CurrentRun) -> Vec<Plugin> {
-    // While plugins run, the finished suite has no live status, so it is read from the result files.
+    // Plugins run after the suite. By then the suite has no live status, so read its status from the result files.
     let stored_status = || {
-        let summary = RunResults::of(run.directory.path())?.summary;
-        summary.targets.iter().any(|target| target.suite.is_some()).then(|| status_of(&summary))
+        let summary = RunResults::try_in_directory(run.directory.path())?.summary;
+        summary
+            .targets
+            .iter()
+            .any(|target| target.suite.is_some())
+            .then(|| status_from_run_json(&summary))
     };
     let status = run.status().await.or_else(stored_status);
     let mut rows = Vec::from_iter(
-        status.and_then(|status| e2e_plugin_row(&Summary::live(Cow::Owned(status)))),
+        status.and_then(|status| e2e_plugin_row(&Summary::from_live_status(Cow::Owned(status)))),
     );
     for (_, plugin) in run.plugins() {
-        let status = if plugin.state == State::Ended { COMPLETE } else { RUNNING };
+        let status = if plugin.state == PluginState::Ended { COMPLETE } else { RUNNING };
         let nodes = plugin.pods.iter().map(|pod| pod.node.as_str());
-        rows.extend(nodes.chain(plugin.pods.is_empty().then_some(GLOBAL)).map(|node| Plugin {
-            plugin: plugin.name.clone(),
-            node: node.to_owned(),
-            status,
-            ..Plugin::default()
+        rows.extend(nodes.chain(plugin.pods.is_empty().then_some(JOB_NODE_NAME)).map(|node| {
+            Plugin {
+                plugin: plugin.name.clone(),
+                node: node.to_owned(),
+                status,
+                ..Plugin::default()
+            }
         }));
     }
     rows
@@ -111,7 +117,7 @@ fn e2e_plugin_row(summary: &Summary<'_>) -> Option<Plugin> {
     let target = summary.status.targets.first()?;
     Some(Plugin {
         plugin: "e2e".to_owned(),
-        node: GLOBAL.to_owned(),
+        node: JOB_NODE_NAME.to_owned(),
         status: if target.verdict.is_some() { COMPLETE } else { RUNNING },
         progress: Some(Progress::new(summary)),
         ..Plugin::default()
@@ -125,7 +131,7 @@ impl Progress {
         let failures = summary.failures(0).map(|failure| failure.spec.clone()).collect();
         let completed = counts.finished().saturating_sub(counts.failed.saturating_add(counts.lost));
         let (total, completed) = (counts.selected() as usize, completed as usize);
-        Self { name: "e2e", node: GLOBAL, msg: "", total, completed, failures }
+        Self { name: "e2e", node: JOB_NODE_NAME, msg: "", total, completed, failures }
     }
 
     fn text(&self) -> String {
@@ -143,12 +149,13 @@ fn final_status(run_results: &RunResults) -> Result<Status, Error> {
     let mut plugins = Vec::new();
     for plugin in summaries.plugins()? {
         let results = summaries.results(&plugin)?;
-        let is_node = |item: &&Item| item.meta.get("type").is_some_and(|kind| kind == "node");
+        let is_node =
+            |item: &&SonobuoyItem| item.meta.get("type").is_some_and(|kind| kind == "node");
         let mut nodes = Vec::from_iter(
             results.items.iter().filter(is_node).map(|node| (node.name.as_str(), node)),
         );
         if nodes.is_empty() {
-            nodes.push((GLOBAL, &results));
+            nodes.push((JOB_NODE_NAME, &results));
         }
         let target = run_results.summary.targets.first().filter(|_| plugin == "e2e");
         plugins.extend(nodes.into_iter().map(|(node, item)| Plugin {
@@ -162,7 +169,7 @@ fn final_status(run_results: &RunResults) -> Result<Status, Error> {
         }));
     }
     let (sha256, size) =
-        digest(&path).map_err(|error| Error::of(ErrorKind::Environment, &error))?;
+        digest(&path).map_err(|error| Error::from_error_text(ErrorKind::Environment, &error))?;
     let tar_info =
         json!({"name": name, "created": run_results.summary.ended, "sha256": sha256, "size": size});
     // As in Sonobuoy, failed tests are a result, and not a failure of the run.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use multibeam_ginkgo::argv::given::take_switch;
-use multibeam_images::release_of;
+use multibeam_images::upstream_release;
 use multibeam_runner::{DRY_RUN_FLAGS, Error, Mode};
 
 use super::flags::Flags;
@@ -32,7 +32,7 @@ pub(super) struct E2eSettings {
     /// The spec selection, unless the variables override it.
     pub(super) mode: Mode,
     pub(super) env: BTreeMap<String, String>,
-    /// The release; without one, that of the cluster.
+    /// The Kubernetes release of the suite. Defaults to the cluster's release.
     pub(super) release: Option<String>,
     /// A custom image that replaces the official one.
     pub(super) image: Option<String>,
@@ -44,7 +44,7 @@ pub(super) struct E2eSettings {
 pub(super) fn parse_conformance_image(image: &str) -> Option<(&str, String)> {
     let (registry, tag) = image.rsplit_once("/conformance:")?;
     let host = registry.split('/').next()?;
-    let release = release_of(tag).filter(|release| release == tag)?;
+    let release = upstream_release(tag).filter(|release| release == tag)?;
     (host == "localhost" || host.contains(['.', ':'])).then_some((registry, release))
 }
 
@@ -62,7 +62,9 @@ impl E2eSettings {
         self.env.remove(name).filter(|value| !value.is_empty())
     }
 
-    /// The `multibeam run` that does what the image would do.
+    /// Builds the equivalent `multibeam run` command. Known variables become flags, Ginkgo's arguments become
+    /// `--ginkgo.*` arguments of the suite, and other variables are passed with `--env`. Settings without effect are
+    /// noted in `flags`.
     pub(super) fn into_command(mut self, flags: &mut Flags) -> Result<NativeCommand, Error> {
         let separator = self.take_env("E2E_EXTRA_ARGS_SEP").unwrap_or_else(|| " ".to_owned());
         let mut split = |name| {
@@ -98,58 +100,60 @@ impl E2eSettings {
             }
         }
 
-        // The image treats any non-empty value of the variable as true.
-        let has_switch = take_switch(&mut args, &DRY_RUN_FLAGS) == Some(true);
-        let is_dry_run = self.take_env(DRY_RUN).is_some() || has_switch;
+        // A dry run is requested by a flag or by `E2E_DRYRUN`. As in the image, any non-empty value of that variable
+        // counts as true.
+        let has_dry_run_flag = take_switch(&mut args, &DRY_RUN_FLAGS) == Some(true);
+        let is_dry_run = self.take_env(DRY_RUN).is_some() || has_dry_run_flag;
         args.extend(is_dry_run.then(|| format!("--{}", DRY_RUN_FLAGS[0])));
 
-        let mut native = NativeCommand::new(&["run"]);
+        let mut command = NativeCommand::new(&["run"]);
         let is_filter = |arg: &String| {
             flag_name(arg).strip_prefix("ginkgo.").is_some_and(|name| FILTERS.contains(&name))
         };
-        self.add_selection_flags(&mut native, is_parallel, args.iter().any(is_filter), flags);
+        self.add_selection_flags(&mut command, is_parallel, args.iter().any(is_filter), flags);
         match self.image.as_deref().map(|image| (image, parse_conformance_image(image))) {
-            None => native.add_flag("suite", &self.release),
+            None => command.add_flag("suite", &self.release),
             Some((_, Some((registry, release)))) => {
-                // Use the variable, because `--registry` would also change where the specs pull their images from.
-                native.env.push((REGISTRY_ENV, registry.to_owned()));
-                native.add_flag("suite", [release]);
+                // Set `MULTIBEAM_REGISTRY` instead of `--registry`, which would also change where the specs pull their
+                // images from.
+                command.env.push((REGISTRY_ENV, registry.to_owned()));
+                command.add_flag("suite", [release]);
             }
             Some((image, None)) if is_dry_run => {
                 return Err(Error::input(format!("a dry run cannot look into {image}")));
             }
             Some((image, None)) => {
-                native.words.push("--in-cluster".to_owned());
-                native.add_flag("pod-image", [image]);
+                command.words.push("--in-cluster".to_owned());
+                command.add_flag("pod-image", [image]);
             }
         }
-        native.add_flag("processes", processes);
+        command.add_flag("processes", processes);
         for name in NO_EFFECT_VARIABLES.into_iter().filter(|name| self.env.remove(*name).is_some())
         {
             flags.note_no_effect(name.to_owned());
         }
         let non_empty_env = self.env.iter().filter(|(_, value)| !value.is_empty());
-        native.add_flag("env", non_empty_env.map(|(name, value)| format!("{name}={value}")));
-        Ok(NativeCommand { suite_args: args, ..native })
+        command.add_flag("env", non_empty_env.map(|(name, value)| format!("{name}={value}")));
+        Ok(NativeCommand { suite_args: args, ..command })
     }
 
     /// Adds the flags that select the same specs as the conformance image would. `has_filters` is true if the suite's
     /// arguments also filter specs.
     fn add_selection_flags(
         &mut self,
-        native: &mut NativeCommand,
+        command: &mut NativeCommand,
         is_parallel: bool,
         has_filters: bool,
         flags: &mut Flags,
     ) {
-        let conformance = Mode::CertifiedConformance.focus();
+        let conformance_focus = Mode::CertifiedConformance.focus();
         let non_empty = |value: String| Vec::from_iter((!value.is_empty()).then_some(value));
         let focus = self.env.remove(FOCUS).map_or_else(|| self.mode.focus(), non_empty);
         let mut skip = self.env.remove(SKIP).map_or_else(|| self.mode.skip(), non_empty);
         // This is the image's default focus.
-        let focus = if focus.is_empty() { conformance } else { focus };
+        let focus = if focus.is_empty() { conformance_focus } else { focus };
         if !has_filters && focus == self.mode.focus() && skip == self.mode.skip() {
-            return native.add_flag("mode", [self.mode.name()]);
+            return command.add_flag("mode", [self.mode.name()]);
         }
         if is_parallel && skip.is_empty() {
             skip.push(r"\[Serial\]".to_owned());
@@ -157,8 +161,8 @@ impl E2eSettings {
                 "as in Sonobuoy, {PARALLEL} without a skip leaves out the serial specs (hint: Multibeam needs no such flag)"
             ));
         }
-        native.add_flag("focus", focus);
-        native.add_flag("skip", skip);
+        command.add_flag("focus", focus);
+        command.add_flag("skip", skip);
     }
 }
 

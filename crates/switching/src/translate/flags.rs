@@ -4,22 +4,23 @@
 //! A translator consumes the flags that it understands. Any flag that remains is rejected.
 
 use multibeam_runner::Error;
-use multibeam_text::list;
+use multibeam_text::join_with_and;
 
 /// The flag syntax of a tool.
 pub(super) struct Syntax {
     /// Flags that need no value, each with its implied value. All other flags need one.
     pub(super) switches: &'static [(&'static str, &'static str)],
     /// Maps a short flag to its long name, given the positional arguments before it.
-    pub(super) short: fn(&[String], char) -> Option<&'static str>,
+    pub(super) expand_short_flag: fn(&[String], char) -> Option<&'static str>,
 }
 
-/// A command line.
+/// A parsed command line, from which a translator takes flags one by one.
 #[derive(Debug, Default)]
 pub(super) struct Flags {
     pub(super) positional: Vec<String>,
     /// The flags that have not been consumed, in order. The last one may lack its value.
     remaining: Vec<(String, Option<String>)>,
+    /// The accepted settings that have no effect in Multibeam. [`Self::finish`] lists them in a note.
     without_effect: Vec<String>,
     pub(super) notes: Vec<String>,
 }
@@ -44,7 +45,7 @@ impl Flags {
                 add(&mut flags, name, value);
             } else if let Some(letters) = arg.strip_prefix('-').filter(|rest| !rest.is_empty()) {
                 for (index, letter) in letters.char_indices() {
-                    let name = (syntax.short)(&flags.positional, letter)
+                    let name = (syntax.expand_short_flag)(&flags.positional, letter)
                         .ok_or_else(|| Error::input(format!("unknown flag -{letter}")))?;
                     let rest = &letters[index + letter.len_utf8()..];
                     let is_value = !rest.is_empty() && implied_value(name).is_none();
@@ -135,8 +136,10 @@ impl Flags {
         }
         if !self.without_effect.is_empty() {
             let verb = if self.without_effect.len() == 1 { "has" } else { "have" };
-            self.notes
-                .push(format!("{} {verb} no effect in Multibeam", list(&self.without_effect)));
+            self.notes.push(format!(
+                "{} {verb} no effect in Multibeam",
+                join_with_and(&self.without_effect)
+            ));
         }
         Ok(self.notes)
     }

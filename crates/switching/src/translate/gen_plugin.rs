@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use multibeam_kubernetes::plugins::{Definition, default_pod_spec};
+use multibeam_kubernetes::plugins::{PluginDefinition, default_pod_spec};
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::{Error, ErrorKind};
 use serde_json::{Value, json};
@@ -49,7 +49,7 @@ pub(super) fn definition(
         "spec": {
             "args": flags.take_values("arg"),
             "command": command,
-            "env": variables(flags),
+            "env": take_env_variables(flags),
             "image": image,
             "name": "plugin",
         },
@@ -58,12 +58,12 @@ pub(super) fn definition(
     drop_empty(&mut plugin["spec"]);
     drop_empty(&mut plugin);
     let text = serde_saphyr::to_string(&plugin).or_fail(ErrorKind::Input)?;
-    Definition::parse(&text).or_fail(ErrorKind::Input)?;
+    PluginDefinition::parse(&text).or_fail(ErrorKind::Input)?;
     Ok(text)
 }
 
 /// The container's variables from `--env`. A name without a value removes the variable.
-fn variables(flags: &mut Flags) -> Vec<Value> {
+fn take_env_variables(flags: &mut Flags) -> Vec<Value> {
     let mut env = BTreeMap::new();
     for setting in flags.take_values("env") {
         match setting.split_once('=') {

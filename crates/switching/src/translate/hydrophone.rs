@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use multibeam_runner::suites::repo_list::{LIST, REPO};
+use multibeam_runner::suites::repo_list::{REPO_ENV, REPO_LIST_ENV};
 use multibeam_runner::{Error, Mode};
 use serde_json::Value;
 
 use super::e2e::{DRY_RUN, E2eSettings, FOCUS, PARALLEL, SKIP, parse_conformance_image};
 use super::flags::{Flags, Syntax, invalid_value, unsupported};
-use crate::request::{Action, CurrentRunScope, Images, Request, Tool, Translation, Wait};
+use crate::request::{
+    Action, CurrentRunScope, ImagesTask, Request, Tool, Translation, WaitOptions,
+};
 
 const HELP: &str = "\
 Hydrophone's commands, run by Multibeam. See docs/switching.md.
@@ -33,7 +35,7 @@ const SYNTAX: Syntax = Syntax {
         ("list-images", "true"),
         ("version", "true"),
     ],
-    short: |_, letter| {
+    expand_short_flag: |_, letter| {
         let names = ["config", "help", "namespace", "output-dir", "parallel", "verbosity"];
         names.into_iter().find(|name| name.starts_with(letter))
     },
@@ -62,7 +64,7 @@ const NO_EFFECT_FLAGS: [&str; 5] = [
     "startup-timeout",
 ];
 
-/// From this verbosity on, Ginkgo is verbose.
+/// A `--verbosity` of this level or higher passes `-v` to Ginkgo.
 const MIN_VERBOSE_LEVEL: u32 = 6;
 
 /// How long `--cleanup` waits for the namespaces to be deleted.
@@ -80,6 +82,7 @@ pub fn hydrophone(
     translate_hydrophone(args, home, read).map(|translated| translated.request)
 }
 
+/// Like [`hydrophone`], but also returns how long `--cleanup` waits for deletions.
 pub(crate) fn translate_hydrophone(
     args: &[String],
     home: &str,
@@ -91,7 +94,7 @@ pub(crate) fn translate_hydrophone(
     }
     if let Some(file) = flags.take_value("config") {
         apply_config_file(&mut flags, &read(Path::new(&file))?)
-            .map_err(|error| error.within(file))?;
+            .map_err(|error| error.with_context(file))?;
     }
     let kubeconfig = flags.take_value("kubeconfig");
     let scope = CurrentRunScope {
@@ -103,7 +106,8 @@ pub(crate) fn translate_hydrophone(
     };
     let action = parse_action(&mut flags, &scope)?;
     flags.take_without_effect(&NO_EFFECT_FLAGS);
-    let deletion_wait = Some(Wait { limit: DELETION_TIMEOUT, is_silent: false, output_dir: None });
+    let deletion_wait =
+        Some(WaitOptions { limit: DELETION_TIMEOUT, is_silent: false, output_dir: None });
     Ok(Translation {
         request: Request { action, place: scope, notes: flags.finish()? },
         deletion_wait,
@@ -124,7 +128,7 @@ fn parse_action(flags: &mut Flags, scope: &CurrentRunScope) -> Result<Action, Er
         flags.take_bool("continue")?,
     );
     let output_dir = Some(flags.take_value("output-dir").unwrap_or_else(|| ".".to_owned()).into());
-    let wait = Wait { limit: Duration::MAX, is_silent: false, output_dir };
+    let wait = WaitOptions { limit: Duration::MAX, is_silent: false, output_dir };
     let e2e = parse_e2e_settings(flags)?;
     Ok(if is_help {
         Action::Print(HELP.to_owned())
@@ -141,13 +145,13 @@ fn parse_action(flags: &mut Flags, scope: &CurrentRunScope) -> Result<Action, Er
             .map(|image| parse_conformance_image(image).ok_or_else(unsupported_image))
             .transpose()?;
         let (registry, release) = image.map(|(host, release)| (host.to_owned(), release)).unzip();
-        Action::Images { task: Images::List(registry), release, dry_run: false }
+        Action::Images { task: ImagesTask::List(registry), release, dry_run: false }
     } else if resume {
         Action::Wait(wait)
     } else {
-        let mut native = e2e.into_command(flags)?;
-        scope.add_cluster_flags(&mut native);
-        Action::Run { native, wait: Some(wait) }
+        let mut command = e2e.into_command(flags)?;
+        scope.add_cluster_flags(&mut command);
+        Action::Run { native: command, wait: Some(wait) }
     })
 }
 
@@ -155,8 +159,12 @@ fn parse_e2e_settings(flags: &mut Flags) -> Result<E2eSettings, Error> {
     let mut e2e = E2eSettings::new(Mode::CertifiedConformance);
     // Conformance is the default, so the flag only has to be consumed.
     flags.take_bool("conformance")?;
-    let variables =
-        [("focus", FOCUS), ("skip", SKIP), ("test-repo-list", LIST), ("test-repo", REPO)];
+    let variables = [
+        ("focus", FOCUS),
+        ("skip", SKIP),
+        ("test-repo-list", REPO_LIST_ENV),
+        ("test-repo", REPO_ENV),
+    ];
     for (flag, variable) in variables {
         e2e.env.extend(flags.take_value(flag).map(|value| (variable.to_owned(), value)));
     }

@@ -2,17 +2,17 @@
 
 use std::path::Path;
 
-use multibeam_images::usual_repo_list;
+use multibeam_images::default_repo_list;
 use multibeam_runner::Error;
-use multibeam_runner::suites::repo_list::{LIST, REPO};
+use multibeam_runner::suites::repo_list::{REPO_ENV, REPO_LIST_ENV};
 
 use super::flags::{Flags, Syntax, invalid_value, unsupported};
 use super::gen_plugin;
 use super::sonobuoy_run::{
-    BARE_WAIT, RUN_WAIT_MINUTES, take_release, take_wait_options, translate_run,
+    RUN_WAIT_MINUTES, WAIT_WITHOUT_VALUE, take_release, take_wait_options, translate_run,
 };
 use crate::request::{
-    Action, CurrentRunScope, Images, Request, ResultsMode, ResultsQuery, Tool, Translation,
+    Action, CurrentRunScope, ImagesTask, Request, ResultsMode, ResultsQuery, Tool, Translation,
 };
 
 const HELP: &str = "\
@@ -53,9 +53,9 @@ const SYNTAX: Syntax = Syntax {
         ("skip-preflight", "true"),
         ("skip_headers", "true"),
         ("skip_log_headers", "true"),
-        ("wait", BARE_WAIT),
+        ("wait", WAIT_WITHOUT_VALUE),
     ],
-    short: |positional, letter| {
+    expand_short_flag: |positional, letter| {
         let of_gen_plugin =
             gen_plugin::long_name(letter).filter(|_| positional == ["gen", "plugin"]);
         if of_gen_plugin.is_some() {
@@ -79,7 +79,8 @@ const SYNTAX: Syntax = Syntax {
     },
 };
 
-/// Sonobuoy's logging flags, which every command accepts. They include klog's flags, which its help hides.
+/// Sonobuoy's logging flags, which every command accepts. They include klog's flags, which `sonobuoy --help` does not
+/// list.
 const LOG_FLAGS: [&str; 14] = [
     "add_dir_header",
     "alsologtostderr",
@@ -150,7 +151,8 @@ pub(crate) fn translate_sonobuoy(
     flags.take_without_effect(&LOG_FLAGS);
     let mut deletion_wait = None;
     let action = match positional {
-        // A flag may have consumed the command as its value.
+        // There is no command. An unknown flag may have consumed it as its value, so let `finish` report such a flag
+        // first.
         [] if !wants_help => {
             flags.finish()?;
             return Err(Error::input("expected a command, got only flags and their values")
@@ -213,7 +215,7 @@ pub(crate) fn scope_of_run(args: &[String]) -> Option<CurrentRunScope> {
 fn translate_other_command(flags: &mut Flags, positional: &[&str]) -> Result<Action, Error> {
     Ok(match positional {
         ["wait"] => {
-            flags.default_to("wait", vec![BARE_WAIT.to_owned()]);
+            flags.default_to("wait", vec![WAIT_WITHOUT_VALUE.to_owned()]);
             Action::Wait(
                 take_wait_options(flags, RUN_WAIT_MINUTES)?
                     .ok_or_else(|| invalid_value("at least 1", "wait", "0"))?,
@@ -239,7 +241,7 @@ fn translate_other_command(flags: &mut Flags, positional: &[&str]) -> Result<Act
         ["images", task @ ("list" | "pull" | "push" | "download" | "delete")] => {
             translate_images(flags, task)?
         }
-        ["gen", "default-image-config"] => Action::Print(usual_repo_list()),
+        ["gen", "default-image-config"] => Action::Print(default_repo_list()),
         ["gen", "plugin", name @ ("e2e" | "systemd-logs")] => {
             let hint = format!("give these flags to `sonobuoy run --plugin {name}`");
             return Err(unsupported(&format!("`sonobuoy gen plugin {name}`"), &hint));
@@ -299,24 +301,24 @@ fn translate_images(flags: &mut Flags, task: &str) -> Result<Action, Error> {
                 (_, Some(_), Some(_)) => {
                     return Err(Error::input("expected either --e2e-repo-config or --e2e-repo"));
                 }
-                (Some(registry), ..) => Images::PushFlat(registry),
-                (_, Some(list), _) => Images::Push(LIST, list),
-                (.., Some(repo)) => Images::Push(REPO, repo),
+                (Some(registry), ..) => ImagesTask::PushFlat(registry),
+                (_, Some(list), _) => ImagesTask::Push(REPO_LIST_ENV, list),
+                (.., Some(repo)) => ImagesTask::Push(REPO_ENV, repo),
                 _ => return Err(Error::input("expected --e2e-repo-config or --e2e-repo")),
             }
         }
         "delete" => {
             flags.take_without_effect(&["e2e-repo-config", "e2e-repo"]);
-            Images::Delete
+            ImagesTask::Delete
         }
         _ => {
             let hint = "only `images push` takes it: images come from their usual registries";
             flags.reject_if_present("e2e-repo-config", hint)?;
             flags.reject_if_present("e2e-repo", hint)?;
             match task {
-                "pull" => Images::Pull,
-                "download" => Images::Download,
-                _ => Images::List(None),
+                "pull" => ImagesTask::Pull,
+                "download" => ImagesTask::Download,
+                _ => ImagesTask::List(None),
             }
         }
     };

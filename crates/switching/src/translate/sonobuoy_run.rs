@@ -4,22 +4,22 @@ use std::path::Path;
 use std::time::Duration;
 
 use multibeam_ginkgo::argv::quote_meta;
-use multibeam_images::release_of;
-use multibeam_runner::suites::repo_list::{LIST, REPO};
+use multibeam_images::upstream_release;
+use multibeam_runner::suites::repo_list::{REPO_ENV, REPO_LIST_ENV};
 use multibeam_runner::{Error, Mode};
 
 use super::e2e::{E2eSettings, FOCUS, PARALLEL, PROVIDER, SKIP, flag_name};
 use super::flags::{Flags, invalid_value, unsupported};
 use crate::native::{NativeCommand, without_credentials};
-use crate::request::{Action, CurrentRunScope, Wait};
+use crate::request::{Action, CurrentRunScope, WaitOptions};
 
 /// A sentinel that the parser stores when `--wait` is given without a number.
-pub(super) const BARE_WAIT: &str = "usual";
+pub(super) const WAIT_WITHOUT_VALUE: &str = "usual";
 
 /// The time limit for a run if `--wait` has no value.
 pub(super) const RUN_WAIT_MINUTES: u32 = 24 * 60;
 
-/// Replaces `--timeout 0`, which means no limit.
+/// The timeout to use for Sonobuoy's `--timeout 0`, which means no limit.
 const UNLIMITED_TIMEOUT: &str = "720h";
 
 /// The plugins that Sonobuoy has built in.
@@ -46,11 +46,14 @@ const E2E_VARIABLE_FLAGS: [(&str, &str); 6] = [
     ("e2e-focus", FOCUS),
     ("e2e-skip", SKIP),
     ("e2e-parallel", PARALLEL),
-    ("e2e-repo-config", LIST),
-    ("e2e-repo", REPO),
+    ("e2e-repo-config", REPO_LIST_ENV),
+    ("e2e-repo", REPO_ENV),
     ("ssh-user", "KUBE_SSH_USER"),
 ];
 
+/// Translates `sonobuoy run`. The built-in `e2e` plugin becomes the run's suite, `systemd-logs` becomes
+/// `--journal-pod`, and other plugins are passed on with `--plugin`. `failed_specs` reads the archive named by
+/// `--rerun-failed`.
 pub(super) fn translate_run(
     flags: &mut Flags,
     scope: &CurrentRunScope,
@@ -67,12 +70,12 @@ pub(super) fn translate_run(
     let (has_e2e, has_journals) = (take_plugin(E2E), take_plugin(SYSTEMD_LOGS));
     check_plugins(flags, &plugins)?;
 
-    let mut images =
+    let mut e2e_and_journal_images =
         (flags.take_value("kube-conformance-image"), flags.take_value("systemd-logs-image"));
     for value in flags.take_values("plugin-image") {
         match value.split_once(':') {
-            Some((E2E, image)) => images.0 = Some(image.to_owned()),
-            Some((SYSTEMD_LOGS, image)) => images.1 = Some(image.to_owned()),
+            Some((E2E, image)) => e2e_and_journal_images.0 = Some(image.to_owned()),
+            Some((SYSTEMD_LOGS, image)) => e2e_and_journal_images.1 = Some(image.to_owned()),
             _ => {
                 let hint = "name the image in the plugin's file";
                 return Err(unsupported(&format!("--plugin-image {value}"), hint));
@@ -80,7 +83,7 @@ pub(super) fn translate_run(
         }
     }
     let (mut e2e, plugin_env) = take_plugin_settings(flags, working_dir, failed_specs)?;
-    (e2e.release, e2e.image) = (take_release(flags)?, images.0);
+    (e2e.release, e2e.image) = (take_release(flags)?, e2e_and_journal_images.0);
     let (timeout, wait) =
         (flags.take_number("timeout")?, take_wait_options(flags, RUN_WAIT_MINUTES)?);
     let timeout =
@@ -91,37 +94,37 @@ pub(super) fn translate_run(
         );
     flags.take_without_effect(&NO_EFFECT_FLAGS);
 
-    let mut native = if has_e2e {
+    let mut command = if has_e2e {
         // The conformance image's default provider is `local`, but the suite's own default is `skeleton`.
         e2e.env.entry(PROVIDER.to_owned()).or_insert_with(|| "local".to_owned());
         e2e.into_command(flags)?
     } else {
-        without_e2e(e2e, flags)?
+        plugins_only_command(e2e, flags)?
     };
-    scope.add_cluster_flags(&mut native);
+    scope.add_cluster_flags(&mut command);
     if !has_e2e && plugins.is_empty() {
         let hint = "`multibeam doctor --snapshot DIR --journal-pod` collects the journals";
         return Err(unsupported("a run without tests", hint));
     }
-    if has_e2e && !native.suite_args.iter().any(|arg| flag_name(arg) == "ginkgo.timeout") {
-        native.add_flag("timeout", &timeout);
+    if has_e2e && !command.suite_args.iter().any(|arg| flag_name(arg) == "ginkgo.timeout") {
+        command.add_flag("timeout", &timeout);
     }
-    native.add_flag("plugin-timeout", timeout.filter(|_| !plugins.is_empty()));
-    native.add_flag("plugin", plugins);
-    native.add_flag("plugin-env", plugin_env);
-    native.words.push("--snapshot".to_owned());
+    command.add_flag("plugin-timeout", timeout.filter(|_| !plugins.is_empty()));
+    command.add_flag("plugin", plugins);
+    command.add_flag("plugin-env", plugin_env);
+    command.words.push("--snapshot".to_owned());
     if has_journals {
-        let image = images.1.map(|image| format!("={image}")).unwrap_or_default();
-        native.words.push(format!("--journal-pod{image}"));
+        let image = e2e_and_journal_images.1.map(|image| format!("={image}")).unwrap_or_default();
+        command.words.push(format!("--journal-pod{image}"));
     }
-    Ok(Action::Run { native, wait })
+    Ok(Action::Run { native: command, wait })
 }
 
-/// A run of the user's plugins alone.
-fn without_e2e(mut e2e: E2eSettings, flags: &mut Flags) -> Result<NativeCommand, Error> {
-    let mut native = NativeCommand::new(&["run"]);
+/// The command for a run without the `e2e` plugin, in which only the user's plugins run.
+fn plugins_only_command(mut e2e: E2eSettings, flags: &mut Flags) -> Result<NativeCommand, Error> {
+    let mut command = NativeCommand::new(&["run"]);
     // Keep the registry list even without e2e: it determines where the plugins' sidecar image is pulled from.
-    native.env.extend(e2e.env.remove(LIST).map(|file| (LIST, file)));
+    command.env.extend(e2e.env.remove(REPO_LIST_ENV).map(|file| (REPO_LIST_ENV, file)));
     if !e2e.env.is_empty() || e2e.image.is_some() || e2e.mode != Mode::NonDisruptiveConformance {
         let hint = "set them in the plugin's file";
         return Err(unsupported("settings of e2e without `--plugin e2e`", hint));
@@ -132,10 +135,11 @@ fn without_e2e(mut e2e: E2eSettings, flags: &mut Flags) -> Result<NativeCommand,
                 .to_owned(),
         );
     }
-    Ok(native)
+    Ok(command)
 }
 
-/// Rejects options under which the user's plugins would get other names or permissions than in Sonobuoy.
+/// Rejects the plugin options that Multibeam cannot honour: renaming with `FILE@NAME`, restricted permissions, and a
+/// custom service account.
 fn check_plugins(flags: &mut Flags, plugins: &[String]) -> Result<(), Error> {
     let is_renamed = |path: &String| path.rsplit('/').next().is_some_and(|name| name.contains('@'));
     if let Some(renamed) = plugins.iter().map(|plugin| without_credentials(plugin)).find(is_renamed)
@@ -214,10 +218,10 @@ fn take_plugin_settings(
         }
     }
     // Make paths absolute, because the suite runs in another working directory.
-    let mut file =
+    let mut take_absolute_path =
         |flag| flags.take_value(flag).map(|path| working_dir.join(path).display().to_string());
-    e2e.env.extend(file("ssh-key").map(|key| ("KUBE_SSH_KEY_PATH".to_owned(), key)));
-    let docker_config = file("e2e-docker-config-file");
+    e2e.env.extend(take_absolute_path("ssh-key").map(|key| ("KUBE_SSH_KEY_PATH".to_owned(), key)));
+    let docker_config = take_absolute_path("e2e-docker-config-file");
     e2e.suite_args.extend(docker_config.map(|path| format!("--e2e-docker-config-file={path}")));
     Ok((e2e, plugin_env))
 }
@@ -231,7 +235,7 @@ pub(super) fn take_release(flags: &mut Flags) -> Result<Option<String>, Error> {
             "--kubernetes-version latest",
             "name the image with --kube-conformance-image",
         )),
-        Some(version) => match release_of(version) {
+        Some(version) => match upstream_release(version) {
             None => Err(invalid_value("a version such as v1.36.2", "kubernetes-version", version)),
             release => Ok(release),
         },
@@ -242,14 +246,14 @@ pub(super) fn take_release(flags: &mut Flags) -> Result<Option<String>, Error> {
 pub(super) fn take_wait_options(
     flags: &mut Flags,
     default_minutes: u32,
-) -> Result<Option<Wait>, Error> {
+) -> Result<Option<WaitOptions>, Error> {
     let is_silent =
         flags.take_value("wait-output").is_some_and(|output| output.eq_ignore_ascii_case("silent"));
     let minutes = match flags.take_value("wait").as_deref() {
         None => 0,
-        Some(BARE_WAIT) => default_minutes,
+        Some(WAIT_WITHOUT_VALUE) => default_minutes,
         Some(text) => text.parse().map_err(|_| invalid_value("a number", "wait", text))?,
     };
     let limit = Duration::from_secs(60) * minutes;
-    Ok((minutes > 0).then_some(Wait { limit, is_silent, output_dir: None }))
+    Ok((minutes > 0).then_some(WaitOptions { limit, is_silent, output_dir: None }))
 }

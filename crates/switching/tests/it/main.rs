@@ -11,17 +11,17 @@ const CONFIG: &str =
     "parallel: 3\nskip: Slow\nkubeconfig: ~/k\nextraArgs: [--num-nodes=2]\nfocus: x\n";
 
 fn request(line: &str) -> Result<Request, String> {
-    let words = shlex::split(line).unwrap();
+    let args = shlex::split(line).unwrap();
     let failed = |_: &Path| Ok(vec!["[sig-a] x".to_owned(), "y".to_owned()]);
-    let request = match words[0].as_str() {
-        "sonobuoy" => translate::sonobuoy(&words[1..], Path::new("/here"), failed),
-        _ => translate::hydrophone(&words[1..], "/home/me", |_| Ok(CONFIG.to_owned())),
+    let request = match args[0].as_str() {
+        "sonobuoy" => translate::sonobuoy(&args[1..], Path::new("/here"), failed),
+        _ => translate::hydrophone(&args[1..], "/home/me", |_| Ok(CONFIG.to_owned())),
     };
     request.map_err(|error| error.message().to_owned())
 }
 
 #[test]
-fn runs_select_what_the_tools_select() {
+fn translated_runs_select_the_same_specs_as_the_original_tools() {
     let cases = [
         ("sonobuoy run", "run --mode non-disruptive-conformance --snapshot --journal-pod"),
         (
@@ -107,7 +107,7 @@ fn runs_select_what_the_tools_select() {
 }
 
 #[test]
-fn plugins_alone_get_the_registries_and_the_time_that_they_are_given() {
+fn plugin_only_runs_keep_the_registry_config_and_timeout() {
     let line = "sonobuoy run -p mine.yaml --e2e-repo-config c.yaml --timeout 0 --kubernetes-version v1.36.2";
     let Request { action: Action::Run { native, .. }, notes, .. } = request(line).unwrap() else {
         panic!("it is no run")
@@ -120,7 +120,7 @@ fn plugins_alone_get_the_registries_and_the_time_that_they_are_given() {
 }
 
 #[test]
-fn what_cannot_be_honoured_is_refused_by_name() {
+fn errors_name_the_unsupported_argument() {
     for (line, named) in [
         ("sonobuoy run --config c.json", "--config"),
         ("sonobuoy run -f gen.yaml", "--file"),
@@ -177,18 +177,18 @@ fn the_native_command_is_shown_without_secrets() {
                 --plugin-env e2e.API_TOKEN=sesame --plugin-env p.PASSWORD=sesame \
                 --plugin-env e2e.E2E_EXTRA_ARGS=--token=sesame";
     let Action::Run { native, .. } = request(line).unwrap().action else { panic!("it is no run") };
-    let shown = native.to_string();
+    let command_line = native.to_string();
     assert!(
-        shown.starts_with(
+        command_line.starts_with(
             "MULTIBEAM_REGISTRY=r.example/k multibeam run --mode quick --suite v1.36.2 "
         )
     );
-    assert_eq!(shown.matches("[redacted]").count(), 3, "{shown}");
+    assert_eq!(command_line.matches("[redacted]").count(), 3, "{command_line}");
     assert_eq!(native.args().concat().matches("sesame").count(), 3);
 }
 
 #[test]
-fn every_command_takes_the_flags_of_the_log_anywhere() {
+fn every_command_accepts_logging_flags_in_any_position() {
     let switches = "--add_dir_header --alsologtostderr --logtostderr --logtostderr=false --skip_headers --skip_log_headers -d";
     let with_values = "--log_backtrace_at=f.go:1,--log_dir d,--log_file f,--log_file_max_size 1,--stderrthreshold 2,\
                        -v 4,--v=4,--vmodule a=1,--level debug";
@@ -206,7 +206,7 @@ fn every_command_takes_the_flags_of_the_log_anywhere() {
 }
 
 #[test]
-fn help_is_printed_for_those_who_ask() {
+fn every_form_of_help_request_prints_the_help() {
     for line in ["", "-h", "help", "help run", "run -m quick --help", "results -h", "gen plugin -h"]
     {
         let action = request(&format!("sonobuoy {line}")).unwrap().action;
@@ -215,7 +215,7 @@ fn help_is_printed_for_those_who_ask() {
 }
 
 #[test]
-fn a_generated_plugin_has_what_its_flags_say() {
+fn a_generated_plugin_reflects_its_flags() {
     let line = "sonobuoy gen plugin -n mine -i r/i:1 -t daemonset -f junit -c sh -c -c -a 'a: b' -e A=no -e B=1 -e B \
                 -e C=010 --node-selector os=linux,a=b -D text";
     let Action::Print(text) = request(line).unwrap().action else { panic!("it prints nothing") };

@@ -3,38 +3,41 @@ use super::*;
 #[test]
 fn reads_the_names_of_releases() {
     for text in ["v1.36", "1.36", "v1.36.2", "1.36.0-rc.1+abc", "v1.36-alpha", "1.36+"] {
-        assert_eq!(Minor::parse(text), Some(Minor::new(1, 36)), "{text}");
+        assert_eq!(MinorRelease::parse(text), Some(MinorRelease::new(1, 36)), "{text}");
     }
     for text in ["", "v1", "1.", "1.x", "v1.-3", "v1.+3", " v1.36", "master", "v1.99999"] {
-        assert_eq!(Minor::parse(text), None, "{text}");
+        assert_eq!(MinorRelease::parse(text), None, "{text}");
     }
-    assert!(Minor::new(1, 9) < Minor::new(1, 30));
-    assert_eq!(Minor::new(1, 36).back(2).to_string(), "v1.34");
+    assert!(MinorRelease::new(1, 9) < MinorRelease::new(1, 30));
+    assert_eq!(MinorRelease::new(1, 36).earlier_by(2).to_string(), "v1.34");
 }
 
 #[test]
 fn a_path_names_release_and_product() {
-    let of = |path| Minor::of_path(path).map(|(minor, product)| format!("{minor} {product}"));
+    let parse = |path| {
+        MinorRelease::parse_submission_path(path)
+            .map(|(minor, product)| format!("{minor} {product}"))
+    };
     for (path, expected) in [
         ("v1.36/turbo/e2e.log", "v1.36 turbo"),
         ("v1.33/turbo/results/e2e.log", "v1.33 turbo/results"),
         ("old/v1.35/v1.36/e2e.log", "v1.35 v1.36"),
         ("k8s-v1.36/turbo/e2e.log", "v1.36 turbo"),
     ] {
-        assert_eq!(of(path).as_deref(), Some(expected), "{path}");
+        assert_eq!(parse(path).as_deref(), Some(expected), "{path}");
     }
     for path in
         ["v1.36/e2e.log", "v1.36.2/turbo/e2e.log", "v1.9/a/b", "v1.36//e2e.log", "", "é/a/b"]
     {
-        assert_eq!(of(path), None, "{path}");
+        assert_eq!(parse(path), None, "{path}");
     }
 }
 
 #[test]
 fn names_of_directories_are_exact() {
-    assert_eq!(Minor::of_directory("v1.36"), Some(Minor::new(1, 36)));
+    assert_eq!(MinorRelease::of_directory("v1.36"), Some(MinorRelease::new(1, 36)));
     for text in ["1.36", "v1.9", "v1.360", "v1.36.2", "v1.3x", "v1.36-cilium"] {
-        assert_eq!(Minor::of_directory(text), None, "{text}");
+        assert_eq!(MinorRelease::of_directory(text), None, "{text}");
     }
 }
 
@@ -57,7 +60,7 @@ fn the_patch_release_is_read_if_there_is_one() {
 }
 
 #[test]
-fn suffixes_of_vendors_are_cut() {
+fn vendor_suffixes_are_stripped() {
     for (version, release) in [
         ("v1.33.4", Some("v1.33.4")),
         ("v1.33.4-gke.1234000", Some("v1.33.4")),
@@ -76,6 +79,6 @@ fn suffixes_of_vendors_are_cut() {
         ("1.37.0", None),
         ("", None),
     ] {
-        assert_eq!(release_of(version).as_deref(), release, "{version}");
+        assert_eq!(upstream_release(version).as_deref(), release, "{version}");
     }
 }

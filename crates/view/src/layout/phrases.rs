@@ -30,5 +30,5 @@ pub(super) fn unresponsive_workers(
 pub(super) fn omitted_count_line(indent: &str, number: usize, noun: &str) -> Line {
     let text = count(number, noun);
     let (number, word) = text.split_once(' ').unwrap_or((&text, ""));
-    Line::of(Role::Dim, &format!("{indent}… and {number} more {word}"))
+    Line::styled(Role::Dim, &format!("{indent}… and {number} more {word}"))
 }

@@ -10,9 +10,9 @@ use multibeam_text::{pad, sanitize_line, width as width_of};
 use super::phrases::omitted_count_line;
 pub use crate::compat::layout_running_names::*;
 use crate::narrator::cluster_name;
-use crate::shorten::fit_apart;
+use crate::shorten::shorten_keeping_distinct;
 use crate::style::{Line, Role};
-use crate::time::between;
+use crate::time::elapsed_between;
 
 /// Columns of an age such as `12m34s`.
 const AGE_WIDTH: usize = 6;
@@ -21,19 +21,20 @@ const MIN_WIDTH_FOR_CLUSTER: usize = 56;
 
 /// A note if serial specs are waiting for running specs. A session (one Ginkgo run on one cluster) starts its serial
 /// specs only after draining its parallel ones.
-pub fn held_up(status: &RunStatus) -> Option<String> {
+pub fn serial_wait_note(status: &RunStatus) -> Option<String> {
     let draining = status.sessions.values().filter(|session| session.phase == Phase::Draining);
-    let has_serial = |target: TargetId| {
-        // Other clusters may have run all serial specs. Older coordinators do not report the remaining work.
+    let has_serial_specs_left = |target: TargetId| {
+        // Other clusters may already have run all serial specs, which leaves no serial work. Older coordinators report
+        // zero for all remaining work, so that zero is trusted only if some parallel work is reported.
         status.targets.get(target.0 as usize).is_some_and(
             |TargetStatus { serial, left, .. }| {
-                let are_done = left.serial.is_zero() && !left.parallel.is_zero();
-                *serial > 0 && !are_done
+                let are_serial_specs_done = left.serial.is_zero() && !left.parallel.is_zero();
+                *serial > 0 && !are_serial_specs_done
             },
         )
     };
-    let blocking =
-        draining.filter(|session| !session.running.is_empty() && has_serial(session.target));
+    let blocking = draining
+        .filter(|session| !session.running.is_empty() && has_serial_specs_left(session.target));
     let clusters: Vec<String> =
         blocking.map(|session| sanitize_line(&cluster_name(status, session.cluster))).collect();
     match (clusters.is_empty(), status.clusters.len()) {
@@ -47,7 +48,7 @@ pub fn held_up(status: &RunStatus) -> Option<String> {
 pub type RunningSpecOnCluster<'a> = (ClusterId, &'a RunningSpec);
 
 /// All running specs, the oldest first.
-pub fn all(status: &RunStatus) -> Vec<RunningSpecOnCluster<'_>> {
+pub fn running_specs(status: &RunStatus) -> Vec<RunningSpecOnCluster<'_>> {
     let sessions = status.sessions.values();
     let mut specs: Vec<RunningSpecOnCluster<'_>> = sessions
         .flat_map(|session| session.running.iter().map(|spec| (session.cluster, spec)))
@@ -57,7 +58,7 @@ pub fn all(status: &RunStatus) -> Vec<RunningSpecOnCluster<'_>> {
 }
 
 /// A title, and as many running specs as fit into `max_rows` lines.
-pub(super) fn list(
+pub(super) fn running_spec_lines(
     status: &RunStatus,
     specs: &[RunningSpecOnCluster<'_>],
     now: Timestamp,
@@ -67,17 +68,19 @@ pub(super) fn list(
     if specs.is_empty() || max_rows < 2 {
         return Vec::new();
     }
-    let mut title = Line::of(Role::Dim, &format!("running: {}", specs.len()));
-    if let Some(serial_note) = held_up(status) {
+    let mut title = Line::styled(Role::Dim, &format!("running: {}", specs.len()));
+    if let Some(serial_note) = serial_wait_note(status) {
         title.push(Role::Warn, &format!("; {serial_note}"));
     }
     let mut lines = vec![title];
-    // A spec may have a warning note, shown below it. Notes get up to half of the rows, and specs with a note come
-    // first.
+    // A spec may have a note below it that says what it is waiting for. Notes get up to half of the rows, and specs
+    // with a note come first.
     let mut specs = specs.to_vec();
-    specs.sort_by_key(|(_, spec)| status.note_of(spec.process).is_empty());
-    let notes =
-        specs.iter().map(|(_, spec)| status.note_of(spec.process)).filter(|note| !note.is_empty());
+    specs.sort_by_key(|(_, spec)| status.wait_reason(spec.process).is_empty());
+    let notes = specs
+        .iter()
+        .map(|(_, spec)| status.wait_reason(spec.process))
+        .filter(|note| !note.is_empty());
     let notes: Vec<&str> = notes.take((max_rows - 1) / 2).collect();
     let rows = max_rows - 1 - notes.len();
     let shown_count = match rows {
@@ -96,11 +99,12 @@ pub(super) fn list(
     // The age, the name of the cluster, and the gaps after both.
     let prefix_width = AGE_WIDTH + 4 + if cluster_width > 0 { cluster_width + 2 } else { 0 };
     let names = specs[..shown_count].iter().map(|(_, spec)| sanitize_line(&spec.spec));
-    let names = fit_apart(&names.collect::<Vec<_>>(), width.saturating_sub(prefix_width));
+    let names =
+        shorten_keeping_distinct(&names.collect::<Vec<_>>(), width.saturating_sub(prefix_width));
     let mut notes = notes.into_iter();
     for ((cluster, spec), name) in specs[..shown_count].iter().zip(&names) {
-        let age = short_duration(between(spec.since, now));
-        let mut line = Line::of(Role::Plain, &format!("  {age:>AGE_WIDTH$}  "));
+        let age = short_duration(elapsed_between(spec.since, now));
+        let mut line = Line::styled(Role::Plain, &format!("  {age:>AGE_WIDTH$}  "));
         if cluster_width > 0 {
             let cluster = sanitize_line(&cluster_name(status, *cluster));
             line.push(Role::Accent, &format!("{}  ", pad(&cluster, cluster_width)));
@@ -108,7 +112,9 @@ pub(super) fn list(
         line.push(Role::Plain, name);
         lines.push(line);
         lines.extend(
-            notes.next().map(|note| Line::of(Role::Warn, &format!("{:prefix_width$}{note}", ""))),
+            notes
+                .next()
+                .map(|note| Line::styled(Role::Warn, &format!("{:prefix_width$}{note}", ""))),
         );
     }
     if shown_count < specs.len() && shown_count < rows {

@@ -15,7 +15,7 @@ use super::phrases::{omitted_count_line, unresponsive_workers};
 pub use crate::compat::{state, time};
 use crate::eta;
 use crate::narrator::{cluster_name, verdict_role};
-use crate::shorten::fit_apart;
+use crate::shorten::shorten_keeping_distinct;
 use crate::style::{Line, Role};
 
 const PROGRESS_BAR_WIDTH: std::ops::RangeInclusive<usize> = 8..=24;
@@ -34,6 +34,7 @@ struct Row {
     name: String,
     state: (Role, String),
     progress: f64,
+    /// The finished and selected specs, such as `12/402`.
     count: String,
     failed: String,
     interrupted: String,
@@ -57,14 +58,14 @@ struct ColumnWidths {
 }
 
 /// The progress table of all targets.
-pub(super) struct Table<'a> {
+pub(super) struct ProgressTable<'a> {
     status: &'a RunStatus,
     now: Timestamp,
     rows: Vec<Row>,
     columns: ColumnWidths,
 }
 
-impl<'a> Table<'a> {
+impl<'a> ProgressTable<'a> {
     pub(super) fn new(summary: &'a Summary<'_>, now: Timestamp, width: usize) -> Self {
         let status = &*summary.status;
         let verbose = width >= MIN_WIDTH_FOR_WORDS;
@@ -72,13 +73,13 @@ impl<'a> Table<'a> {
             (0..status.targets.len()).map(|index| Row::new(summary, index, now, verbose)).collect();
         let columns = ColumnWidths::for_rows(&rows, width);
         let names: Vec<String> = rows.iter().map(|row| row.name.clone()).collect();
-        for (row, name) in rows.iter_mut().zip(fit_apart(&names, columns.name)) {
+        for (row, name) in rows.iter_mut().zip(shorten_keeping_distinct(&names, columns.name)) {
             row.name = name;
         }
         Self { status, now, rows, columns }
     }
 
-    /// How many lines [`Table::detailed`] needs.
+    /// How many lines [`ProgressTable::detailed`] needs.
     pub(super) fn detailed_height(&self) -> usize {
         let targets = 0..self.status.targets.len();
         let clusters = targets.map(|index| clusters_shown(self.status, index).len());
@@ -116,7 +117,7 @@ impl<'a> Table<'a> {
 
     fn line(&self, row: &Row) -> Line {
         let columns = &self.columns;
-        let mut line = Line::of(Role::Plain, INDENT);
+        let mut line = Line::styled(Role::Plain, INDENT);
         line.push(Role::Bold, &pad(&row.name, columns.name));
         let (role, state) = &row.state;
         if columns.state > 0 {
@@ -218,7 +219,8 @@ impl ColumnWidths {
     }
 }
 
-/// Takes a column of this width and its gap from the remaining width; 0 if it does not fit.
+/// Subtracts a column's `width`, plus a gap of two, from `remaining`, and returns `width`. Returns 0 if the column does
+/// not fit.
 fn allocate_column(remaining: &mut usize, width: usize) -> usize {
     if width == 0 || width + 2 > *remaining {
         return 0;
@@ -318,9 +320,10 @@ fn other_active_targets(status: &RunStatus, index: usize) -> impl Iterator<Item 
     others.map(|(_, target)| target).filter(|target| target.verdict.is_none())
 }
 
-/// A cluster's current activity for a target.
+/// A line that says what a cluster is doing for a target, or why it is doing nothing. "Given up" means that the run no
+/// longer uses the cluster.
 pub fn cluster_line(status: &RunStatus, target: usize, id: ClusterId, now: Timestamp) -> Line {
-    let mut line = Line::of(Role::Plain, "    ");
+    let mut line = Line::styled(Role::Plain, "    ");
     line.push(Role::Accent, &cluster_name(status, id));
     line.push(Role::Plain, "  ");
     let Some(cluster) = status.clusters.get(id.0 as usize) else {
@@ -336,7 +339,8 @@ pub fn cluster_line(status: &RunStatus, target: usize, id: ClusterId, now: Times
         (Some(session), unresponsive) => {
             let (running, processes) = (session.running.len(), session.processes);
             line.push(Role::Plain, phase_label(session.phase));
-            // More processes may have started since the session began.
+            // `processes` is the session's initial count, and more may have started since. Omit it instead of printing
+            // "6 of 4".
             let total = if running > processes as usize {
                 String::new()
             } else {

@@ -1,13 +1,13 @@
 use multibeam_model::event::{EventKind, Phase};
 use multibeam_model::ids::{ClusterId, TargetId};
-use multibeam_model::outcome::{Cause, SpecState, Verdict};
+use multibeam_model::outcome::{NotRunCause, SpecState, Verdict};
 use multibeam_text::width as width_of;
 
-use super::super::fixture::{Story, at, busy};
+use super::super::fixture::{ScriptedRun, at, busy_run};
 use super::*;
 
-fn plain(story: &Story, secs: f64, width: usize, height: usize) -> String {
-    let lines = render(&story.status(), at(secs), width, height, Style::PLAIN);
+fn render_plain(script: &ScriptedRun, secs: f64, width: usize, height: usize) -> String {
+    let lines = render(&script.status(), at(secs), width, height, Style::PLAIN);
     assert!(lines.len() <= height, "{} lines in {height} rows", lines.len());
     for line in &lines {
         assert!(width_of(line) <= width, "{line:?} is wider than {width}");
@@ -17,8 +17,8 @@ fn plain(story: &Story, secs: f64, width: usize, height: usize) -> String {
 
 #[test]
 fn a_wide_terminal_shows_clusters_and_running_specs() {
-    expect(
-        &plain(&busy(), 245.0, 100, 29),
+    assert_screen(
+        &render_plain(&busy_run(), 245.0, 100, 29),
         "
 nightly  20260101-000000-ab12                                             4m05s elapsed, 10m57s left
   v1.36 / cilium  parallel         ━━━━━━━━━───────────────  160/402
@@ -38,9 +38,9 @@ running: 2
 }
 
 #[test]
-fn a_common_terminal() {
-    expect(
-        &plain(&busy(), 245.0, 79, 23),
+fn an_80_column_terminal_omits_clusters() {
+    assert_screen(
+        &render_plain(&busy_run(), 245.0, 79, 23),
         "
 nightly  20260101-000000-ab12                        4m05s elapsed, 10m57s left
   v1.36 / cilium  parallel         ━━━━━━━━━───────────────  160/402
@@ -54,9 +54,9 @@ running: 2
 }
 
 #[test]
-fn forty_columns() {
-    expect(
-        &plain(&busy(), 245.0, 39, 23),
+fn a_40_column_terminal_shows_compact_rows() {
+    assert_screen(
+        &render_plain(&busy_run(), 245.0, 39, 23),
         "
 nightly      4m05s elapsed, 10m57s left
   v1.36 / cilium  ━━━─────  160/402
@@ -70,9 +70,9 @@ running: 2
 }
 
 #[test]
-fn ten_rows() {
-    expect(
-        &plain(&busy(), 245.0, 79, 9),
+fn a_10_row_terminal_shows_only_the_oldest_running_spec() {
+    assert_screen(
+        &render_plain(&busy_run(), 245.0, 79, 9),
         "
 nightly  20260101-000000-ab12                        4m05s elapsed, 10m57s left
   v1.36 / cilium  parallel         ━━━━━━━━━───────────────  160/402
@@ -84,68 +84,67 @@ running: 2
     );
 }
 
-/// Compares with what a terminal of that size shows.
-fn expect(found: &str, expected: &str) {
-    assert_eq!(found, expected.trim_matches('\n'), "found:\n{found}\n");
+fn assert_screen(actual: &str, expected: &str) {
+    assert_eq!(actual, expected.trim_matches('\n'), "found:\n{actual}\n");
 }
 
 #[test]
-fn many_targets_take_one_line_each_and_ended_ones_give_way() {
+fn many_targets_take_one_line_each_and_finished_ones_are_hidden_first() {
     let names: Vec<String> = (0..12).map(|n| format!("v1.{n} / cilium / nftables")).collect();
     let clusters: Vec<String> = (0..12).map(|n| format!("cluster-{n}")).collect();
     let clusters: Vec<[&str; 1]> = clusters.iter().map(|c| [c.as_str()]).collect();
     let targets: Vec<(&str, &[&str])> =
         names.iter().zip(&clusters).map(|(n, c)| (n.as_str(), c.as_slice())).collect();
-    let mut story = Story::new(&targets);
+    let mut script = ScriptedRun::new(&targets);
     for index in 0..12 {
-        story.prepared(index, 100, 10, 600).session(index + 1, index, index, 4);
-        story.pass(index + 1, index as usize * 8);
+        script.prepared(index, 100, 10, 600).session(index + 1, index, index, 4);
+        script.pass(index + 1, index as usize * 8);
     }
     for target in [0, 3] {
         let target = TargetId(target);
-        story.at(90.0).tell(EventKind::TargetEnded {
+        script.at(90.0).push_event(EventKind::TargetEnded {
             target,
             verdict: Verdict::Passed,
             cause: None,
         });
     }
-    let all = plain(&story, 100.0, 80, 24);
+    let all = render_plain(&script, 100.0, 80, 24);
     for name in &names {
         assert!(all.contains(name.as_str()), "{name} is missing in\n{all}");
     }
-    let few = plain(&story, 100.0, 80, 12);
+    let few = render_plain(&script, 100.0, 80, 12);
     assert!(!few.contains(&names[0]) && !few.contains(&names[3]), "{few}");
     assert!(few.contains(&names[1]) && few.contains("… and 2 more targets"), "{few}");
 }
 
 #[test]
-fn nothing_is_too_small() {
+fn the_layout_fits_any_terminal_size() {
     for width in 0..60 {
         for height in 0..14 {
-            plain(&busy(), 245.0, width, height);
+            render_plain(&busy_run(), 245.0, width, height);
         }
     }
 }
 
 #[test]
 fn hostile_names_stay_within_their_cells() {
-    let mut story = Story::new(&[
+    let mut script = ScriptedRun::new(&[
         ("日本語のターゲット名前がとても長い", &["クラスタ"]),
         ("evil\x1b[2J\x07\u{202e}name", &["b"]),
     ]);
-    story.prepared(0, 10, 0, 60).prepared(1, 10, 0, 60).session(1, 0, 0, 4).session(2, 1, 1, 4);
-    story.start(1, 1, "[sig-x] \x1b]0;owned\x07 \r\n\u{9b}31m 👩‍🔬 spec");
+    script.prepared(0, 10, 0, 60).prepared(1, 10, 0, 60).session(1, 0, 0, 4).session(2, 1, 1, 4);
+    script.start(1, 1, "[sig-x] \x1b]0;owned\x07 \r\n\u{9b}31m 👩‍🔬 spec");
     for width in [30, 50, 79, 120] {
-        let text = plain(&story, 10.0, width, 24);
+        let text = render_plain(&script, 10.0, width, 24);
         let bad = |c: char| c != '\n' && (c.is_control() || c == '\u{202e}');
         assert!(!text.contains(bad), "{text:?}");
     }
-    assert!(plain(&story, 10.0, 120, 24).contains("\\u{1b}]0;owned\\u{7}"));
+    assert!(render_plain(&script, 10.0, 120, 24).contains("\\u{1b}]0;owned\\u{7}"));
 }
 
 #[test]
 fn colours_only_add_escape_sequences() {
-    let status = busy().status();
+    let status = busy_run().status();
     let painted = render(&status, at(245.0), 100, 29, Style { color: true });
     let plain = render(&status, at(245.0), 100, 29, Style::PLAIN);
     assert!(painted.iter().any(|line| line.contains("\x1b[1;31m1 failed")), "{painted:?}");
@@ -159,106 +158,112 @@ fn colours_only_add_escape_sequences() {
 }
 
 #[test]
-fn what_is_wrong_is_named() {
-    let mut story = busy();
-    let text = |story: &Story| plain(story, 250.0, 100, 40);
-    assert!(!text(&story).contains("unavailable"));
+fn cluster_problems_and_cancellation_are_shown() {
+    let mut script = busy_run();
+    let text = |script: &ScriptedRun| render_plain(script, 250.0, 100, 40);
+    assert!(!text(&script).contains("unavailable"));
     let cluster = ClusterId(4);
-    story.tell(EventKind::ClusterReady { cluster, ready: false, detail: "refused".into() });
-    assert!(text(&story).contains("! c1 is unavailable: refused"), "{}", text(&story));
+    script.push_event(EventKind::ClusterReady { cluster, ready: false, detail: "refused".into() });
+    assert!(text(&script).contains("! c1 is unavailable: refused"), "{}", text(&script));
     let reason = "no answer for 5m".to_owned();
-    story.tell(EventKind::ClusterGivenUp { cluster, reason });
-    assert!(text(&story).contains("! c1 given up: no answer for 5m"), "{}", text(&story));
-    story.tell(EventKind::Cancelling { force: false });
-    assert!(text(&story).lines().next().unwrap().contains("cancelling"));
+    script.push_event(EventKind::ClusterGivenUp { cluster, reason });
+    assert!(text(&script).contains("! c1 given up: no answer for 5m"), "{}", text(&script));
+    script.push_event(EventKind::Cancelling { force: false });
+    assert!(text(&script).lines().next().unwrap().contains("cancelling"));
 }
 
 #[test]
 fn a_queued_run_says_what_it_waits_for() {
-    let mut story = Story::new(&[("t", &["east", "west"])]);
+    let mut script = ScriptedRun::new(&[("t", &["east", "west"])]);
     let behind = multibeam_model::ids::RunId::from("20260101-000000-0001");
-    story.tell(EventKind::Queued { behind, cluster: ClusterId(0) });
-    expect(
-        &plain(&story, 12.0, 90, 24),
+    script.push_event(EventKind::Queued { behind, cluster: ClusterId(0) });
+    assert_screen(
+        &render_plain(&script, 12.0, 90, 24),
         "
 nightly  20260101-000000-ab12                                               queued for 12s
   t  queued
 ! queued: waits for run 20260101-000000-0001, which also needs cluster east
 ",
     );
-    story.at(13.0).tell(EventKind::Dequeued);
-    let text = plain(&story, 14.0, 90, 24);
+    script.at(13.0).push_event(EventKind::Dequeued);
+    let text = render_plain(&script, 14.0, 90, 24);
     assert!(text.contains("14s elapsed") && text.contains("preparing"), "{text}");
     assert!(!text.contains("queued"), "{text}");
 }
 
 /// A worker of a cluster falls silent at 100 s and is given up at 171 s.
-fn fall_silent(story: &mut Story, worker: &str, cluster: u32) {
+fn fall_silent(script: &mut ScriptedRun, worker: &str, cluster: u32) {
     let (worker, cluster) = (worker.to_owned(), ClusterId(cluster));
     let (since, until) = (at(100.0), at(171.0));
-    story.tell(EventKind::WorkerSilent { worker, cluster, since, until });
+    script.push_event(EventKind::WorkerSilent { worker, cluster, since, until });
 }
 
 #[test]
-fn a_silent_worker_is_no_healthy_one() {
-    let mut story = Story::new(&[("t", &["east", "west"])]);
-    story.joined(0, 4).joined(1, 4).prepared(0, 40, 0, 600);
-    story.session(1, 0, 0, 4).session(2, 0, 1, 4);
-    fall_silent(&mut story, "w0", 0);
-    let text = plain(&story, 125.0, 90, 40);
+fn a_silent_worker_is_shown_as_unresponsive() {
+    let mut script = ScriptedRun::new(&[("t", &["east", "west"])]);
+    script.joined(0, 4).joined(1, 4).prepared(0, 40, 0, 600);
+    script.session(1, 0, 0, 4).session(2, 0, 1, 4);
+    fall_silent(&mut script, "w0", 0);
+    let text = render_plain(&script, 125.0, 90, 40);
     assert!(text.contains("    east  unresponsive for 25s, times out in 46s\n"), "{text}");
     assert!(text.contains("    west  parallel, 0 of 4 running\n"), "{text}");
     assert!(text.contains("\n! east unresponsive for 25s, times out in 46s"), "{text}");
-    // Another one of the cluster is there.
+    // A second worker joins the same cluster.
     let (worker, cluster) = ("new".to_owned(), ClusterId(0));
-    story.tell(EventKind::WorkerJoined { worker, cluster, slots: 4 });
-    let text = plain(&story, 125.0, 90, 40);
+    script.push_event(EventKind::WorkerJoined { worker, cluster, slots: 4 });
+    let text = render_plain(&script, 125.0, 90, 40);
     let line = "parallel, 0 of 4 running, 1 of 2 workers unresponsive for 25s, times out in 46s";
     assert!(text.contains(&format!("    east  {line}\n")), "{text}");
-    story.tell(EventKind::WorkerHeard { worker: "w0".to_owned(), cluster });
-    assert!(!plain(&story, 126.0, 90, 40).contains("unresponsive"));
+    script.push_event(EventKind::WorkerHeard { worker: "w0".to_owned(), cluster });
+    assert!(!render_plain(&script, 126.0, 90, 40).contains("unresponsive"));
 }
 
 #[test]
-fn a_worker_that_never_came_back_may_not_be_known() {
-    let mut story = Story::new(&[("t", &["east"])]);
-    story.prepared(0, 40, 0, 600).session(1, 0, 0, 4);
-    fall_silent(&mut story, "of another time", 0);
-    let text = plain(&story, 125.0, 90, 40);
+fn a_silent_worker_is_shown_even_if_it_never_joined() {
+    let mut script = ScriptedRun::new(&[("t", &["east"])]);
+    script.prepared(0, 40, 0, 600).session(1, 0, 0, 4);
+    fall_silent(&mut script, "of another time", 0);
+    let text = render_plain(&script, 125.0, 90, 40);
     assert!(text.contains("\n! east unresponsive for 25s, times out in 46s"), "{text}");
     let (worker, cluster) = ("of another time".to_owned(), ClusterId(0));
-    story.tell(EventKind::WorkerLeft { worker, cluster, reason: String::new() });
-    assert!(!plain(&story, 172.0, 90, 40).contains("unresponsive"));
+    script.push_event(EventKind::WorkerLeft { worker, cluster, reason: String::new() });
+    assert!(!render_plain(&script, 172.0, 90, 40).contains("unresponsive"));
 }
 
 #[test]
 fn targets_that_share_a_cluster_say_whose_turn_it_is() {
-    let mut story = Story::new(&[("v1.36", &["east", "west"]), ("v1.36-b", &["east"])]);
-    story.joined(0, 4).joined(1, 4).prepared(0, 40, 0, 600).prepared(1, 40, 0, 600);
-    story.session(1, 1, 0, 4).session(2, 0, 1, 4);
-    let clusters = |story: &Story| {
-        let text = plain(story, 1.0, 100, 40);
+    let mut script = ScriptedRun::new(&[("v1.36", &["east", "west"]), ("v1.36-b", &["east"])]);
+    script.joined(0, 4).joined(1, 4).prepared(0, 40, 0, 600).prepared(1, 40, 0, 600);
+    script.session(1, 1, 0, 4).session(2, 0, 1, 4);
+    let clusters = |script: &ScriptedRun| {
+        let text = render_plain(script, 1.0, 100, 40);
         let lines = text.lines().filter_map(|line| line.strip_prefix("    "));
         lines.map(str::to_owned).collect::<Vec<_>>()
     };
     let running = "parallel, 0 of 4 running";
     let west = format!("west  {running}");
-    let theirs = format!("east  {running}");
-    assert_eq!(clusters(&story), ["east  busy with v1.36-b".to_owned(), west.clone(), theirs]);
-    story.tell(EventKind::SessionClosed {
+    let east_for_second_target = format!("east  {running}");
+    assert_eq!(
+        clusters(&script),
+        ["east  busy with v1.36-b".to_owned(), west.clone(), east_for_second_target]
+    );
+    script.push_event(EventKind::SessionClosed {
         session: multibeam_model::ids::SessionId(1),
         lost: false,
     });
-    assert_eq!(clusters(&story), ["east  idle".to_owned(), west.clone(), "east  idle".to_owned()]);
-    story.session(3, 0, 0, 4);
-    let mine = format!("east  {running}");
-    assert_eq!(clusters(&story), [mine, west, "east  busy with v1.36".to_owned()]);
+    assert_eq!(clusters(&script), ["east  idle".to_owned(), west.clone(), "east  idle".to_owned()]);
+    script.session(3, 0, 0, 4);
+    let east_for_first_target = format!("east  {running}");
+    assert_eq!(
+        clusters(&script),
+        [east_for_first_target, west, "east  busy with v1.36".to_owned()]
+    );
 }
 
 #[test]
-fn time_goes_on_after_a_takeover_and_anew_after_a_resume() {
-    let mut story = Story::new(&[("t", &["a"])]);
-    let again = |resumed| EventKind::RunStarted {
+fn the_header_shows_elapsed_time_after_a_takeover_or_resume() {
+    let mut script = ScriptedRun::new(&[("t", &["a"])]);
+    let run_started = |resumed| EventKind::RunStarted {
         run: multibeam_model::ids::RunId::from("20260101-000000-ab12"),
         name: "nightly".to_owned(),
         certified: false,
@@ -268,41 +273,43 @@ fn time_goes_on_after_a_takeover_and_anew_after_a_resume() {
         since: at(5.0),
         resumed,
     };
-    let header = |story: &Story| plain(story, 60.0, 79, 24).lines().next().unwrap().to_owned();
-    story.at(50.0).tell(again(false));
-    assert!(header(&story).ends_with("  55s elapsed, – left"), "{}", header(&story));
-    story.at(50.0).tell(again(true));
+    let header = |script: &ScriptedRun| {
+        render_plain(script, 60.0, 79, 24).lines().next().unwrap().to_owned()
+    };
+    script.at(50.0).push_event(run_started(false));
+    assert!(header(&script).ends_with("  55s elapsed, – left"), "{}", header(&script));
+    script.at(50.0).push_event(run_started(true));
     let resumed = "  55s elapsed since it was resumed, – left";
-    assert!(header(&story).ends_with(resumed), "{}", header(&story));
-    // One that nobody serves: its summary says no more.
-    let status = RunStatus { updated: Timestamp::default(), ..story.status() };
+    assert!(header(&script).ends_with(resumed), "{}", header(&script));
+    // A run that no process serves has only its summary, so its state is unknown.
+    let status = RunStatus { updated: Timestamp::default(), ..script.status() };
     let text = status_text(&status, at(60.0), 79, Style::PLAIN);
     assert!(text.lines().next().unwrap().ends_with("  unknown"), "{text}");
 }
 
 #[test]
-fn a_run_that_has_ended_says_how() {
-    let mut story = Story::new(&[("a", &["x"]), ("b", &["y"])]);
-    story.at(1.0).prepared(0, 4, 0, 0).session(1, 0, 0, 2).pass(1, 3);
-    story.done(1, "s", SpecState::Panicked, "boom");
-    story.at(65.0).tell(EventKind::SessionClosed {
+fn a_finished_run_shows_its_verdicts() {
+    let mut script = ScriptedRun::new(&[("a", &["x"]), ("b", &["y"])]);
+    script.at(1.0).prepared(0, 4, 0, 0).session(1, 0, 0, 2).pass(1, 3);
+    script.done(1, "s", SpecState::Panicked, "boom");
+    script.at(65.0).push_event(EventKind::SessionClosed {
         session: multibeam_model::ids::SessionId(1),
         lost: false,
     });
-    story.tell(EventKind::TargetEnded {
+    script.push_event(EventKind::TargetEnded {
         target: TargetId(0),
         verdict: Verdict::Failed,
         cause: None,
     });
-    let cause = Some(Cause::NoCluster("y".into()));
-    story.tell(EventKind::TargetEnded {
+    let cause = Some(NotRunCause::NoCluster("y".into()));
+    script.push_event(EventKind::TargetEnded {
         target: TargetId(1),
         verdict: Verdict::Environment,
         cause,
     });
-    story.at(66.0).tell(EventKind::RunEnded { verdict: Verdict::Environment });
-    expect(
-        &plain(&story, 999.0, 79, 24),
+    script.at(66.0).push_event(EventKind::RunEnded { verdict: Verdict::Environment });
+    assert_screen(
+        &render_plain(&script, 999.0, 79, 24),
         "
 nightly  20260101-000000-ab12                 incomplete (environment) in 1m06s
   a  failed       ━━━━━━━━━━━━━━━━━━━━━━━━  4/4  1 failed  in 1m04s
@@ -312,60 +319,60 @@ nightly  20260101-000000-ab12                 incomplete (environment) in 1m06s
 }
 
 #[test]
-fn one_look_shows_everything() {
-    let mut story = busy();
+fn the_status_text_lists_all_running_specs() {
+    let mut script = busy_run();
     for number in 0..30 {
-        story.start(6, number + 1, "[sig-storage] many");
+        script.start(6, number + 1, "[sig-storage] many");
     }
-    let text = status_text(&story.status(), at(300.0), 100, Style::PLAIN);
+    let text = status_text(&script.status(), at(300.0), 100, Style::PLAIN);
     assert_eq!(text.matches("[sig-storage] many").count(), 30);
     assert!(!text.contains('…') || text.contains("StatefulSet"));
 }
 
 #[test]
 fn phases_of_clusters_are_summed_up() {
-    let mut story = Story::new(&[("a", &["x", "y"])]);
-    let state = |story: &Story| plain(story, 1.0, 120, 5);
-    assert!(state(&story).contains("preparing"));
-    story.prepared(0, 10, 2, 60);
-    assert!(state(&story).contains("waiting"));
-    story.session(1, 0, 0, 2).session(2, 0, 1, 2);
-    assert!(state(&story).contains("parallel "));
-    story.phase(1, Phase::Draining);
-    assert!(state(&story).contains("parallel "));
-    story.phase(1, Phase::Serial);
-    assert!(state(&story).contains("parallel+serial"));
-    story.phase(2, Phase::Serial);
-    assert!(state(&story).contains(" serial") && !state(&story).contains("parallel"));
+    let mut script = ScriptedRun::new(&[("a", &["x", "y"])]);
+    let state = |script: &ScriptedRun| render_plain(script, 1.0, 120, 5);
+    assert!(state(&script).contains("preparing"));
+    script.prepared(0, 10, 2, 60);
+    assert!(state(&script).contains("waiting"));
+    script.session(1, 0, 0, 2).session(2, 0, 1, 2);
+    assert!(state(&script).contains("parallel "));
+    script.phase(1, Phase::Draining);
+    assert!(state(&script).contains("parallel "));
+    script.phase(1, Phase::Serial);
+    assert!(state(&script).contains("parallel+serial"));
+    script.phase(2, Phase::Serial);
+    assert!(state(&script).contains(" serial") && !state(&script).contains("parallel"));
 }
 
 #[test]
-fn what_serial_specs_wait_for_is_said() {
-    let mut story = Story::new(&[("a", &["x", "y"])]);
-    story.prepared(0, 10, 2, 60).session(1, 0, 0, 2).session(2, 0, 1, 2);
-    story.start(1, 1, "hangs");
-    story.start(2, 1, "runs");
-    assert!(!plain(&story, 600.0, 120, 12).contains("wait for"));
-    story.phase(1, Phase::Draining);
-    let text = plain(&story, 600.0, 120, 12);
+fn the_cluster_that_serial_specs_wait_for_is_shown() {
+    let mut script = ScriptedRun::new(&[("a", &["x", "y"])]);
+    script.prepared(0, 10, 2, 60).session(1, 0, 0, 2).session(2, 0, 1, 2);
+    script.start(1, 1, "hangs");
+    script.start(2, 1, "runs");
+    assert!(!render_plain(&script, 600.0, 120, 12).contains("wait for"));
+    script.phase(1, Phase::Draining);
+    let text = render_plain(&script, 600.0, 120, 12);
     assert!(text.contains("running: 2; serial specs wait for those on x"), "{text}");
-    story.phase(1, Phase::Serial);
-    assert!(!plain(&story, 600.0, 120, 12).contains("wait for"));
+    script.phase(1, Phase::Serial);
+    assert!(!render_plain(&script, 600.0, 120, 12).contains("wait for"));
 
-    let mut without = Story::new(&[("a", &["x"])]);
+    let mut without = ScriptedRun::new(&[("a", &["x"])]);
     without.prepared(0, 10, 0, 60).session(1, 0, 0, 2).start(1, 2, "runs");
     without.phase(1, Phase::Draining);
-    assert!(!plain(&without, 600.0, 120, 12).contains("wait for"));
+    assert!(!render_plain(&without, 600.0, 120, 12).contains("wait for"));
 }
 
 #[test]
-fn what_a_cancel_interrupts_is_no_failure() {
-    let mut story = Story::new(&[("t", &["a"])]);
-    story.prepared(0, 10, 0, 600).session(1, 0, 0, 2).pass(1, 3);
-    story.done(1, "was cut short", SpecState::Interrupted, "interrupted by the user");
-    let text = render(&story.status(), at(60.0), 100, 20, Style::PLAIN).join("\n");
+fn interrupted_specs_are_not_counted_as_failed() {
+    let mut script = ScriptedRun::new(&[("t", &["a"])]);
+    script.prepared(0, 10, 0, 600).session(1, 0, 0, 2).pass(1, 3);
+    script.done(1, "was cut short", SpecState::Interrupted, "interrupted by the user");
+    let text = render(&script.status(), at(60.0), 100, 20, Style::PLAIN).join("\n");
     assert!(text.contains("3/10  1 interrupted") && !text.contains("failed"), "{text}");
-    story.done(1, "is broken", SpecState::Panicked, "no");
-    let text = render(&story.status(), at(60.0), 100, 20, Style::PLAIN).join("\n");
+    script.done(1, "is broken", SpecState::Panicked, "no");
+    let text = render(&script.status(), at(60.0), 100, 20, Style::PLAIN).join("\n");
     assert!(text.contains("1 failed"), "{text}");
 }

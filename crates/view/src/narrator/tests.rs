@@ -1,35 +1,39 @@
 use multibeam_model::{ProcessId, ProcessNumber};
 
 use super::*;
-use crate::fixture::Story;
+use crate::fixture::ScriptedRun;
 
 #[test]
-fn a_clean_up_that_fails_is_kept_in_sight() {
-    let told = |lines: &[&str]| {
+fn a_failed_clean_up_gives_a_persistent_note() {
+    let note_for = |lines: &[&str]| {
         let lines: Vec<String> = lines.iter().map(|line| (*line).to_owned()).collect();
         let note = cleanup_note("a", &lines);
         (note.lasting, note.text, note.more)
     };
     let (removed, stuck) = ("removed namespace x: old", "could not remove namespace y: stuck");
-    let (lasting, text, _) = told(&[removed, removed]);
+    let (lasting, text, _) = note_for(&[removed, removed]);
     assert_eq!((lasting, &*text), (false, "removed 2 objects that lost specs left behind"));
-    let (lasting, text, more) = told(&[removed, stuck]);
+    let (lasting, text, details) = note_for(&[removed, stuck]);
     assert!(lasting && text.ends_with("(1 removed, 1 not)"), "{text}");
-    assert_eq!(more, [stuck, removed]);
-    let (lasting, text, _) = told(&["could not clean up: no answer"]);
-    let all = "could not remove everything that lost specs left behind";
-    assert_eq!((lasting, &*text), (true, all));
+    assert_eq!(details, [stuck, removed]);
+    let (lasting, text, _) = note_for(&["could not clean up: no answer"]);
+    let expected = "could not remove everything that lost specs left behind";
+    assert_eq!((lasting, &*text), (true, expected));
 }
 
 #[test]
 fn a_worker_joins_once_however_many_coordinators_it_joins() {
-    let mut story = Story::new(&[("t", &["a"])]);
-    story.joined(0, 2).joined(0, 2);
+    let mut script = ScriptedRun::new(&[("t", &["a"])]);
+    script.joined(0, 2).joined(0, 2);
     let (worker, cluster) = ("w0".to_owned(), ClusterId(0));
-    story.tell(EventKind::WorkerLeft { worker, cluster, reason: "not heard from".to_owned() });
-    story.joined(0, 2);
-    let (status, mut narrator) = (story.status(), Narrator::default());
-    let notes = story.events.iter().flat_map(|event| narrator.notes_for(&status, event));
+    script.push_event(EventKind::WorkerLeft {
+        worker,
+        cluster,
+        reason: "not heard from".to_owned(),
+    });
+    script.joined(0, 2);
+    let (status, mut narrator) = (script.status(), Narrator::default());
+    let notes = script.events.iter().flat_map(|event| narrator.notes_for(&status, event));
     let texts: Vec<String> = notes.map(|note| note.text).collect();
     let joined = texts.iter().filter(|text| text.contains("joined")).count();
     assert_eq!(joined, 2, "{texts:?}");
@@ -38,8 +42,8 @@ fn a_worker_joins_once_however_many_coordinators_it_joins() {
 #[test]
 fn interrupted_processes_get_no_note_during_a_stop() {
     let process = ProcessId { session: SessionId(1), number: ProcessNumber(2), incarnation: 1 };
-    let what = EventKind::ProcessEnded { process, end: ProcessEnd::INTERRUPTED, complete: false };
-    let (status, event) = (RunStatus::default(), Event { at: Timestamp(0), what });
+    let kind = EventKind::ProcessEnded { process, end: ProcessEnd::INTERRUPTED, complete: false };
+    let (status, event) = (RunStatus::default(), Event { at: Timestamp(0), what: kind });
     let mut narrator = Narrator::default();
     assert_eq!(narrator.notes_for(&status, &event)[0].text, "process 2 on ? was interrupted");
     narrator.stopping = true;

@@ -1,15 +1,15 @@
 //! Builds the URL paths of the web UI. `routes.rs` serves them.
 
-use multibeam_grid::show::html::encoded;
+use multibeam_grid::show::html::encode_url_component;
 
 /// Builds absolute URL paths for all pages.
 #[derive(Clone, Debug, Default)]
-pub struct Addresses {
+pub struct PageUrls {
     /// The prefix of all paths: `/TOKEN`, or empty.
     pub base: String,
 }
 
-impl Addresses {
+impl PageUrls {
     /// The list of runs.
     pub fn runs(&self) -> String {
         format!("{}/", self.base)
@@ -22,7 +22,7 @@ impl Addresses {
 
     /// The page of a run.
     pub fn run(&self, run: &str) -> String {
-        format!("{}/runs/{}", self.base, encoded(run))
+        format!("{}/runs/{}", self.base, encode_url_component(run))
     }
 
     /// The report of a run that has ended.
@@ -42,9 +42,10 @@ impl Addresses {
 
     /// The log of one spec. A long name is truncated, because servers reject long URLs. The truncated name still
     /// matches the spec.
-    pub fn log_of(&self, run: &str, target: usize, spec: &str) -> String {
+    #[doc(hidden)]
+    pub fn spec_log(&self, run: &str, target: usize, spec: &str) -> String {
         let spec = &spec[..spec.floor_char_boundary(1_000)];
-        format!("{}?target={target}&spec={}", self.log(run), encoded(spec))
+        format!("{}?target={target}&spec={}", self.log(run), encode_url_component(spec))
     }
 
     /// A file of a target.

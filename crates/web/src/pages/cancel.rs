@@ -2,11 +2,11 @@
 
 use multibeam_pages::html;
 
-use super::addresses::Addresses;
+use super::addresses::PageUrls;
 use super::document::{empty_page, with_menu};
 
 /// Renders the confirmation page. If the run is already being cancelled, it offers to kill the remaining specs.
-pub fn page(run: &str, is_cancelling: bool, addresses: &Addresses) -> String {
+pub fn page(run: &str, is_cancelling: bool, urls: &PageUrls) -> String {
     let (verb, query) =
         if is_cancelling { ("Kill the specs of", "?force") } else { ("Cancel", "") };
     let effect = if is_cancelling {
@@ -17,12 +17,12 @@ pub fn page(run: &str, is_cancelling: bool, addresses: &Addresses) -> String {
     };
     let question = html! {
         p { (effect) }
-        form.actions method="post" action={ (addresses.cancel(run)) (query) } {
+        form.actions method="post" action={ (urls.cancel(run)) (query) } {
             button.danger { (verb) " this run" }
-            a href=(addresses.run(run)) { "No, go back" }
+            a href=(urls.run(run)) { "No, go back" }
         }
     };
     let page =
         empty_page(&format!("{verb} run {run}?")).section("effect", "What happens", question);
-    with_menu(&page.render(), addresses, Some(run))
+    with_menu(&page.render(), urls, Some(run))
 }

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_pages::{Markup, Page, State, code, html, verdict};
+use multibeam_pages::{Markup, Page, State, code_block, html, verdict_banner};
 
-use super::addresses::Addresses;
+use super::addresses::PageUrls;
 
 const STYLE: &str = include_str!("live.css");
 const SCRIPT: &str = include_str!("live.js");
@@ -20,7 +20,7 @@ const INTRODUCTION: &str = "introduction";
 
 /// A snapshot of a live page's content.
 #[derive(Clone, Debug)]
-pub struct Document {
+pub struct LiveDocument {
     /// The title.
     pub heading: String,
     /// A short status, such as the progress, shown before the heading in the browser tab.
@@ -33,9 +33,10 @@ pub struct Document {
     pub is_settled: bool,
 }
 
-impl Document {
+impl LiveDocument {
     /// The whole page.
-    pub fn page(&self, addresses: &Addresses) -> String {
+    #[doc(hidden)]
+    pub fn render_page(&self, urls: &PageUrls) -> String {
         let part = |id: &str, content: &Markup| html! { div data-part=(id) { (content) } };
         let introduction = html! {
             p.connection hidden {
@@ -52,12 +53,12 @@ impl Document {
         for (id, heading, content) in &self.sections {
             page = page.section(id, heading, part(id, content));
         }
-        with_menu(&page.render(), addresses, None)
+        with_menu(&page.render(), urls, None)
     }
 
     /// The markup of each part by its id, and the title.
     pub fn parts(self) -> BTreeMap<&'static str, String> {
-        let title = multibeam_pages::visible(&self.title()).into_owned();
+        let title = multibeam_pages::escape_unprintable(&self.title()).into_owned();
         let sections = self.sections.into_iter().map(|(id, _, content)| (id, content.0));
         sections.chain([(INTRODUCTION, self.introduction.0), ("title", title)]).collect()
     }
@@ -71,18 +72,19 @@ impl Document {
 }
 
 pub(crate) fn empty_page(title: &str) -> Page {
-    Page::new(title).served().style(STYLE)
+    Page::new(title).allow_server_requests().style(STYLE)
 }
 
 /// Adds links to the other pages, and to the run that a page is about.
-pub(crate) fn with_menu(page: &str, addresses: &Addresses, run: Option<&str>) -> String {
-    let mut links = vec![("Runs", addresses.runs()), ("Test history", addresses.grid())];
-    links.extend(run.map(|run| ("This run", addresses.run(run))));
+pub(crate) fn with_menu(page: &str, urls: &PageUrls, run: Option<&str>) -> String {
+    let mut links = vec![("Runs", urls.runs()), ("Test history", urls.grid())];
+    links.extend(run.map(|run| ("This run", urls.run(run))));
     multibeam_pages::with_menu(page, &links)
 }
 
 /// Renders an error page.
 pub(crate) fn error_html(headline: &str, reason: &str) -> String {
-    let text = html! { (verdict(State::Lost, headline)) (code("Why", reason.trim_end())) };
+    let text =
+        html! { (verdict_banner(State::Lost, headline)) (code_block("Why", reason.trim_end())) };
     empty_page("Multibeam").introduction(text).render()
 }

@@ -2,12 +2,12 @@
 
 use std::collections::VecDeque;
 
-use multibeam_pages::{Markup, State, card, html, visible};
-use multibeam_runner::runs::log::{INDENT, state_of};
-use multibeam_text::{count, fit, without_colours};
+use multibeam_pages::{Markup, State, card, escape_unprintable, html};
+use multibeam_runner::runs::log::{INDENT, parse_header_state};
+use multibeam_text::{count, fit_to_width, without_colours};
 
-use super::addresses::Addresses;
-use super::document::{Document, NAME_WIDTH};
+use super::addresses::PageUrls;
+use super::document::{LiveDocument, NAME_WIDTH};
 use super::states;
 pub use crate::compat::pages_log_names::*;
 
@@ -32,7 +32,7 @@ pub struct LogPageFilter {
 
 /// The last specs of a log. Its size is bounded, except that the newest spec's output is kept in full.
 #[derive(Debug)]
-pub struct Tail {
+pub struct LogTail {
     run: String,
     targets: Vec<String>,
     filter: LogPageFilter,
@@ -40,11 +40,11 @@ pub struct Tail {
     spec_count: usize,
     /// The first line and the output of the newest spec. More lines may follow.
     newest: Option<(String, String)>,
-    /// The specs before `newest`, the later ones first.
+    /// The rendered cards of the specs before `newest`, the most recent first.
     earlier: VecDeque<Markup>,
 }
 
-impl Tail {
+impl LogTail {
     /// The empty log of a run with these targets.
     pub fn new(run: &str, targets: Vec<String>, filter: LogPageFilter) -> Self {
         Self {
@@ -74,12 +74,13 @@ impl Tail {
     }
 
     /// How many specs the log has.
-    pub fn specs(&self) -> usize {
+    #[doc(hidden)]
+    pub fn spec_count(&self) -> usize {
         self.spec_count
     }
 
-    /// Renders the log page.
-    pub fn document(&self, addresses: &Addresses) -> Document {
+    /// Renders the log page. It has no status for the browser tab (`news`), and always keeps updating.
+    pub fn document(&self, urls: &PageUrls) -> LiveDocument {
         let specs = html! {
             p.muted {
                 @match self.spec_count {
@@ -90,42 +91,47 @@ impl Tail {
             }
             @for card in self.newest_card().iter().chain(&self.earlier) { (card) }
         };
-        Document {
+        LiveDocument {
             heading: format!("Log of run {}", self.run),
             news: String::new(),
-            introduction: self.search_form(addresses),
+            introduction: self.search_form(urls),
             sections: vec![("specs", "Specs", specs)],
             is_settled: false,
         }
     }
 
-    fn search_form(&self, addresses: &Addresses) -> Markup {
+    fn search_form(&self, urls: &PageUrls) -> Markup {
         html! {
-            form.actions role="search" action=(addresses.log(&self.run)) {
+            form.actions role="search" action=(urls.log(&self.run)) {
                 label { "Spec" input name="spec" type="search" size="40" value=[&self.filter.spec]; }
                 label {
                     "Target"
                     select name="target" {
                         option value="" { "all" }
                         @for (index, name) in (0_u32..).zip(&self.targets) {
-                            option value=(index) selected[self.filter.target == Some(index)] { (visible(name)) }
+                            option value=(index) selected[self.filter.target == Some(index)] { (escape_unprintable(name)) }
                         }
                     }
                 }
                 button { "Search" }
-                a href=(addresses.run(&self.run)) { "Back to the run" }
+                a href=(urls.run(&self.run)) { "Back to the run" }
             }
         }
     }
 
     fn newest_card(&self) -> Option<Markup> {
         let (header, output) = self.newest.as_ref()?;
-        let state = self.targets.iter().find_map(|target| state_of(header, target));
+        let state = self.targets.iter().find_map(|target| parse_header_state(header, target));
         let max_bytes =
             if self.filter.spec.is_some() { FILTERED_OUTPUT_BYTES } else { DEFAULT_OUTPUT_BYTES };
         let truncation_hint = "`multibeam logs --spec NAME` prints all of it";
-        let content = html! { @if !output.is_empty() { (multibeam_pages::log("Output", output, max_bytes, truncation_hint)) } };
+        let content = html! { @if !output.is_empty() { (multibeam_pages::log_block("Output", output, max_bytes, truncation_hint)) } };
         let state = state.map_or(State::Missing, states::of_spec);
-        Some(card(&format!("spec-{}", self.spec_count), state, &fit(header, NAME_WIDTH), &content))
+        Some(card(
+            &format!("spec-{}", self.spec_count),
+            state,
+            &fit_to_width(header, NAME_WIDTH),
+            &content,
+        ))
     }
 }

@@ -3,20 +3,21 @@
 use multibeam_model::status::{Failure, RunStatus};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::{
-    Column, Markup, State, card, html, log, shares, short_duration, table, verdict, visible,
+    Column, Markup, State, card, escape_unprintable, html, log_block, short_duration, stacked_bar,
+    table, verdict_banner,
 };
 use multibeam_results::Conclusion;
-use multibeam_results::layout::{JUNIT, LOG};
+use multibeam_results::layout::{E2E_LOG, JUNIT};
 use multibeam_results::summary::{RunState, Summary};
 use multibeam_text::internal::{capitalize_first, to_sentence};
-use multibeam_text::{count, fit};
+use multibeam_text::{count, fit_to_width};
 use multibeam_view::layout::{self, running, target};
-use multibeam_view::narrator::{cluster_name, since_resumed};
-use multibeam_view::summary::{cause_lines, warning_lines};
-use multibeam_view::{Style, between, eta};
+use multibeam_view::narrator::{cluster_name, resumed_suffix};
+use multibeam_view::summary::{not_run_cause_lines, warning_lines};
+use multibeam_view::{Style, elapsed_between, eta};
 
 use super::document::NAME_WIDTH;
-use super::{Addresses, Document, states};
+use super::{LiveDocument, PageUrls, states};
 
 /// How many failures of each target are shown, and how many running specs.
 pub(super) const MAX_ROWS: usize = 100;
@@ -24,14 +25,13 @@ pub(super) const MAX_ROWS: usize = 100;
 /// How much of a failure's message is shown.
 const MESSAGE_BYTES: usize = 4 << 10;
 
-/// The page of a run.
-pub(crate) fn document(summary: &Summary<'_>, now: Timestamp, addresses: &Addresses) -> Document {
+/// The page of a run. Its `news` field is the short status shown in the browser tab.
+pub(crate) fn document(summary: &Summary<'_>, now: Timestamp, urls: &PageUrls) -> LiveDocument {
     let (status, counts) = (&*summary.status, summary.counts());
     let is_in_progress = summary.state.is_under_way() && status.verdict.is_none();
-    let page = RunPage { summary, status, is_in_progress, now, addresses };
-    let targets =
-        html! { div.targets { @for index in 0..status.targets.len() { (page.target(index)) } } };
-    Document {
+    let page = RunPage { summary, status, is_in_progress, now, urls };
+    let targets = html! { div.targets { @for index in 0..status.targets.len() { (page.target_card(index)) } } };
+    LiveDocument {
         heading: format!("{} {}", status.name, status.run).trim().to_owned(),
         news: if is_in_progress {
             format!("{}/{}", counts.finished(), counts.selected())
@@ -41,8 +41,8 @@ pub(crate) fn document(summary: &Summary<'_>, now: Timestamp, addresses: &Addres
         introduction: page.introduction(),
         sections: vec![
             ("targets", "Targets", targets),
-            ("failures", "Failures", page.failures()),
-            ("running", "Running now", page.running()),
+            ("failures", "Failures", page.failure_cards()),
+            ("running", "Running now", page.running_specs_table()),
         ],
         is_settled: summary.verdict.is_some(),
     }
@@ -54,15 +54,15 @@ struct RunPage<'a> {
     /// Whether specs or plugins may still run.
     is_in_progress: bool,
     now: Timestamp,
-    addresses: &'a Addresses,
+    urls: &'a PageUrls,
 }
 
 impl RunPage<'_> {
     fn introduction(&self) -> Markup {
         let (status, run) = (self.status, &self.status.run);
         let notes = [
-            layout::trouble(status, self.now),
-            cause_lines(self.summary),
+            layout::problem_lines(status, self.now),
+            not_run_cause_lines(self.summary),
             warning_lines(self.summary),
         ];
         let sections = self.summary.conclusion.iter().flat_map(Conclusion::display_sections);
@@ -70,13 +70,13 @@ impl RunPage<'_> {
             .chain(notes.iter().flatten().map(|line| line.paint(Style::PLAIN)))
             .chain(sections.flat_map(|section| section.remarks));
         html! {
-            (self.state())
-            div { @for note in notes.filter(|note| !note.is_empty()) { p.cut { (visible(&note)) } } }
+            (self.status_banner())
+            div { @for note in notes.filter(|note| !note.is_empty()) { p.cut { (escape_unprintable(&note)) } } }
             p.actions.buttons data-under-way[self.is_in_progress] {
-                a href=(self.addresses.report(run)) { "Causes and timeline" }
-                a href=(self.addresses.log(run)) { "Log" }
+                a href=(self.urls.report(run)) { "Causes and timeline" }
+                a href=(self.urls.log(run)) { "Log" }
                 @if self.is_in_progress {
-                    a.danger href=(self.addresses.cancel(run)) {
+                    a.danger href=(self.urls.cancel(run)) {
                         @if status.cancelling { "Kill its specs…" } @else { "Cancel the run…" }
                     }
                 }
@@ -84,10 +84,10 @@ impl RunPage<'_> {
         }
     }
 
-    fn state(&self) -> Markup {
+    fn status_banner(&self) -> Markup {
         let (summary, status) = (self.summary, self.status);
-        let format_time = |time| format!("{}{}", short_duration(time), since_resumed(status));
-        let elapsed = format_time(between(status.started, self.now));
+        let format_time = |time| format!("{}{}", short_duration(time), resumed_suffix(status));
+        let elapsed = format_time(elapsed_between(status.started, self.now));
         let time_text = match summary.state {
             RunState::Queued => format!(" for {elapsed}"),
             RunState::Running => {
@@ -107,10 +107,10 @@ impl RunPage<'_> {
             capitalize_first(&summary.outcome_text()),
             summary.verdict_caveat()
         );
-        verdict(states::of_outcome(summary.verdict, summary.state), &text)
+        verdict_banner(states::of_outcome(summary.verdict, summary.state), &text)
     }
 
-    fn target(&self, index: usize) -> Markup {
+    fn target_card(&self, index: usize) -> Markup {
         let (status, target) = (self.status, &self.status.targets[index]);
         let counts = self.summary.targets[index].counts;
         let parts = [
@@ -122,34 +122,34 @@ impl RunPage<'_> {
             (State::Missing, counts.not_run),
         ];
         let is_active = self.is_in_progress && target.verdict.is_none();
-        let mut facts = vec![target::state_label(self.summary, index).1];
+        let mut details = vec![target::state_label(self.summary, index).1];
         // If the run has only one target, the page's introduction already shows its remaining time.
-        facts.extend(
+        details.extend(
             (!is_active || status.targets.len() > 1)
                 .then(|| target::time_text(self.summary, index, self.now, true)),
         );
-        facts.extend(
+        details.extend(
             target
                 .prepared
                 .then(|| format!("{} of {} specs", counts.finished(), counts.selected())),
         );
-        facts.extend(
+        details.extend(
             (target.lost_attempts > 0)
                 .then(|| count(target.lost_attempts as usize, "lost attempt")),
         );
-        facts.retain(|fact| !fact.is_empty());
+        details.retain(|fact| !fact.is_empty());
         let content = html! {
-            p { (facts.join(" · ")) }
-            (shares(&parts.map(|(state, number)| (state, number as usize))))
+            p { (details.join(" · ")) }
+            (stacked_bar(&parts.map(|(state, number)| (state, number as usize))))
             ul {
                 @for cluster in target.clusters.iter().filter(|_| is_active) {
                     @let line = target::cluster_line(status, index, *cluster, self.now).paint(Style::PLAIN);
-                    li { (visible(&line.trim().replacen("  ", ": ", 1))) }
+                    li { (escape_unprintable(&line.trim().replacen("  ", ": ", 1))) }
                 }
             }
             p.actions {
-                @for name in [LOG, JUNIT].iter().filter(|_| target.prepared) {
-                    a href=(self.addresses.file(&status.run, index, name)) { (name) }
+                @for name in [E2E_LOG, JUNIT].iter().filter(|_| target.prepared) {
+                    a href=(self.urls.file(&status.run, index, name)) { (name) }
                 }
             }
         };
@@ -157,25 +157,25 @@ impl RunPage<'_> {
         card(&format!("target-{index}"), state, &target.name, &content)
     }
 
-    fn failures(&self) -> Markup {
+    fn failure_cards(&self) -> Markup {
         let status = self.status;
         if status.targets.is_empty() {
-            let command = format!("multibeam results {}", visible(&status.run));
+            let command = format!("multibeam results {}", escape_unprintable(&status.run));
             return html! { p { "The results of this run have not been written yet. " code { (command) } " writes them." } };
         }
-        // While the run's state is `Running`, only a time limit can interrupt a spec, so an interrupted spec is shown
-        // as a failure.
+        // Specs that the user interrupted are not shown as failures. But while the state is `Running`, the user has not
+        // stopped the run, so an interrupted spec must have hit a time limit, and is shown.
         let is_running = self.summary.state == RunState::Running;
         let cards = html! {
             @for (index, target) in status.targets.iter().enumerate() {
                 @let failures = Vec::from_iter(target.failures.iter().filter(|failure| is_running || !self.summary.is_interrupted(index, failure)));
                 @for (number, failure) in failures.iter().enumerate().rev().take(MAX_ROWS) {
-                    (self.failure(index, number, failure))
+                    (self.failure_card(index, number, failure))
                 }
                 @if failures.len() > MAX_ROWS {
                     p {
-                        a href=(self.addresses.report(&status.run)) {
-                            (count(failures.len() - MAX_ROWS, "earlier failure")) " in " (visible(&target.name))
+                        a href=(self.urls.report(&status.run)) {
+                            (count(failures.len() - MAX_ROWS, "earlier failure")) " in " (escape_unprintable(&target.name))
                         }
                     }
                 }
@@ -188,9 +188,9 @@ impl RunPage<'_> {
         }
     }
 
-    fn failure(&self, target: usize, number: usize, failure: &Failure) -> Markup {
+    fn failure_card(&self, target: usize, number: usize, failure: &Failure) -> Markup {
         let status = self.status;
-        let (state, word) = if failure.lost {
+        let (state, state_label) = if failure.lost {
             (State::Lost, "lost")
         } else {
             (states::of_spec(failure.state), failure.state.as_str())
@@ -200,19 +200,19 @@ impl RunPage<'_> {
         let is_spec = failure.attempt.is_some() || !self.is_in_progress;
         let content = html! {
             p.actions {
-                span { (word) " in " (visible(&status.targets[target].name)) }
-                @if is_spec { a href=(self.addresses.log_of(&status.run, target, &failure.spec)) { "Its log" } }
+                span { (state_label) " in " (escape_unprintable(&status.targets[target].name)) }
+                @if is_spec { a href=(self.urls.spec_log(&status.run, target, &failure.spec)) { "Its log" } }
             }
             @if !failure.message.is_empty() {
-                (log("Message", &failure.message, MESSAGE_BYTES, "all of it is in the log"))
+                (log_block("Message", &failure.message, MESSAGE_BYTES, "all of it is in the log"))
             }
         };
         let id = format!("failure-{target}-{number}");
-        card(&id, state, &fit(&failure.spec, NAME_WIDTH), &content)
+        card(&id, state, &fit_to_width(&failure.spec, NAME_WIDTH), &content)
     }
 
-    fn running(&self) -> Markup {
-        let specs = running::all(self.status);
+    fn running_specs_table(&self) -> Markup {
+        let specs = running::running_specs(self.status);
         if specs.is_empty() || !self.is_in_progress {
             return html! { p.muted { "No spec is running." } };
         }
@@ -220,12 +220,12 @@ impl RunPage<'_> {
             @for (cluster, spec) in specs.iter().take(MAX_ROWS) {
                 tr {
                     th scope="row" {
-                        (visible(&fit(&spec.spec, NAME_WIDTH)))
-                        @let note = self.status.note_of(spec.process);
-                        @if !note.is_empty() { div.muted { "Waiting: " (visible(note)) } }
+                        (escape_unprintable(&fit_to_width(&spec.spec, NAME_WIDTH)))
+                        @let note = self.status.wait_reason(spec.process);
+                        @if !note.is_empty() { div.muted { "Waiting: " (escape_unprintable(note)) } }
                     }
-                    td.number { (short_duration(between(spec.since, self.now))) }
-                    td.whole { (visible(&cluster_name(self.status, *cluster))) }
+                    td.number { (short_duration(elapsed_between(spec.since, self.now))) }
+                    td.whole { (escape_unprintable(&cluster_name(self.status, *cluster))) }
                 }
             }
         };
@@ -233,7 +233,8 @@ impl RunPage<'_> {
             total @ ..=MAX_ROWS => format!("{}, the oldest first", count(total, "spec")),
             total => format!("The oldest {MAX_ROWS} of {total} specs"),
         };
-        caption.extend(running::held_up(self.status).map(|waiting| format!("; {waiting}")));
+        caption
+            .extend(running::serial_wait_note(self.status).map(|waiting| format!("; {waiting}")));
         let columns = [Column::Text("Spec"), Column::Number("Age"), Column::Text("Cluster")];
         table(&caption, &columns, &rows)
     }

@@ -2,31 +2,31 @@ use std::borrow::Cow;
 
 use multibeam_model::outcome::SpecState;
 use multibeam_results::summary::{RunState, Summary};
-use multibeam_view::fixture::{Story, at, busy};
+use multibeam_view::fixture::{ScriptedRun, at, busy_run};
 
-use super::log::{LogPageFilter, MAX_SPECS, Tail};
-use super::{Addresses, run, runs};
+use super::log::{LogPageFilter, LogTail, MAX_SPECS};
+use super::{PageUrls, run, runs};
 
-fn live(story: &Story) -> Summary<'static> {
-    Summary::live(Cow::Owned(story.status()))
+fn live(script: &ScriptedRun) -> Summary<'static> {
+    Summary::from_live_status(Cow::Owned(script.status()))
 }
 
 #[test]
 fn a_run_shows_its_progress_and_the_oldest_spec_first() {
-    let parts = run::document(&live(&busy()), at(240.0), &Addresses::default()).parts();
+    let parts = run::document(&live(&busy_run()), at(240.0), &PageUrls::default()).parts();
     assert!(parts["title"].starts_with("413/1200"), "{}", parts["title"]);
     assert!(parts["introduction"].contains("Running for 4m00s, about 11m02s left"));
     assert!(parts["targets"].contains("160 of 402 specs"));
     assert!(parts["failures"].contains("&lt;bool&gt;: false"));
-    let place = |text| parts["running"].find(text).unwrap();
-    assert!(place("StatefulSet") < place("3m00s") && place("3m00s") < place("DNS"));
+    let position = |text| parts["running"].find(text).unwrap();
+    assert!(position("StatefulSet") < position("3m00s") && position("3m00s") < position("DNS"));
 }
 
 #[test]
 fn a_run_whose_process_died_can_be_resumed_but_not_cancelled() {
     let resume = Some("multibeam run --resume".to_owned());
-    let died = Summary { state: RunState::Died, resume_command: resume, ..live(&busy()) };
-    let parts = run::document(&died, at(240.0), &Addresses::default()).parts();
+    let died = Summary { state: RunState::Died, resume_command: resume, ..live(&busy_run()) };
+    let parts = run::document(&died, at(240.0), &PageUrls::default()).parts();
     assert!(
         parts["introduction"].contains("--resume") && !parts["introduction"].contains("/cancel")
     );
@@ -36,17 +36,17 @@ fn a_run_whose_process_died_can_be_resumed_but_not_cancelled() {
 #[test]
 fn without_results_failures_are_unknown() {
     let died = Summary::without_results(RunState::Died, Default::default());
-    let parts = run::document(&died, at(0.0), &Addresses::default()).parts();
+    let parts = run::document(&died, at(0.0), &PageUrls::default()).parts();
     assert!(parts["failures"].contains("multibeam results"), "{}", parts["failures"]);
 }
 
 #[test]
 fn only_the_newest_failures_are_shown() {
-    let mut story = busy();
+    let mut script = busy_run();
     for number in 0..run::MAX_ROWS + 2 {
-        story.done(1, &format!("spec {number}."), SpecState::Failed, "no");
+        script.done(1, &format!("spec {number}."), SpecState::Failed, "no");
     }
-    let parts = run::document(&live(&story), at(240.0), &Addresses::default()).parts();
+    let parts = run::document(&live(&script), at(240.0), &PageUrls::default()).parts();
     assert!(parts["failures"].contains("spec 2.") && !parts["failures"].contains("spec 1."));
     assert!(parts["failures"].contains("2 earlier failures in v1.36"));
 }
@@ -57,13 +57,13 @@ fn a_log_keeps_its_end_however_its_lines_are_divided() {
         [format!("[t] failed spec {n}."), "  first".to_owned(), format!("  {}", "x".repeat(20_000))]
     };
     let lines: Vec<String> = (0..MAX_SPECS + 5).flat_map(spec).collect();
-    let shown = |size| {
-        let mut tail = Tail::new("r", vec!["t".to_owned()], LogPageFilter::default());
+    let render_in_chunks = |size| {
+        let mut tail = LogTail::new("r", vec!["t".to_owned()], LogPageFilter::default());
         lines.chunks(size).for_each(|part| tail.add(part.to_vec()));
-        tail.document(&Addresses::default()).parts().remove("specs").unwrap()
+        tail.document(&PageUrls::default()).parts().remove("specs").unwrap()
     };
-    let page = shown(1);
-    assert_eq!(page, shown(lines.len()));
+    let page = render_in_chunks(1);
+    assert_eq!(page, render_in_chunks(lines.len()));
     assert!(page.contains("spec 5.") && !page.contains("spec 4."));
     assert_eq!(page.matches("card failed").count(), MAX_SPECS);
     assert!(page.len() < MAX_SPECS * 10_000);
@@ -71,7 +71,7 @@ fn a_log_keeps_its_end_however_its_lines_are_divided() {
 
 #[test]
 fn the_list_of_runs_has_their_failures_progress_and_duration() {
-    let parts = runs::document(&[live(&busy())], at(240.0), &Addresses::default()).parts();
+    let parts = runs::document(&[live(&busy_run())], at(240.0), &PageUrls::default()).parts();
     for cell in ["\"number failed\">", ">413 of 1200<", ">4m00s<"] {
         assert!(parts["open"].contains(cell), "{cell}: {}", parts["open"]);
     }

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 
 use multibeam_model::AttemptId;
 use multibeam_model::link::{ProcessEvent, ProcessOrder};
-use multibeam_rt::trace::{TARGET, child_of};
+use multibeam_rt::trace::{TRACE_TARGET, child_span_of};
 use tracing::field::Empty;
 use tracing::{Span, debug_span};
 
-use crate::driver::Shipment;
+use crate::driver::LedgerUpload;
 
 /// The open spans of one process.
 #[derive(Debug, Default)]
@@ -31,7 +31,8 @@ impl AttemptSpans {
         self.contexts.extend(pairs.filter(|(_, context)| !context.is_empty()));
     }
 
-    /// Opens and closes spans according to the process's events.
+    /// Opens an attempt's span when the attempt starts. Closes the span when the attempt has completed (`Sealed`), is
+    /// lost, or will not run in this process.
     pub(super) fn on_event(&mut self, event: &ProcessEvent) {
         match event {
             ProcessEvent::Started { attempt } => self.open_span(*attempt),
@@ -48,9 +49,9 @@ impl AttemptSpans {
 
     fn open_span(&mut self, attempt: AttemptId) {
         let Some(context) = self.contexts.remove(&attempt) else { return };
-        let span = child_of(Some(&context), || {
+        let span = child_span_of(Some(&context), || {
             debug_span!(
-                target: TARGET,
+                target: TRACE_TARGET,
                 parent: None,
                 "execution",
                 attempt = %attempt,
@@ -81,11 +82,11 @@ impl AttemptSpans {
     }
 
     /// The span for an upload to the ledger.
-    pub(super) fn upload_span(&self, shipment: &Shipment) -> Span {
-        match shipment {
-            Shipment::Report(report) => match self.open.get(&report.attempt) {
+    pub(super) fn upload_span(&self, upload: &LedgerUpload) -> Span {
+        match upload {
+            LedgerUpload::Report(report) => match self.open.get(&report.attempt) {
                 Some(parent) => debug_span!(
-                    target: TARGET,
+                    target: TRACE_TARGET,
                     parent: parent,
                     "report",
                     attempt = %report.attempt,
@@ -96,8 +97,8 @@ impl AttemptSpans {
                 ),
                 None => Span::none(),
             },
-            // These belong to the process, not to an attempt.
-            Shipment::SuiteNode(_) | Shipment::Fact(_) => Span::current(),
+            // Reports of suite-level nodes and all other records belong to the process, not to an attempt.
+            LedgerUpload::SuiteNode(_) | LedgerUpload::Fact(_) => Span::current(),
         }
     }
 }
@@ -115,10 +116,13 @@ mod tests {
     #[test]
     fn contexts_wait_for_their_attempts_and_do_not_pile_up() {
         let mut spans = AttemptSpans::default();
-        let text = |byte: &str| format!("00-{}-{}-01", byte.repeat(16), byte.repeat(8));
-        spans.on_order(&ProcessOrder::HandOut { attempt: attempt(1) }, vec![text("ab")]);
+        let trace_context = |byte: &str| format!("00-{}-{}-01", byte.repeat(16), byte.repeat(8));
+        spans.on_order(&ProcessOrder::HandOut { attempt: attempt(1) }, vec![trace_context("ab")]);
         let serial = ProcessOrder::SerialPhase { attempts: (2..6).map(attempt).collect() };
-        spans.on_order(&serial, vec![text("cd"), String::new(), text("ef"), text("01")]);
+        spans.on_order(
+            &serial,
+            vec![trace_context("cd"), String::new(), trace_context("ef"), trace_context("01")],
+        );
         assert_eq!(spans.contexts.keys().map(|a| a.group.0).collect::<Vec<_>>(), [1, 2, 4, 5]);
 
         spans.on_event(&ProcessEvent::Started { attempt: attempt(1) });

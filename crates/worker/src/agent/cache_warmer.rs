@@ -11,9 +11,9 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::prepare::{DiscoveryTools, discovery_options};
-use super::shared::WorkerState;
-use super::target::Target;
-use crate::discover::{Binary, DiscoverOptions, is_catalog_reusable, look_ahead};
+use super::target::PreparedTarget;
+use super::worker_state::WorkerState;
+use crate::discover::{Binary, DiscoverOptions, is_catalog_reusable, warm_discovery_cache};
 use crate::memory;
 use crate::suite::process::GuardProgram;
 
@@ -34,9 +34,9 @@ pub(super) struct CacheWarmer {
 
 impl CacheWarmer {
     /// Schedules one discovery of the target's suite, for when a process next [becomes
-    /// idle](Self::notify_process_idle). A low priority alone is not enough: it has no effect across Unix sessions or
-    /// cgroups.
-    pub(super) fn schedule(&mut self, shared: &WorkerState, target: &Target) {
+    /// idle](Self::notify_process_idle). Starting it right away at a low CPU priority could still slow the specs down,
+    /// because priorities have no effect across Unix sessions or cgroups.
+    pub(super) fn schedule(&mut self, shared: &WorkerState, target: &PreparedTarget) {
         // Under a memory limit, leave all memory to the suite processes.
         if !is_catalog_reusable(&target.catalog)
             || target.cache_warming_scheduled.swap(true, Ordering::Relaxed)
@@ -44,7 +44,7 @@ impl CacheWarmer {
         {
             return;
         }
-        let DiscoveryTools { guard, cache, suite, .. } = shared.tools.clone();
+        let DiscoveryTools { guard, cache, suite, .. } = shared.discovery_tools.clone();
         let seed = target.catalog.seed;
         let options = discovery_options(&target.suite, suite.as_deref(), &cache, seed, false);
         let digest = target.catalog.suite_digest.clone();
@@ -85,7 +85,8 @@ impl CacheWarmer {
     }
 }
 
-/// Runs the discovery on the calling thread, and in threads and processes that inherit its priority.
+/// Runs the discovery in a runtime of its own on the calling thread, so that the threads and processes that it starts
+/// inherit this thread's low priority.
 fn warm_cache_blocking(
     _lock: &OwnedMutexGuard<()>,
     guard: &GuardProgram,
@@ -97,7 +98,7 @@ fn warm_cache_blocking(
     runtime.block_on(async {
         tokio::select! {
             _ = stop.wait_for(|stop| *stop) => Ok(()),
-            result = look_ahead(guard, options, binary) => result.map_err(io::Error::other),
+            result = warm_discovery_cache(guard, options, binary) => result.map_err(io::Error::other),
         }
     })
 }

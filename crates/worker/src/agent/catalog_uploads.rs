@@ -30,7 +30,7 @@ impl CatalogUploads {
     }
 
     /// The result of an upload that has ended, if there is one.
-    pub(super) fn try_next(&mut self) -> Option<Result<(), JoinError>> {
+    pub(super) fn try_join_next(&mut self) -> Option<Result<(), JoinError>> {
         self.tasks.try_join_next()
     }
 
@@ -62,7 +62,7 @@ mod tests {
         uploads.abort_run(&a);
         assert!(uploads.tasks.join_next().await.unwrap().unwrap_err().is_cancelled());
         tokio::task::yield_now().await;
-        assert!(uploads.try_next().is_none(), "the other run's upload continues");
+        assert!(uploads.try_join_next().is_none(), "the other run's upload continues");
         uploads.shut_down().await;
         assert!(uploads.tasks.is_empty());
     }

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use multibeam_kubernetes::cleanup::{Entry, Kind, clean_up_checked};
+use multibeam_kubernetes::cleanup::{CleanupEntry, LeftoverKind, clean_up_with_idle_check};
 use multibeam_kubernetes::kubeconfig;
 use multibeam_kubernetes::{
-    Access, Baseline, Cluster, ClusterError, LockError, LockSettings, Member, Policy, Readiness,
-    RunLock, Scope, Server, SuiteMark, Timeouts,
+    Baseline, CleanupScope, Cluster, ClusterAccess, ClusterError, LockError, LockMember,
+    LockSettings, LockWaitPolicy, Readiness, RunLock, Server, SuiteMark, Timeouts,
 };
 use multibeam_model::link::{ClusterIdentity, PrepareError};
 use multibeam_model::{RunId, cleanup};
@@ -28,7 +28,8 @@ pub struct ReadinessCheckConfig {
     pub interval: Duration,
     /// The timeout of one check.
     pub deadline: Duration,
-    /// A failed spec is blamed on the cluster only if this many checks in a row found no API server.
+    /// The number of readiness checks after a failed spec. The failure is blamed on the cluster only if none of these
+    /// checks reaches the API server.
     pub looks: u32,
     /// The time between the checks that follow a failed spec.
     pub spacing: Duration,
@@ -61,8 +62,8 @@ impl ReadinessCheckConfig {
 
 /// An error in a cluster's kubeconfig or context.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AccessMistake {
-    /// Whether the kubeconfig can be read, but the context is wrong.
+pub struct InvalidKubeconfig {
+    /// True if the error is in the selected context, while the kubeconfig itself can be read.
     pub in_context: bool,
     /// The error message for the user.
     pub message: String,
@@ -76,14 +77,14 @@ pub fn check_kubeconfig(
     cluster: &str,
     kubeconfig: &Path,
     context: Option<&str>,
-) -> Result<Server, AccessMistake> {
-    let access = Access {
+) -> Result<Server, InvalidKubeconfig> {
+    let access = ClusterAccess {
         cluster: cluster.to_owned(),
         kubeconfig: Some(kubeconfig.to_owned()),
         context: context.map(str::to_owned),
     };
-    kubeconfig::check(&access).map_err(|error| AccessMistake {
-        in_context: error.is_of_context(),
+    kubeconfig::resolve_server(&access).map_err(|error| InvalidKubeconfig {
+        in_context: error.is_context_error(),
         message: error.to_string(),
     })
 }
@@ -111,6 +112,7 @@ impl From<LockError> for ClusterOperationError {
 }
 
 impl From<ClusterOperationError> for PrepareError {
+    /// A failed cluster operation is a problem of the environment, not of the user's input.
     fn from(error: ClusterOperationError) -> Self {
         Self { input: false, message: error.message }
     }
@@ -137,21 +139,22 @@ pub(super) enum Outage {
 
 /// A connection to the worker's cluster.
 #[derive(Debug)]
-pub(super) struct ClusterLink {
+pub(super) struct ClusterConnection {
     cluster: Cluster,
     kubeconfig: PathBuf,
     readiness_config: ReadinessCheckConfig,
     login: Mutex<LoginHistory>,
-    requests: Mutex<JoinSet<()>>,
+    readiness_checks: Mutex<JoinSet<()>>,
     /// Changes whenever the credentials of running suite processes become stale.
     credential_changes: watch::Sender<()>,
     _credentials: CredentialsDirectory,
 }
 
-impl ClusterLink {
-    /// Reads the kubeconfig, and writes the one for the suite processes. Does not connect to the cluster yet.
+impl ClusterConnection {
+    /// Reads the user's kubeconfig, and writes a separate kubeconfig for the suite processes. Does not connect to the
+    /// cluster yet.
     pub(super) async fn open(
-        access: &Access,
+        access: &ClusterAccess,
         readiness_config: ReadinessCheckConfig,
     ) -> Result<Self, PrepareError> {
         let environment_error =
@@ -167,13 +170,13 @@ impl ClusterLink {
         })?;
         let kubeconfig = cluster.write_suite_kubeconfig(credentials.path()).await;
         let kubeconfig = kubeconfig.map_err(|error| environment_error(error.to_string()))?;
-        let (login, requests, credential_changes) = Default::default();
+        let (login, readiness_checks, credential_changes) = Default::default();
         Ok(Self {
             cluster,
             kubeconfig,
             readiness_config,
             login,
-            requests,
+            readiness_checks,
             credential_changes,
             _credentials: credentials,
         })
@@ -187,7 +190,7 @@ impl ClusterLink {
         self.cluster.name()
     }
 
-    pub(super) fn api(&self) -> &Cluster {
+    pub(super) fn api_client(&self) -> &Cluster {
         &self.cluster
     }
 
@@ -204,7 +207,8 @@ impl ClusterLink {
         Ok(ClusterIdentity { uid: identity.uid, git_version: version.to_string() })
     }
 
-    /// Changes when a suite process that starts now has to be restarted with new credentials.
+    /// Returns a receiver that is notified when the current credentials become stale. Suite processes that use them
+    /// must then be restarted.
     pub(super) fn credential_changes(&self) -> watch::Receiver<()> {
         self.credential_changes.subscribe()
     }
@@ -236,9 +240,9 @@ impl ClusterLink {
         let (cluster, deadline) = (self.cluster.clone(), self.readiness_config.deadline);
         let (sender, answer) = oneshot::channel();
         {
-            let mut requests = self.requests.lock().unwrap_or_else(PoisonError::into_inner);
-            while requests.try_join_next().is_some() {}
-            requests.spawn(async move {
+            let mut checks = self.readiness_checks.lock().unwrap_or_else(PoisonError::into_inner);
+            while checks.try_join_next().is_some() {}
+            checks.spawn(async move {
                 drop(sender.send(cluster.authenticated_readiness(deadline).await))
             });
         }
@@ -275,16 +279,16 @@ impl ClusterLink {
             // Wait first: the server may have only just started to fail, or may pass checks before it serves other
             // requests.
             tokio::time::sleep(self.readiness_config.interval).await;
-            while self.why_unavailable().await.is_some() {
+            while self.outage_reason().await.is_some() {
                 tokio::time::sleep(self.readiness_config.interval).await;
             }
         };
         tokio::time::timeout_at(deadline, recovered).await.is_ok()
     }
 
-    /// Why the API server is unusable now. `None` if it is usable, or if the credentials are wrong, because a run does
-    /// not wait for a login at its start.
-    pub(super) async fn why_unavailable(&self) -> Option<String> {
+    /// Why the API server is unusable now, or `None` if it is usable. Rejected credentials also give `None`: a starting
+    /// run waits for an outage to end, but does not wait for the user to log in.
+    pub(super) async fn outage_reason(&self) -> Option<String> {
         match self.check_readiness().await {
             Readiness::Denied { .. } => None,
             readiness => self.describe_unreadiness(readiness),
@@ -292,7 +296,7 @@ impl ClusterLink {
     }
 
     /// Why the API server cannot be used now, wrong credentials included. `None` if it can.
-    pub(super) async fn why_unready(&self) -> Option<String> {
+    pub(super) async fn unreadiness_reason(&self) -> Option<String> {
         self.describe_unreadiness(self.check_readiness().await)
     }
 
@@ -312,13 +316,13 @@ impl ClusterLink {
 
     /// Waits until the API server can be used.
     pub(super) async fn wait_until_ready(&self) {
-        while self.why_unready().await.is_some() {
+        while self.unreadiness_reason().await.is_some() {
             tokio::time::sleep(self.readiness_config.interval).await;
         }
     }
 
-    /// The outage that may explain the failure of a spec: either the credentials were refused after `since`, when the
-    /// spec's process last used them, or several checks in a row find no API server at all.
+    /// The outage that may explain the failure of a spec: either the credentials were refused after `since`, or several
+    /// checks in a row find no API server at all. `since` is when the spec's process last used the credentials.
     pub(super) async fn outage_since(&self, since: Instant) -> Option<Outage> {
         for check_index in 0..self.readiness_config.looks {
             if check_index > 0 {
@@ -342,34 +346,56 @@ impl ClusterLink {
         worker: &str,
     ) -> Result<RunLock, LockError> {
         let member =
-            Member { run: run.0.clone(), host: host.to_owned(), worker: worker.to_owned() };
-        RunLock::acquire(&self.cluster, LockSettings::default(), member, Policy::Fail, |_| {}).await
+            LockMember { run: run.0.clone(), host: host.to_owned(), worker: worker.to_owned() };
+        RunLock::acquire(
+            &self.cluster,
+            LockSettings::default(),
+            member,
+            LockWaitPolicy::Fail,
+            |_| {},
+        )
+        .await
     }
 
-    /// Deletes the resources left behind by `dead` processes, except resources that other processes may still need.
-    /// `is_cluster_idle` says that no suite process is running in the cluster, and `is_still_idle` that no spec has
-    /// started since.
+    /// Deletes the resources left behind by dead processes. A mark is the id with which a process tags the objects that
+    /// it creates. `shared_marks` are the dead processes whose suite is still running in this cluster: their suite-wide
+    /// set-up is kept.
+    ///
+    /// `is_cluster_idle` says whether the cluster has no running suite process at the time of the call. `is_still_idle`
+    /// is awaited later, to confirm that no spec has started in the meantime.
     pub(super) async fn delete_leftovers(
         &self,
         baseline: &Baseline,
-        dead: BTreeSet<SuiteMark>,
-        shared: BTreeSet<SuiteMark>,
+        dead_marks: BTreeSet<SuiteMark>,
+        shared_marks: BTreeSet<SuiteMark>,
         is_cluster_idle: bool,
         is_still_idle: impl Future<Output = bool>,
     ) -> CleanupOutcome {
-        let scope = Scope { dead, shared, alone: is_cluster_idle, ..Scope::default() };
-        let cleaned =
-            clean_up_checked(&self.cluster, baseline, &scope, CLEAN_UP_TIMEOUT, is_still_idle);
+        let scope = CleanupScope {
+            dead: dead_marks,
+            shared: shared_marks,
+            alone: is_cluster_idle,
+            ..CleanupScope::default()
+        };
+        let cleaned = clean_up_with_idle_check(
+            &self.cluster,
+            baseline,
+            &scope,
+            CLEAN_UP_TIMEOUT,
+            is_still_idle,
+        );
         let report = match cleaned.await {
             Ok(report) => report,
             Err(error) => {
-                let failed = vec![cleanup::not_begun(&error)];
+                let failed = vec![cleanup::not_started_line(&error)];
                 let hit_outage = error.is_transient();
                 return CleanupOutcome { failed, hit_outage, ..CleanupOutcome::default() };
             }
         };
-        let removed = report.removed.iter().map(|entry| cleanup::removed(&describe_entry(entry)));
-        let failed = report.failed.iter().map(|entry| cleanup::not_removed(&describe_entry(entry)));
+        let removed =
+            report.removed.iter().map(|entry| cleanup::removed_line(&describe_entry(entry)));
+        let failed =
+            report.failed.iter().map(|entry| cleanup::not_removed_line(&describe_entry(entry)));
         for entry in &report.kept {
             tracing::warn!(cluster = self.name(), "left in the cluster: {}", describe_entry(entry));
         }
@@ -381,10 +407,10 @@ impl ClusterLink {
     }
 }
 
-fn describe_entry(entry: &Entry) -> String {
+fn describe_entry(entry: &CleanupEntry) -> String {
     match entry.kind {
         // The entry's name already includes its kind.
-        Kind::Other => format!("{}: {}", entry.name, entry.why),
+        LeftoverKind::Other => format!("{}: {}", entry.name, entry.why),
         kind => format!("{kind} {}: {}", entry.name, entry.why),
     }
 }

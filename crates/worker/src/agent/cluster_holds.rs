@@ -10,9 +10,9 @@ use multibeam_kubernetes::lock::LockError;
 use multibeam_kubernetes::{Baseline, RunLock, SuiteMark};
 use multibeam_model::{ProcessId, ProcessNumber, RunId, SessionId};
 
-use super::cluster::{ClusterLink, ClusterOperationError};
+use super::cluster::{ClusterConnection, ClusterOperationError};
 
-/// A third of the lock's duration.
+/// How often the run lock is renewed: a third of the time after which it expires.
 pub(super) const LOCK_RENEWAL_INTERVAL: Duration = Duration::from_secs(20);
 
 /// The file with the cluster's state before the run. It is next to the directories of the run's processes.
@@ -21,7 +21,7 @@ const BASELINE_FILE: &str = "baseline.json";
 /// A run's hold on the cluster.
 #[derive(Debug)]
 pub(super) struct ClusterHold {
-    /// Removed when the cluster is released, because a later renewal would take the lock again.
+    /// Set to `None` when the cluster is released, so that a later renewal cannot take the lock again.
     lock: tokio::sync::Mutex<Option<RunLock>>,
     /// `None` if nothing should be cleaned up.
     pub(super) baseline: Option<Baseline>,
@@ -50,7 +50,7 @@ impl ClusterHolds {
     /// the run already holds the cluster.
     pub(super) async fn acquire(
         &self,
-        cluster: &ClusterLink,
+        cluster: &ClusterConnection,
         run: &RunId,
         host: &str,
         worker: &str,
@@ -63,7 +63,7 @@ impl ClusterHolds {
         }
         let (lock, mut warnings) = match cluster.acquire_run_lock(run, host, worker).await {
             Ok(lock) => (Some(lock), Vec::new()),
-            Err(error) => (None, vec![error.into_warning()?]),
+            Err(error) => (None, vec![error.into_permission_warning()?]),
         };
         let baseline_result = if cleanup {
             load_or_record_baseline(cluster, directory, &mut warnings).await
@@ -92,8 +92,8 @@ impl ClusterHolds {
         self.held.lock().await.get(run).cloned()
     }
 
-    /// Renews all locks. The error says that another run has taken the cluster.
-    pub(super) async fn renew(&self) -> Result<(), LockError> {
+    /// Renews all locks. Fails if another run has taken the cluster.
+    pub(super) async fn renew_locks(&self) -> Result<(), LockError> {
         let holds: Vec<Arc<ClusterHold>> = self.held.lock().await.values().cloned().collect();
         let mut result = Ok(());
         for hold in holds {
@@ -164,7 +164,7 @@ async fn release_lock(lock: Option<RunLock>) {
 /// The objects in the cluster when the run started. A resumed run reuses the saved baseline, because its own killed
 /// processes may have left some of the current objects behind.
 async fn load_or_record_baseline(
-    cluster: &ClusterLink,
+    cluster: &ClusterConnection,
     directory: &Path,
     warnings: &mut Vec<String>,
 ) -> Result<Option<Baseline>, ClusterOperationError> {
@@ -173,8 +173,8 @@ async fn load_or_record_baseline(
     if saved.is_some() {
         return Ok(saved);
     }
-    let baseline = match Baseline::take(cluster.api()).await {
-        Err(error) if error.is_refusal() => {
+    let baseline = match Baseline::take(cluster.api_client()).await {
+        Err(error) if error.is_denied_by_policy() => {
             warnings
                 .push(format!("resources that killed specs leave behind are not deleted: {error}"));
             return Ok(None);
@@ -195,25 +195,29 @@ pub(super) fn run_directory(data: &Path, run: &RunId) -> PathBuf {
     data.join(&run.0)
 }
 
-/// The processes that this worker started for a run before its last restart. They are dead, because their
-/// guards killed them when the worker ended.
+/// The processes that this worker started for a run before the worker last restarted. They are dead, because a suite
+/// process is killed when its worker exits.
 pub(super) fn processes_before_restart(directory: &Path) -> BTreeSet<ProcessId> {
-    directories(directory).map(|(process, _)| process).collect()
+    list_process_directories(directory).map(|(process, _)| process).collect()
 }
 
 /// The directories of a run's processes.
-pub(super) fn directories_of_processes(run: &Path) -> Vec<PathBuf> {
-    directories(run).map(|(_, path)| path).filter(|path| path.is_dir()).collect()
+pub(super) fn directories_of_processes(run_directory: &Path) -> Vec<PathBuf> {
+    list_process_directories(run_directory)
+        .map(|(_, path)| path)
+        .filter(|path| path.is_dir())
+        .collect()
 }
 
-fn directories(run: &Path) -> impl Iterator<Item = (ProcessId, PathBuf)> {
-    let entries = std::fs::read_dir(run).into_iter().flatten().flatten();
+fn list_process_directories(run_directory: &Path) -> impl Iterator<Item = (ProcessId, PathBuf)> {
+    let entries = std::fs::read_dir(run_directory).into_iter().flatten().flatten();
     entries.filter_map(|entry| {
         Some((parse_process_directory(entry.file_name().to_str()?)?, entry.path()))
     })
 }
 
-/// Parses the name of a process's directory: `s1p2` or `s1p2.3`.
+/// Parses the name of a process's directory: `s1p2` is process 2 of session 1, and `s1p2.3` is the third incarnation of
+/// that process.
 fn parse_process_directory(name: &str) -> Option<ProcessId> {
     let (session, rest) = name.strip_prefix('s')?.split_once('p')?;
     let (number, incarnation) = rest.split_once('.').unwrap_or((rest, "1"));
@@ -224,7 +228,7 @@ fn parse_process_directory(name: &str) -> Option<ProcessId> {
     })
 }
 
-/// The mark that a process puts on everything that it creates in the cluster.
+/// The id with which a process tags everything that it creates in the cluster.
 pub(super) fn process_mark(run: &RunId, process: ProcessId) -> Option<SuiteMark> {
     let tail: String = run.0.chars().filter(char::is_ascii_alphanumeric).collect();
     let tail = &tail[tail.len().saturating_sub(12)..];

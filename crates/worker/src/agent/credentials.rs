@@ -44,7 +44,8 @@ impl CredentialsDirectory {
         // Ignore errors: some network file systems cannot lock directories. There, other workers cannot take the lock
         // either, so they never remove the directory.
         let _ = lock.lock();
-        // An image without a shell has no remover, but its temporary files are deleted with the container.
+        // In a container image without a shell, spawning fails. That is harmless: temporary files are deleted with the
+        // container.
         let remover = Command::new("/bin/sh")
             .args(["-c", r#"read -r _; rm -rf -- "$0""#])
             .arg(directory.path())
@@ -81,7 +82,7 @@ fn remove_abandoned(parent: &Path) {
         let user = nix::unistd::geteuid().as_raw();
         let is_owned_by_user =
             fs::symlink_metadata(&path).is_ok_and(|meta| meta.is_dir() && meta.uid() == user);
-        // An empty directory may be about to be locked.
+        // Skip empty directories: another worker may have just created one, and not locked it yet.
         let has_files = || fs::read_dir(&path).is_ok_and(|mut files| files.next().is_some());
         if is_owned_by_user
             && has_files()

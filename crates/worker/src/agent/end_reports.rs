@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use multibeam_ginkgo::protocol::Answer;
-use multibeam_ginkgo::report::cut::Cutter;
+use multibeam_ginkgo::report::cut::ReportTruncator;
 use multibeam_ginkgo::report::{Report, SpecSummary};
 use multibeam_model::{ProcessId, RunId, SessionId};
 use multibeam_proto::MAX_MESSAGE_BYTES;
@@ -18,10 +18,10 @@ use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
 use tonic::{Code, Status};
 
-use super::process::extra_groups::is_marker;
+use super::process::extra_groups::is_invariant_marker;
 
 /// How many bytes of reports are kept untruncated per session: enough for thousands of specs with their output. Further
-/// reports are truncated, and may take the same amount again.
+/// reports are truncated. Once the total reaches twice this limit, further reports are dropped.
 const MAX_UNTRUNCATED_BYTES: usize = 64 << 20;
 
 /// The reports of each run's current session. A cluster runs one session at a time.
@@ -38,9 +38,9 @@ pub(super) struct EndReportRequest {
     pub(super) process: ProcessId,
     /// Whether to wait for the specs that still run on other clusters.
     pub(super) waits_for_other_clusters: bool,
-    /// Whether the process has itself run the empty marker specs that enable Kubernetes' invariant checks. If so, they
-    /// are left out of the merged report.
-    pub(super) has_marker: bool,
+    /// Whether process 1 has itself run the empty marker specs that enable Kubernetes' invariant checks. If so, the
+    /// other processes' reports of these specs are left out of the merged report.
+    pub(super) ran_invariant_markers: bool,
 }
 
 #[derive(Debug)]
@@ -65,11 +65,11 @@ impl EndReports {
         if session_reports.session != process.session {
             *session_reports = empty();
         }
-        let mut cutter = Cutter::of_suite(MAX_UNTRUNCATED_BYTES);
+        let mut truncator = ReportTruncator::of_suite(MAX_UNTRUNCATED_BYTES);
         if session_reports.bytes + report.len() > MAX_UNTRUNCATED_BYTES
-            && cutter.push(&report).is_ok()
+            && truncator.push(&report).is_ok()
         {
-            report = cutter.finish().into();
+            report = truncator.finish().into();
         }
         if session_reports.bytes + report.len() > 2 * MAX_UNTRUNCATED_BYTES {
             tracing::warn!(%run, %process, "process 1 will not see the report of this process: the reports are too large together");
@@ -79,17 +79,21 @@ impl EndReports {
         session_reports.reports.push((process, report));
     }
 
-    /// Merges all reports that the requesting process lacks. If they are unavailable, its `ReportAfterSuite` node
-    /// fails.
+    /// Merges all reports that the requesting process lacks. If the reports are unavailable, returns `Answer::Gone`,
+    /// which makes the process's `ReportAfterSuite` node fail.
     pub(super) async fn merged_report_for(&self, report_request: EndReportRequest) -> Answer {
-        let EndReportRequest { run, process, waits_for_other_clusters: waits, has_marker } =
+        let EndReportRequest { run, process, waits_for_other_clusters, ran_invariant_markers } =
             report_request;
         let (local_processes, local_reports): (Vec<_>, Vec<_>) =
             self.local_reports(&run, process.session).into_iter().unzip();
         let local_processes =
             local_processes.iter().chain([&process]).map(ToString::to_string).collect();
-        let request =
-            ReadRequest { run: run.0, session: process.session.0, known: local_processes, waits };
+        let request = ReadRequest {
+            run: run.0,
+            session: process.session.0,
+            known: local_processes,
+            waits: waits_for_other_clusters,
+        };
         let ledger_reports = match retry(Backoff::SERVICE, random, || {
             self.read_from_ledger(request.clone())
         })
@@ -108,9 +112,9 @@ impl EndReports {
                 return Answer::Gone;
             }
         };
-        // The reports may be large.
+        // Merge on a blocking thread, because the reports may be large.
         let merged = tokio::task::spawn_blocking(move || {
-            merge_reports(&local_reports, &ledger_reports, has_marker)
+            merge_reports(&local_reports, &ledger_reports, ran_invariant_markers)
         })
         .await;
         merged.ok().flatten().map_or(Answer::Gone, |merged| Answer::Json(merged.into()))
@@ -130,9 +134,9 @@ impl EndReports {
         let mut reports = Vec::new();
         let mut bytes = 0;
         while let Some(ReadResponse { mut report }) = stream.message().await? {
-            let mut cutter = Cutter::of_spec(MAX_UNTRUNCATED_BYTES / 64);
-            if bytes + report.len() > MAX_UNTRUNCATED_BYTES && cutter.push(&report).is_ok() {
-                report = cutter.finish().into();
+            let mut truncator = ReportTruncator::of_spec(MAX_UNTRUNCATED_BYTES / 64);
+            if bytes + report.len() > MAX_UNTRUNCATED_BYTES && truncator.push(&report).is_ok() {
+                report = truncator.finish().into();
             }
             bytes += report.len();
             if bytes > 2 * MAX_UNTRUNCATED_BYTES {
@@ -147,7 +151,7 @@ impl EndReports {
     }
 
     /// Forgets the reports of a run that is over.
-    pub(super) fn forget(&self, run: &RunId) {
+    pub(super) fn forget_run(&self, run: &RunId) {
         self.runs().remove(run);
     }
 
@@ -157,20 +161,24 @@ impl EndReports {
 }
 
 /// Merges the reports of whole processes with those of single specs and suite nodes.
-fn merge_reports(processes: &[Bytes], specs: &[Bytes], has_marker: bool) -> Option<Vec<u8>> {
+fn merge_reports(
+    process_reports: &[Bytes],
+    spec_reports: &[Bytes],
+    ran_invariant_markers: bool,
+) -> Option<Vec<u8>> {
     let Answer::Json(empty) = Answer::no_report() else { return None };
-    let mut merged = Report::parse(processes.first().unwrap_or(&empty)).ok()?;
-    for report in processes.iter().skip(1) {
+    let mut merged = Report::parse(process_reports.first().unwrap_or(&empty)).ok()?;
+    for report in process_reports.iter().skip(1) {
         merged.add(Report::parse(report).ok()?);
     }
-    for spec in specs {
+    for spec in spec_reports {
         merged.suite.suite_succeeded &= !SpecSummary::parse(spec).ok()?.state.is_failure();
         merged.specs.push(serde_json::from_slice(spec).ok()?);
     }
-    if has_marker {
+    if ran_invariant_markers {
         merged.specs.retain(|spec| {
             !SpecSummary::parse(spec.get().as_bytes())
-                .is_ok_and(|spec| is_marker(&spec.leaf_text, &spec.file))
+                .is_ok_and(|spec| is_invariant_marker(&spec.leaf_text, &spec.file))
         });
     }
     merged.to_json().ok()
@@ -187,7 +195,7 @@ mod tests {
         ProcessId { session: SessionId(session), number, incarnation: 1 }
     }
 
-    /// The texts of the specs that process 1 sees, and whether the others have succeeded.
+    /// The specs that process 1 sees, and whether the other processes have succeeded.
     fn visible_to_process_1(reports: &EndReports, session: u32) -> (Vec<String>, bool) {
         let kept = reports.local_reports(&"r".into(), SessionId(session));
         let local_reports: Vec<Bytes> = kept.into_iter().map(|(_, report)| report).collect();
@@ -210,7 +218,7 @@ mod tests {
         assert_eq!(visible_to_process_1(&reports, 2).0, [""; 0], "another session");
         reports.store_report(&run, process(2, 2), r#"{"SpecReports":[7]}"#.into());
         assert_eq!(visible_to_process_1(&reports, 2), (vec!["7".to_owned()], false));
-        reports.forget(&run);
+        reports.forget_run(&run);
         assert_eq!(visible_to_process_1(&reports, 2).0, [""; 0]);
     }
 

@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use multibeam_evidence::record::{
-    EVIDENCE_DIR, EVIDENCE_FILE, Evidence, EvidenceFile, RequirementEvidence, Spec,
+    EVIDENCE_DIR, EVIDENCE_FILE, Evidence, EvidenceFile, FailedSpecEvidence, RequirementEvidence,
 };
 use multibeam_evidence::snapshot::Snapshot;
 use multibeam_ginkgo::protocol::SpecReport;
@@ -19,19 +19,19 @@ use multibeam_ginkgo::report::GoTime;
 use multibeam_model::link::ProcessEvent;
 use multibeam_model::{AttemptId, ProcessId, RunId, TargetId, Timestamp};
 use multibeam_probe::needs::UnmetNeed;
-use multibeam_redact::Cleaner;
+use multibeam_redact::SecretCleaner;
 use multibeam_rt::clock::wall_ns;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use self::collect::{PrefetchedLogs, collect_failure_evidence};
-use self::watcher::Watcher;
-pub(super) use self::watcher::Watchers;
+use self::watcher::ClusterWatcher;
+pub(super) use self::watcher::ClusterWatchers;
 use super::cluster_holds::process_mark;
-use super::files::{EVIDENCE_TIMEOUT, Uploader};
-use super::notify::RemarkSender;
-use super::shared::WorkerState;
-use super::target::Target;
+use super::files::{EVIDENCE_RETRY_WINDOW, FileUploader};
+use super::notify::NoticeSender;
+use super::target::PreparedTarget;
+use super::worker_state::WorkerState;
 
 /// How long to wait for pending evidence after a process exits.
 const COLLECT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -50,23 +50,23 @@ pub(super) struct ClusterObserver {
 /// State shared by an observer's tasks.
 #[derive(Debug)]
 struct ObserverContext {
-    watcher: Arc<Watcher>,
-    /// The mark that identifies the namespaces created by this process.
+    watcher: Arc<ClusterWatcher>,
+    /// The id with which this process tags the namespaces that it creates.
     process_mark: String,
     run: RunId,
     process: ProcessId,
     target_id: TargetId,
-    target: Arc<Target>,
-    remarks: RemarkSender,
-    files: Uploader,
+    target: Arc<PreparedTarget>,
+    notices: NoticeSender,
+    uploader: FileUploader,
 }
 
 /// The spec that a process runs.
 #[derive(Clone, Debug, Default)]
 struct RunningSpec {
     attempt: Option<AttemptId>,
-    /// When the previous spec ended.
-    since: Timestamp,
+    /// Approximated by the time at which the previous spec ended.
+    started_at: Timestamp,
     /// Pod logs that were prefetched while the spec was overdue.
     logs: PrefetchedLogs,
     /// The problems found by creating a pod in the spec's namespace as a dry run.
@@ -81,14 +81,14 @@ impl ClusterObserver {
         worker_state: &WorkerState,
         run: &RunId,
         process: ProcessId,
-        (target_id, target): (TargetId, &Arc<Target>),
+        (target_id, target): (TargetId, &Arc<PreparedTarget>),
     ) -> Option<Self> {
         let mark = process_mark(run, process)?.to_string();
         let watcher = worker_state
             .config
             .limits
-            .watchers
-            .get_or_start(worker_state.cluster_link()?.cluster());
+            .cluster_watchers
+            .get_or_start(worker_state.cluster_connection()?.cluster());
         watcher.store().add_owner(&mark);
         let context = Arc::new(ObserverContext {
             watcher,
@@ -97,15 +97,17 @@ impl ClusterObserver {
             process,
             target_id,
             target: Arc::clone(target),
-            remarks: RemarkSender::new(worker_state.coordinator.clone(), run.clone(), target_id),
-            files: worker_state.files.clone(),
+            notices: NoticeSender::new(worker_state.coordinator.clone(), run.clone(), target_id),
+            uploader: worker_state.uploader.clone(),
         });
         let (running, mut background_tasks) =
             (watch::Sender::new(RunningSpec::default()), JoinSet::new());
         background_tasks.spawn(wait_notes::warn_of_watch_errors(Arc::clone(&context)));
         background_tasks.spawn(wait_notes::report_waits(Arc::clone(&context), running.subscribe()));
-        background_tasks
-            .spawn(admission::check_slow_specs(Arc::clone(&context), running.subscribe()));
+        background_tasks.spawn(admission::check_admission_for_slow_specs(
+            Arc::clone(&context),
+            running.subscribe(),
+        ));
         background_tasks.spawn(collect::prefetch_logs(Arc::clone(&context), running.subscribe()));
         Some(Self {
             context,
@@ -122,8 +124,8 @@ impl ClusterObserver {
         }
     }
 
-    /// Handles the report of a spec or suite node. Returns whether the cluster should be probed again, as after a burst
-    /// of failures.
+    /// Handles the report of a spec or suite node, and starts collecting evidence if it failed. Returns whether the
+    /// cluster should be probed again, for example after a burst of failures.
     pub(super) fn on_report(&mut self, SpecReport { header, raw, .. }: &SpecReport) -> bool {
         // Process 1 reports thousands of specs that are not selected.
         if header.run_time == 0 && !header.state.is_failure() {
@@ -132,19 +134,19 @@ impl ClusterObserver {
         let (context, now) = (Arc::clone(&self.context), now());
         let next = RunningSpec {
             attempt: self.running.borrow().attempt,
-            since: now,
+            started_at: now,
             ..RunningSpec::default()
         };
         let finished_spec = self.running.send_replace(next);
         let mut store = context.watcher.store();
-        store.forget(&context.process_mark, finished_spec.since);
+        store.evict_deleted_namespaces(&context.process_mark, finished_spec.started_at);
         if !header.state.is_failure() {
             return false;
         }
-        // The watch event for the previous spec's namespace may have arrived late. Kubernetes' suite names the right
-        // namespaces in its report.
+        // The list may include the previous spec's namespace, if its watch event arrived late. So prefer the namespaces
+        // that the report mentions: Kubernetes' suite logs the namespaces of each spec.
         let (namespaces, text) = (
-            store.namespaces_of(&context.process_mark, finished_spec.since),
+            store.namespaces_of(&context.process_mark, finished_spec.started_at),
             String::from_utf8_lossy(raw),
         );
         let mentioned: Vec<String> =
@@ -153,13 +155,19 @@ impl ClusterObserver {
             store.snapshot(if mentioned.is_empty() { namespaces } else { mentioned }, now);
         drop(store);
         let start_time = GoTime::parse(&header.start_time).filter(|time| !time.is_zero());
-        let from = start_time
-            .map_or(finished_spec.since, |time| Timestamp(time.since(&GoTime::from_unix_nanos(0))));
-        let spec = Spec { name: header.key().text, from, to: now, ..Spec::default() };
+        let started_at = start_time.map_or(finished_spec.started_at, |time| {
+            Timestamp(time.since(&GoTime::from_unix_nanos(0)))
+        });
+        let spec = FailedSpecEvidence {
+            name: header.key().text,
+            from: started_at,
+            to: now,
+            ..FailedSpecEvidence::default()
+        };
         self.failure_count += 1;
         let subject = snapshot.namespaces.first().map_or("failure", String::as_str);
         let directory = format!("{subject}-{}-{}", context.process, self.failure_count);
-        // A fault that the last probe found may have cleared by now, and then it is not the cause.
+        // Also probe again before blaming a fault from the last probe, because that fault may have cleared since.
         let needs_probe = context.watcher.record_failure_and_check_burst(now)
             || context.target.may_blame_probe_finding(&spec.name);
         while self
@@ -170,7 +178,7 @@ impl ClusterObserver {
         {}
         self.background_tasks
             .spawn(wait_notes::warn_of_likely_cause(Arc::clone(&context), spec.name.clone()));
-        let overlapped_probe_pods = context.target.probe_pods.existed_since(from);
+        let overlapped_probe_pods = context.target.probe_pods.existed_since(started_at);
         self.collection_tasks.spawn(async move {
             collect_failure_evidence(
                 &context,
@@ -185,20 +193,26 @@ impl ClusterObserver {
         needs_probe
     }
 
-    /// Waits for pending evidence, and uploads the cluster's record if it has changed.
+    /// Waits for pending evidence, and uploads the cluster-wide evidence if it has changed.
     pub(super) async fn finish(mut self) {
         let context = Arc::clone(&self.context);
         let flush = async {
             while self.collection_tasks.join_next().await.is_some() {}
-            let record = context.cluster_record();
+            let record = context.cluster_evidence();
             let has_faults = record.evidence.probes.iter().any(|probe| !probe.faults.is_empty())
-                || record.needs.checkups.iter().any(|checkup| !checkup.unmet.is_empty());
-            // A probe that finds nothing matters, too: it shows that a fault was over.
+                || record
+                    .requirements
+                    .requirement_checks
+                    .iter()
+                    .any(|check| !check.unmet.is_empty());
+            // Upload even an empty list of suspected faults: it shows that an earlier fault has cleared.
             let is_relevant = has_faults
-                || record.needs.suspicions.is_some()
+                || record.requirements.suspected_faults.is_some()
                 || !record.evidence.incidents.is_empty();
             if is_relevant
-                && context.watcher.mark_sent((context.run.clone(), context.target_id), &record)
+                && context
+                    .watcher
+                    .mark_uploaded_if_changed((context.run.clone(), context.target_id), &record)
             {
                 let json = serde_json::to_string_pretty(&record).unwrap_or_default();
                 context
@@ -217,9 +231,8 @@ impl ClusterObserver {
 // === impl ObserverContext ===
 
 impl ObserverContext {
-    /// The cluster-wide evidence so far: incidents, network checks, requirement checks (`checkups`), and unconfirmed
-    /// faults (`suspicions`).
-    fn cluster_record(&self) -> EvidenceFile {
+    /// The cluster-wide evidence so far: incidents, network checks, requirement checks, and suspected faults.
+    fn cluster_evidence(&self) -> EvidenceFile {
         let mut incidents = self.watcher.store().incidents(now());
         incidents
             .iter_mut()
@@ -231,22 +244,26 @@ impl ObserverContext {
             incidents,
             probes: self.target.probe_results.borrow().clone(),
         };
-        let mut suspicions = self.target.suspected_faults.borrow().clone();
-        for unmet in &mut suspicions.unmet {
+        let mut suspected_faults = self.target.suspected_faults.borrow().clone();
+        for unmet in &mut suspected_faults.unmet {
             unmet.problem.proof = self.redact_secrets(&unmet.problem.proof);
         }
-        let suspicions = Some(suspicions).filter(|latest| latest.at.is_some());
-        let checkups = self.target.requirement_results.borrow().clone();
+        let suspected_faults = Some(suspected_faults).filter(|latest| latest.updated_at.is_some());
+        let requirement_checks = self.target.requirement_results.borrow().clone();
         EvidenceFile {
             evidence,
-            needs: RequirementEvidence { unmet: Vec::new(), checkups, suspicions },
+            requirements: RequirementEvidence {
+                unmet: Vec::new(),
+                requirement_checks,
+                suspected_faults,
+            },
         }
     }
 
     /// Warns that something in the cluster cannot be read.
     async fn warn_unreadable(&self, cluster: &str, problem: &str) {
         let warning = format!("cluster {cluster}: {problem}; failures will have less evidence");
-        self.remarks.warn(warning).await;
+        self.notices.warn(warning).await;
     }
 
     /// The objects in the namespaces of the spec that started at `since`.
@@ -259,21 +276,25 @@ impl ObserverContext {
         multibeam_kubernetes::inspect::mask_text(&self.target.redactor.redact(text))
     }
 
-    /// Redacts the suite's secrets from `text`, which must otherwise be masked already, and uploads it. Returns whether
-    /// the upload succeeded.
+    /// Redacts the suite's secrets from `text`, and uploads it. The caller must have masked any other secrets. Returns
+    /// whether the upload succeeded.
     async fn upload_file(&self, folder: &str, file: &str, text: &str) -> bool {
         let redactor = self.target.redactor.current_redactor();
         let data = if file == EVIDENCE_FILE {
-            Cleaner::new(&redactor).record(text.as_bytes()).into_owned()
+            SecretCleaner::new(&redactor).redact_multibeam_json(text.as_bytes()).into_owned()
         } else if file.ends_with(".json") {
-            let Ok(json) = Cleaner::new(&redactor).json(text.as_bytes()) else { return false };
+            let Ok(json) = SecretCleaner::new(&redactor).redact_json(text.as_bytes()) else {
+                return false;
+            };
             json.into_owned()
         } else {
             redactor.redact(text).into_owned().into_bytes()
         };
         let path = format!("{EVIDENCE_DIR}/{folder}/{file}");
-        let sent =
-            self.files.send(&self.run, self.target_id, &path, data.into(), EVIDENCE_TIMEOUT).await;
+        let sent = self
+            .uploader
+            .upload(&self.run, self.target_id, &path, data.into(), EVIDENCE_RETRY_WINDOW)
+            .await;
         sent.inspect_err(|status| {
             tracing::info!(folder, file, "evidence is not kept: {}", status.message())
         })

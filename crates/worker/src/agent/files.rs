@@ -17,15 +17,17 @@ use tokio::io::AsyncReadExt as _;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 
-/// How long an upload is retried while no coordinator answers. This delays reporting the exit of the process.
-pub(super) const UPLOAD_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long an upload is retried while no coordinator answers. It is short, because a suite process's exit is reported
+/// only after its uploads.
+pub(super) const UPLOAD_RETRY_WINDOW: Duration = Duration::from_secs(15);
 
-/// How long an evidence upload is retried: long enough for a coordinator failover. No spec waits for it.
-pub(super) const EVIDENCE_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long an upload of failure evidence is retried: long enough for a coordinator failover. These uploads do not
+/// delay any spec.
+pub(super) const EVIDENCE_RETRY_WINDOW: Duration = Duration::from_secs(60);
 
 /// Uploads files. The coordinator accepts them only while their run is in progress.
 #[derive(Clone, Debug)]
-pub(super) struct Uploader {
+pub(super) struct FileUploader {
     client: FilesClient<Endpoints>,
 }
 
@@ -33,20 +35,20 @@ pub(super) struct Uploader {
 pub(super) type OmittedFiles = OutputCut;
 
 /// Merges two records of omitted files, because a run stores only one per process.
-pub(super) fn merge_omitted(first: OmittedFiles, second: OmittedFiles) -> OmittedFiles {
+pub(super) fn merge_omitted_files(first: OmittedFiles, second: OmittedFiles) -> OmittedFiles {
     OmittedFiles {
         bytes: first.bytes + second.bytes,
         error: format!("{}; {}", first.error, second.error),
     }
 }
 
-impl Uploader {
+impl FileUploader {
     pub(super) fn new(coordinator: Endpoints) -> Self {
         Self { client: FilesClient::new(coordinator).max_encoding_message_size(MAX_MESSAGE_BYTES) }
     }
 
     /// Uploads a file. `path` is relative to the target's directory, such as `evidence/events.json`.
-    pub(super) async fn send(
+    pub(super) async fn upload(
         &self,
         run: &RunId,
         target: TargetId,
@@ -71,7 +73,7 @@ impl Uploader {
     }
 
     /// Uploads the regular files below `source` to a subdirectory of the target's directory.
-    pub(super) async fn send_directory(
+    pub(super) async fn upload_directory(
         &self,
         run: &RunId,
         target: TargetId,
@@ -85,7 +87,8 @@ impl Uploader {
                 if has_given_up {
                     return Err(Status::unavailable(""));
                 }
-                self.send(run, target, &path, read_bounded(&file).await?, UPLOAD_TIMEOUT).await
+                self.upload(run, target, &path, read_bounded(&file).await?, UPLOAD_RETRY_WINDOW)
+                    .await
             };
             let Err(status) = upload.await else { continue };
             // These two codes concern one file only. Any other error would recur for each remaining file.

@@ -7,7 +7,7 @@ use multibeam_kubernetes::Finding;
 use multibeam_kubernetes::host::SuiteHostCheck;
 use multibeam_model::run::SuiteSpec;
 
-use super::target::Target;
+use super::target::PreparedTarget;
 
 /// Whether the full text of any selected spec contains `text`.
 fn any_selected_contains(catalog: &Catalog, text: &str) -> bool {
@@ -17,10 +17,10 @@ fn any_selected_contains(catalog: &Catalog, text: &str) -> bool {
 
 /// Whether to set `KUBERC=off`, which keeps Kubernetes' suite from reading the user's kuberc. That setting makes
 /// kubectl reject `--kuberc`, so it is not used if a selected spec needs the flag.
-pub(super) async fn needs_kuberc_off(target: &Target) -> bool {
-    let Target { binary, directory, suite, catalog, .. } = target;
-    let requirements = SuiteHostCheck { binary, directory, args: &suite.args, env: &suite.env };
-    requirements.reads_personal_kuberc().await && !any_selected_contains(catalog, "kuberc")
+pub(super) async fn needs_kuberc_off(target: &PreparedTarget) -> bool {
+    let PreparedTarget { binary, directory, suite, catalog, .. } = target;
+    let host_check = SuiteHostCheck { binary, directory, args: &suite.args, env: &suite.env };
+    host_check.reads_personal_kuberc().await && !any_selected_contains(catalog, "kuberc")
 }
 
 /// The working directory of the suite's processes. Suites expect to run in the directory of their binary.
@@ -33,7 +33,7 @@ pub fn suite_working_dir(suite: &SuiteSpec, binary: &Path) -> PathBuf {
     absolute.parent().unwrap_or(Path::new("/")).to_owned()
 }
 
-/// Calls `query` with the host requirements of a suite that is started from `binary`.
+/// Calls `query` with a checker of this host for a suite that is started from `binary`.
 fn with_host_check<T>(
     suite: &SuiteSpec,
     binary: &Path,
@@ -47,11 +47,11 @@ fn with_host_check<T>(
 /// own suite.
 #[must_use]
 pub fn diagnose(suite: &SuiteSpec, is_kubernetes: bool) -> Vec<Finding> {
-    with_host_check(suite, Path::new(&suite.binary), |requirements| {
-        requirements
-            .unloadable()
+    with_host_check(suite, Path::new(&suite.binary), |host_check| {
+        host_check
+            .check_loadable()
             .into_iter()
-            .chain(requirements.missing_programs(|_| is_kubernetes))
+            .chain(host_check.missing_programs(|_| is_kubernetes))
             .collect()
     })
 }
@@ -61,7 +61,7 @@ pub fn diagnose(suite: &SuiteSpec, is_kubernetes: bool) -> Vec<Finding> {
 pub fn missing_programs(suite: &SuiteSpec, binary: &Path, catalog: &Catalog) -> Vec<String> {
     let is_selected = |text: &str| catalog.is_kubernetes() && any_selected_contains(catalog, text);
     let missing =
-        with_host_check(suite, binary, |requirements| requirements.missing_programs(is_selected));
+        with_host_check(suite, binary, |host_check| host_check.missing_programs(is_selected));
     let message = |Finding { what, why, todo, .. }| format!("{what}, so {why} (hint: {todo})");
     missing.into_iter().map(message).collect()
 }
@@ -69,6 +69,6 @@ pub fn missing_programs(suite: &SuiteSpec, binary: &Path, catalog: &Catalog) -> 
 /// An error message with a hint, if this host cannot start a suite because of its dynamic loader or libraries.
 pub(super) fn loader_error(suite: &SuiteSpec, binary: &Path) -> Option<String> {
     let Finding { what, todo, .. } =
-        with_host_check(suite, binary, |requirements| requirements.unloadable())?;
+        with_host_check(suite, binary, |host_check| host_check.check_loadable())?;
     Some(format!("{what} (hint: {todo})"))
 }

@@ -5,15 +5,15 @@ use std::cell::Cell;
 
 use bytes::Bytes;
 use multibeam_model::RunId;
-use multibeam_model::command::{Change, Command, PART_BYTES, Part, Reply, ReportId};
+use multibeam_model::command::{Change, Command, PART_BYTES, PayloadPart, Reply, ReportId};
 use multibeam_proto::aggregator::v1::ReportRequest;
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
 use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_rt::trace::Inject;
+use multibeam_rt::trace::InjectTraceContext;
 use zstd::bulk::Compressor;
 
-use crate::driver::Shipment;
+use crate::driver::LedgerUpload;
 use crate::metrics::WorkerMetrics;
 
 /// The zstd level: fast, and good enough for reports, which are text.
@@ -27,12 +27,12 @@ thread_local! {
 /// Sends one run's reports and `BeforeSuite` results to the ledger.
 #[derive(Clone, Debug)]
 pub(super) struct LedgerUploader {
-    client: LedgerClient<Inject<Endpoints>>,
+    client: LedgerClient<InjectTraceContext<Endpoints>>,
     run: RunId,
     metrics: WorkerMetrics,
 }
 
-/// Why a shipment (a report or a `BeforeSuite` result) can never be stored.
+/// Why a report or a `BeforeSuite` result can never be stored.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LedgerUploadError {
     /// The aggregator refuses the request.
@@ -50,41 +50,43 @@ pub(super) enum LedgerUploadError {
 
 impl LedgerUploader {
     pub(super) fn new(
-        client: LedgerClient<Inject<Endpoints>>,
+        client: LedgerClient<InjectTraceContext<Endpoints>>,
         run: RunId,
         metrics: WorkerMetrics,
     ) -> Self {
         Self { client, run, metrics }
     }
 
-    /// Retries until the shipment is durable or permanently refused. The ledger ignores duplicates.
+    /// Uploads a report, or a `BeforeSuite` result (which the ledger calls a fact). Retries until the upload is durable
+    /// or permanently refused. The ledger ignores duplicates.
     pub(super) async fn upload(
         &self,
-        shipment: Shipment,
+        upload: LedgerUpload,
         session: multibeam_model::SessionId,
     ) -> Result<Reply, LedgerUploadError> {
         let pending = self.metrics.track_report();
-        let change = match shipment {
-            Shipment::Report(mut report) => {
+        let change = match upload {
+            LedgerUpload::Report(mut report) => {
                 let parent = ReportId::Report { attempt: report.attempt, ordinal: report.ordinal };
                 let payload = compress(report.payload).await?;
                 report.payload = self.upload_parts(parent, payload).await?;
                 Change::Report(report)
             }
-            Shipment::SuiteNode(mut node) => {
+            LedgerUpload::SuiteNode(mut node) => {
                 let parent = ReportId::SuiteNode { process: node.process, ordinal: node.ordinal };
                 let payload = compress(node.payload).await?;
                 node.payload = self.upload_parts(parent, payload).await?;
                 Change::SuiteNode(node)
             }
-            Shipment::Fact(fact) => Change::Fact { session, fact },
+            LedgerUpload::Fact(fact) => Change::Fact { session, fact },
         };
         let reply = self.propose(change).await?;
         pending.mark_stored();
         Ok(reply)
     }
 
-    /// Ships a large payload in parts, and returns the last part, which fits into the report itself.
+    /// Splits a large payload into parts, and uploads all but the last. Returns the last part, which the caller sends
+    /// inside the report.
     async fn upload_parts(
         &self,
         parent: ReportId,
@@ -96,12 +98,13 @@ impl LedgerUploader {
             }
             let rest = payload.split_off(PART_BYTES);
             // The reply can be ignored: if a part is refused, the report that follows is refused too.
-            self.propose(Change::Part(Part { of: parent, number, payload })).await?;
+            self.propose(Change::Part(PayloadPart { of: parent, number, payload })).await?;
             payload = rest;
         }
         Ok(payload)
     }
 
+    /// Asks the ledger to store one change, and retries after transient errors.
     async fn propose(&self, change: Change) -> Result<Reply, LedgerUploadError> {
         let command = Command::Run { run: self.run.clone(), change };
         let bytes = Bytes::from(command.encode());

@@ -25,7 +25,8 @@ const STREAM_QUEUE_CAPACITY: usize = 64;
 /// The first and the longest pause between two attempts to connect. The pause doubles each time.
 const RECONNECT_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 
-/// The longest pause after reaching a standby. A Kubernetes Service picks one of the coordinators at random.
+/// The longest pause after reaching a standby coordinator. It is short because a Kubernetes Service picks a coordinator
+/// at random, so the next attempt may reach the active one.
 const STANDBY_PAUSE: Duration = Duration::from_secs(1);
 
 /// For this long after its start, a worker does not warn of a missing coordinator. This exceeds the time that a new
@@ -36,11 +37,7 @@ const STARTUP_GRACE: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub(super) enum LinkEvent {
     /// A deduplicated message from the coordinator.
-    Message {
-        message: CoordinatorMessage,
-        /// The message's trace contexts.
-        contexts: Vec<String>,
-    },
+    Message { message: CoordinatorMessage, trace_contexts: Vec<String> },
     /// The coordinator refuses this worker permanently.
     Refused(AgentError),
 }
@@ -57,6 +54,7 @@ pub(super) struct CoordinatorLink {
     received: mpsc::Sender<LinkEvent>,
     outbox: Outbox<WorkerMessage>,
     inbox: Inbox,
+    /// The highest coordinator epoch seen. Each failover raises it.
     epoch: Option<u64>,
     metrics: WorkerMetrics,
     /// The readings of the load; only with `processes: auto`.
@@ -119,8 +117,9 @@ impl CoordinatorLink {
                 Ok((stream, sender)) => {
                     pause = RECONNECT_PAUSES.0;
                     let stream_end = self.relay(stream, sender).await;
-                    // The stream does not say which coordinator to try next.
-                    self.coordinators.next();
+                    // A broken stream gives no hint of which coordinator is active now, so try the next one in the
+                    // list.
+                    self.coordinators.switch_to_next();
                     stream_end
                 }
                 Err(stream_end) => stream_end,
@@ -133,7 +132,7 @@ impl CoordinatorLink {
                 }
                 StreamEnd::Transient(status) => {
                     self.metrics.set_disconnected(root_cause_message(&status));
-                    if status.metadata().contains_key(multibeam_proto::STANDBY) {
+                    if status.metadata().contains_key(multibeam_proto::STANDBY_METADATA_KEY) {
                         pause = pause.min(STANDBY_PAUSE);
                     }
                     let (code, message) = (status.code(), status.message());
@@ -165,7 +164,7 @@ impl CoordinatorLink {
         match tokio::time::timeout(idle_timeout, stream).await {
             Ok(stream) => Ok((stream.map_err(classify_status)?.into_inner(), sender)),
             Err(_) => {
-                self.coordinators.next();
+                self.coordinators.switch_to_next();
                 Err(StreamEnd::Transient(Status::deadline_exceeded("no answer")))
             }
         }
@@ -187,11 +186,11 @@ impl CoordinatorLink {
                 biased;
                 message = stream.message() => match message {
                     Ok(Some(message)) => match self.handle_frame(message, &sender).await {
-                        Ok(welcome) => {
-                            if welcome {
+                        Ok(is_welcome) => {
+                            if is_welcome {
                                 self.metrics.set_connected();
                             }
-                            welcomed |= welcome;
+                            welcomed |= is_welcome;
                             last_received = Instant::now();
                         }
                         Err(stream_end) => return stream_end,
@@ -199,7 +198,8 @@ impl CoordinatorLink {
                     Ok(None) => return StreamEnd::Transient(Status::unavailable("the stream ended")),
                     Err(status) => return classify_status(status),
                 },
-                // Nothing is sent before the welcome, which says which messages the other side already has.
+                // Send nothing before the coordinator's `Welcome`, which says which messages the coordinator already
+                // has.
                 message = self.outgoing.recv(), if welcomed => match message {
                     Some(message) => {
                         let frame = self.frame(message);
@@ -216,7 +216,8 @@ impl CoordinatorLink {
         }
     }
 
-    /// Handles one message. Returns true for the welcome.
+    /// Handles one message from the coordinator. Returns whether it is the `Welcome`, after which the unacknowledged
+    /// messages are resent.
     async fn handle_frame(
         &mut self,
         mut frame: wire::CoordinatorMessage,
@@ -227,7 +228,7 @@ impl CoordinatorLink {
         let contexts = std::mem::take(&mut frame.traceparents);
         let message = CoordinatorMessage::try_from(frame)
             .map_err(|error| StreamEnd::Transient(Status::invalid_argument(error.to_string())))?;
-        let welcome = match &message {
+        let is_welcome = match &message {
             CoordinatorMessage::Welcome { epoch } => {
                 if self.epoch.is_some_and(|highest| epoch.0 < highest) {
                     return Err(StreamEnd::Transient(Status::aborted(
@@ -250,14 +251,15 @@ impl CoordinatorLink {
             _ => false,
         };
         if number == 0 || self.inbox.accept(number) {
-            let received = self.received.send(LinkEvent::Message { message, contexts }).await;
+            let received =
+                self.received.send(LinkEvent::Message { message, trace_contexts: contexts }).await;
             received.map_err(|_| StreamEnd::AgentExited)?;
         }
-        Ok(welcome)
+        Ok(is_welcome)
     }
 
-    /// Builds the frame for a message, and keeps the message for resending. Heartbeats are useless later, so they are
-    /// not kept.
+    /// Builds the frame for a message, and keeps the message for resending. A stale heartbeat is useless, so heartbeats
+    /// are not kept, and get sequence number 0.
     fn frame(&mut self, message: WorkerMessage) -> wire::WorkerMessage {
         let number = match message {
             WorkerMessage::Heartbeat { .. } => 0,
@@ -292,6 +294,8 @@ fn numbered_frame(message: WorkerMessage, number: u64, acknowledged: u64) -> wir
     wire::WorkerMessage { number, acknowledged, ..message.into() }
 }
 
+/// Decides whether a gRPC error is permanent. `FailedPrecondition` means that the coordinator has expired this worker's
+/// lease.
 fn classify_status(status: Status) -> StreamEnd {
     match status.code() {
         Code::FailedPrecondition => {

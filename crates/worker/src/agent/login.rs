@@ -9,7 +9,7 @@ use tokio::time::Instant;
 /// The authentication results of one connection's readiness checks.
 #[derive(Debug, Default)]
 pub(super) struct LoginHistory {
-    /// [`CredentialReplacements::replacements`] when the credentials were accepted last.
+    /// How many times the credentials had been replaced when the cluster last accepted them.
     replacements: u32,
     /// The start of the current streak of refusals.
     refused_since: Option<Instant>,
@@ -44,7 +44,7 @@ impl LoginHistory {
                     self.last_refusal = Some(now);
                 }
                 is_replaced
-                    && (!credentials.is_automatic
+                    && (!credentials.last_was_automatic
                         || outage.is_some_and(|time| time >= tolerated_outage))
             }
         }
@@ -60,12 +60,13 @@ impl LoginHistory {
 mod tests {
     use super::*;
 
-    /// Plays checks, one per second: `.` is accepted, `x` is refused, `?` has no answer, and `n` is accepted with new
-    /// credentials. Returns the seconds of the restarts, and that of the last refusal.
+    /// Simulates one check per second: `.` is accepted, `x` is refused, `?` has no answer, and `n` is accepted with new
+    /// credentials. Returns the times of the restarts and the time of the last refusal, in seconds.
     fn replay_checks(checks: &str, is_automatic: bool) -> (Vec<usize>, Option<usize>) {
         let (start, mut history) = (Instant::now(), LoginHistory::default());
         let at = |second: usize| start + Duration::from_secs(second as u64);
-        let mut credentials = CredentialReplacements { replacements: 0, is_automatic };
+        let mut credentials =
+            CredentialReplacements { replacements: 0, last_was_automatic: is_automatic };
         let restarts = checks.chars().enumerate().filter(|(second, check)| {
             credentials.replacements += u32::from(*check == 'n');
             let readiness = match check {

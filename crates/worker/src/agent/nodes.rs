@@ -3,7 +3,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use multibeam_ginkgo::argv::given::{duration, value_of};
+use multibeam_ginkgo::argv::given::{last_flag_value, parse_go_duration};
 use multibeam_kubernetes::doctor::{StartupWaitResult, UserWaitFlags, wait_for_cluster_startup};
 use multibeam_model::compat::runs_as_ginkgo;
 use multibeam_model::run::SuiteSpec;
@@ -13,11 +13,12 @@ use tokio::sync::OnceCell;
 use super::probe::ProbeJob;
 use crate::discover::file_contains_strings;
 
-/// The flag for the number of nodes. Without it only process 1 counts them, and in all others a spec
-/// that needs two nodes skips itself. Which specs run would be left to chance.
+/// The suite flag for the number of nodes. Without the flag, only process 1 counts the nodes, and all other processes
+/// skip the specs that need two nodes. Whether such a spec ran would then depend on which process got it.
 const NUM_NODES: &str = "num-nodes";
 
-/// The largest node count that is passed to a process. From 100 nodes on, the suite would tolerate broken ones.
+/// The largest node count that is passed to a process. Given a count of 100 or more, the suite would tolerate broken
+/// nodes.
 const MAX_NUM_NODES: usize = 99;
 
 type SharedNodeWait = Arc<OnceCell<StartupWaitResult>>;
@@ -25,11 +26,11 @@ type SharedNodeWait = Arc<OnceCell<StartupWaitResult>>;
 /// Caches the wait for nodes, and the resulting flags, for the latest session (one Ginkgo run on the cluster). All
 /// processes of a session share one wait.
 #[derive(Debug, Default)]
-pub(super) struct NodeFlags(Mutex<Option<(SessionId, SharedNodeWait)>>);
+pub(super) struct NodeFlagsCache(Mutex<Option<(SessionId, SharedNodeWait)>>);
 
-impl NodeFlags {
-    /// The wait that this process shares with its session. A restarted process 1 waits for the nodes again, so it gets
-    /// a new one.
+impl NodeFlagsCache {
+    /// The cell for the result of the wait, which all processes of this session share. A restart of process 1 replaces
+    /// the cell, so that the wait is repeated.
     fn for_process(&self, process: ProcessId) -> SharedNodeWait {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_restart = process.number.is_first() && process.incarnation > 1;
@@ -41,23 +42,24 @@ impl NodeFlags {
 /// Parses the user-supplied suite flags that affect the wait for nodes.
 #[must_use]
 pub fn user_node_flags(suite: &SuiteSpec) -> UserWaitFlags {
-    let value = |name| value_of(&suite.args, name);
+    let value = |name| last_flag_value(&suite.args, name);
     let number = |name| value(name).and_then(|text| text.parse().ok());
     UserWaitFlags {
-        allowed_nodes: number("allowed-not-ready-nodes"),
-        taints: value("non-blocking-taints"),
-        timeout: value("node-schedulable-timeout").and_then(|text| duration(&text)),
-        min_pods: number("minStartupPods"),
+        allowed_not_ready_nodes: number("allowed-not-ready-nodes"),
+        non_blocking_taints: value("non-blocking-taints"),
+        timeout: value("node-schedulable-timeout").and_then(|text| parse_go_duration(&text)),
+        min_startup_pods: number("minStartupPods"),
     }
 }
 
-/// Waits until a process can start, and returns its flags. `job` is `None` if there is no cluster.
+/// Waits until a process can start, and returns its flags. `job` only supplies the process, its target, and its
+/// cluster, and is `None` if there is no cluster.
 pub(super) async fn wait_for_node_flags(job: Option<ProbeJob>) -> Vec<String> {
     // A suite that does not report its version may not support the flags.
     let supports_flags = |job: &ProbeJob| {
         job.target.catalog.suite_version.is_some() && !runs_as_ginkgo(&job.target.suite)
     };
-    let Some(ProbeJob { target, cluster, remarks, process, .. }) = job.filter(supports_flags)
+    let Some(ProbeJob { target, cluster, notices, process, .. }) = job.filter(supports_flags)
     else {
         return Vec::new();
     };
@@ -65,9 +67,9 @@ pub(super) async fn wait_for_node_flags(job: Option<ProbeJob>) -> Vec<String> {
     let flags = target.node_flags.for_process(process);
     let outcome = flags.get_or_init(|| async {
         let mut outcome =
-            wait_for_cluster_startup(&cluster, &user_flags, |line| remarks.warn(line)).await;
+            wait_for_cluster_startup(&cluster, &user_flags, |line| notices.warn(line)).await;
         let needs_node_count = target.catalog.is_kubernetes()
-            && value_of(&target.suite.args, NUM_NODES).is_none()
+            && last_flag_value(&target.suite.args, NUM_NODES).is_none()
             && file_contains_strings(&target.binary, [NUM_NODES]).await == [true];
         if !needs_node_count {
             outcome.usable_nodes = 0;

@@ -10,18 +10,18 @@ use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
 
-/// How long a remark waits for a coordinator.
+/// How long a notice waits for a coordinator.
 const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Sends the remarks about one target.
+/// Sends the notices about one target.
 #[derive(Clone, Debug)]
-pub(super) struct RemarkSender {
+pub(super) struct NoticeSender {
     client: CoordinatorClient<Endpoints>,
     run: RunId,
     target: TargetId,
 }
 
-impl RemarkSender {
+impl NoticeSender {
     /// A sender for a target that this worker serves.
     pub(super) fn new(client: CoordinatorClient<Endpoints>, run: RunId, target: TargetId) -> Self {
         Self { client, run, target }

@@ -6,25 +6,25 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use multibeam_ginkgo::admission::Admission;
+use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::compat::is_worker_variable;
 use multibeam_model::link::{DiscoverySummary, Prepare, PrepareError};
 use multibeam_model::run::SuiteSpec;
 use multibeam_model::secrets::Redactor;
-use multibeam_text::with_causes;
+use multibeam_text::format_error_chain;
 use sha2::{Digest, Sha256};
 
 use super::TargetSetup;
-use super::cluster::ClusterLink;
+use super::cluster::ClusterConnection;
 use super::host::{loader_error, suite_working_dir};
-use super::target::{Target, build_suite_map, ginkgo_options};
+use super::target::{PreparedTarget, build_suite_map, ginkgo_options};
 use crate::discover::{
     BinaryTraits, DEFAULT_TIMEOUT, DiscoverError, DiscoverOptions, Discovery, check_executable,
     discover, discover_or_reuse, share_with_workers,
 };
 use crate::suite::process::GuardProgram;
-use crate::suite::secrets::Secrets;
+use crate::suite::secrets::SecretTracker;
 
 /// Where discovery runs, and where it stores its results.
 #[derive(Clone, Debug)]
@@ -33,7 +33,7 @@ pub(super) struct DiscoveryTools {
     pub(super) cache: PathBuf,
     /// The suite binary on this host, if it replaces the path in the run file.
     pub(super) suite: Option<PathBuf>,
-    /// Provides the suite for a target. Only a worker service has one.
+    /// Provides the suite binary for a target. Only set if the worker runs as a permanent service.
     pub(super) setup: Option<Arc<dyn TargetSetup>>,
 }
 
@@ -41,8 +41,8 @@ pub(super) struct DiscoveryTools {
 pub(super) async fn prepare_target(
     tools: &DiscoveryTools,
     order: &Prepare,
-    cluster: Option<&ClusterLink>,
-) -> Result<(Target, DiscoverySummary), PrepareError> {
+    cluster: Option<&ClusterConnection>,
+) -> Result<(PreparedTarget, DiscoverySummary), PrepareError> {
     let identity = match cluster {
         Some(cluster) => {
             let max_wait = order.limits.cluster_unready;
@@ -52,13 +52,13 @@ pub(super) async fn prepare_target(
     };
     let mut suite = order.suite.clone();
     if let Some((setup, identity)) = tools.setup.as_ref().zip(identity.as_ref()) {
-        let provided = setup.provide(&mut suite, &identity.git_version).await;
+        let provided = setup.provide_suite(&mut suite, &identity.git_version).await;
         provided.map_err(|message| PrepareError { input: false, message })?;
     }
     let target = build_target(tools, order, &suite, cluster).await?;
     let prepared = DiscoverySummary {
         suite_digest: target.catalog.suite_digest.clone(),
-        catalog_digest: target.digest.clone(),
+        catalog_digest: target.catalog_digest.clone(),
         cluster: identity,
     };
     Ok((target, prepared))
@@ -119,7 +119,7 @@ fn explain_discovery_error(
     options: &DiscoverOptions,
     error: &DiscoverError,
 ) -> String {
-    let message = loader_error(suite, &options.suite).unwrap_or_else(|| with_causes(error));
+    let message = loader_error(suite, &options.suite).unwrap_or_else(|| format_error_chain(error));
     Redactor::of(suite).redact(&message).into_owned()
 }
 
@@ -162,16 +162,17 @@ pub(super) fn discovery_options(
 /// # Errors
 /// A message for the user if the file is missing or not executable.
 pub fn check_binary(path: &Path) -> Result<(), String> {
-    check_executable(path).map_err(|error| with_causes(&error))
+    check_executable(path).map_err(|error| format_error_chain(&error))
 }
 
-/// Runs discovery and builds the target. `suite` is `order.suite` with this host's paths.
+/// Runs discovery and builds the target. `suite` is `order.suite` with this host's paths. An error's `input` flag says
+/// whether the user's input is at fault, rather than the environment.
 async fn build_target(
     tools: &DiscoveryTools,
     order: &Prepare,
     suite: &SuiteSpec,
-    cluster: Option<&ClusterLink>,
-) -> Result<Target, PrepareError> {
+    cluster: Option<&ClusterConnection>,
+) -> Result<PreparedTarget, PrepareError> {
     let Prepare { seed, certified, .. } = order;
     let binary = tools.suite.as_deref();
     let request = discovery_options(suite, binary, &tools.cache, *seed, *certified);
@@ -186,7 +187,7 @@ async fn build_target(
     };
     let report = std::fs::read(&discovery.dry_run)
         .map_err(|error| io_error(&format!("read {}", discovery.dry_run.display()), error))?;
-    let catalog_upload = Admission::encode(&discovery.catalog, &report);
+    let catalog_upload = DiscoveryRecord::encode(&discovery.catalog, &report);
     let catalog_upload =
         tokio::task::spawn_blocking(move || zstd::bulk::compress(&catalog_upload, 3))
             .await
@@ -194,7 +195,7 @@ async fn build_target(
             .and_then(|compressed| compressed)
             .map_err(|error| io_error("compress the catalog", error))?;
     let traits = BinaryTraits::read(&discovery.suite).await;
-    Ok(Target {
+    Ok(PreparedTarget {
         name: order.target_name.clone(),
         protocol: traits.protocol,
         detects_races: traits.detects_races,
@@ -202,13 +203,19 @@ async fn build_target(
         directory: request.directory,
         suite: suite.clone(),
         options: ginkgo_options(suite),
-        digest: catalog_digest(&discovery.catalog, ginkgo_options(&order.suite).effective(*seed)),
-        redactor: Secrets::new(Redactor::of(suite), cluster.map(|link| link.cluster().clone())),
+        catalog_digest: catalog_digest(
+            &discovery.catalog,
+            ginkgo_options(&order.suite).identifying_args(*seed),
+        ),
+        redactor: SecretTracker::new(
+            Redactor::of(suite),
+            cluster.map(|connection| connection.cluster().clone()),
+        ),
         suite_map: Arc::new(build_suite_map(&discovery.catalog)),
         catalog: discovery.catalog,
         limits: order.limits.clone(),
         catalog_upload: catalog_upload.into(),
-        dry_run: discovery.dry_run,
+        dry_run_report: discovery.dry_run,
         cache_warming_scheduled: AtomicBool::new(false),
         is_aborted: AtomicBool::new(false),
         has_failures: AtomicBool::new(false),
@@ -227,8 +234,8 @@ async fn build_target(
 }
 
 /// The digest of the catalog (the list of discovered specs), which must be equal on all workers of a target. It omits
-/// paths, which may differ between hosts. To match older workers, it also omits required tests and the suite's own
-/// settings, and hashes the unredacted `arguments`.
+/// paths, which may differ between hosts. To match the digest that older workers compute, it hashes the unredacted
+/// `arguments`, and omits the required tests, as well as the settings and the seed that the suite sets in its own code.
 fn catalog_digest(catalog: &Catalog, arguments: Vec<String>) -> String {
     let comparable = Catalog {
         arguments,

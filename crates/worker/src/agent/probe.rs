@@ -1,15 +1,16 @@
-//! Schedules cluster probes alongside the specs of Kubernetes' suite. A probe starts a few pods to check the network
-//! and the other requirements of specs.
+//! Schedules cluster probes alongside the specs of Kubernetes' suite. A probe starts a few pods to run network checks,
+//! and requirement checks, which test the other cluster features that specs depend on.
 //!
 //! A probe belongs to the suite process that starts it. Its pods are deleted before that process's exit is reported,
 //! and before the process runs serial (or disruptive) specs. Serial specs wait for all other processes to exit, so they
 //! never overlap with a probe. If a serial spec fails, the cluster is probed after the last serial spec.
 //!
-//! On a cluster that starts with serial specs, the network checks finish first, because a broken network would
-//! otherwise go unnoticed. The requirement checks are skipped there: they cost too much CPU time on a host that other
-//! clusters keep busy.
+//! If a cluster's first specs are serial, they wait for the network checks to finish, because a broken network would
+//! otherwise go unnoticed. Such a cluster skips the requirement checks: they cost too much CPU time on a host that
+//! other clusters keep busy.
 //!
-//! The requirement checks concern conformance specs. If none is selected, they are deferred until the first failure.
+//! Only conformance specs need the requirement checks. If no conformance spec is selected, these checks are deferred
+//! until the first failure.
 //!
 //! An inconclusive probe gets more time while specs are running, or if a spec has failed. An overdue spec that depends
 //! on the result triggers another probe.
@@ -46,7 +47,7 @@ const LONG_RUN_MIN_GROUPS: usize = 50;
 /// The probes of one suite process.
 #[derive(Debug, Default)]
 pub(super) struct ProbeScheduler {
-    /// The probe to run alongside specs. `None` if the process may not start any more.
+    /// The probe to run alongside specs. `None` if probing is off, or once the parallel specs have finished.
     job: Option<Arc<ProbeJob>>,
     /// The probe to run after the serial specs, if one of them fails.
     pub(super) job_after_serial: Option<Arc<ProbeJob>>,
@@ -62,7 +63,7 @@ pub(super) struct ProbeScheduler {
 /// Flags that control a probe in progress.
 #[derive(Clone, Copy, Debug, Default)]
 struct ProbeControl {
-    /// Whether the suite process has built its spec tree. Until then it needs the CPUs.
+    /// Whether the suite process has built its spec tree. Until then, the probe leaves the host's CPUs to that process.
     suite_started: bool,
     /// Whether the probe should end its checks now.
     stop: bool,
@@ -88,7 +89,8 @@ impl ProbeScheduler {
         let is_enabled = |job: &ProbeJob| match job.mode() {
             Mode::Off => false,
             Mode::Warn => job.target.catalog.is_kubernetes(),
-            // Other suites may list the agnhost image too. If this one does not, the user is warned.
+            // Try with any suite. The probe's pods need the agnhost image, and the user is warned if the suite does not
+            // list it.
             Mode::Require => true,
         };
         Self { job: job.filter(is_enabled).map(Arc::new), ..Self::default() }
@@ -111,7 +113,7 @@ impl ProbeScheduler {
     }
 
     /// Records that a spec has failed. From now on, a probe in progress continues after the last parallel spec ends.
-    pub(super) fn note_failure(&mut self) {
+    pub(super) fn on_spec_failure(&mut self) {
         self.has_serial_failure = self.job_after_serial.is_some();
         let Some(job) = self.job.clone() else { return };
         job.target.has_failures.store(true, Ordering::Relaxed);
@@ -126,13 +128,14 @@ impl ProbeScheduler {
     }
 
     /// Probes again if the named spec is overdue, and requires a cluster feature that may be broken.
-    pub(super) fn repeat_if_late(&mut self, spec: &str, running_for: Duration) {
+    pub(super) fn repeat_if_spec_overdue(&mut self, spec: &str, running_for: Duration) {
         let (Some(job), Some(late_for)) = (&self.job, running_for.checked_sub(LATE_SPEC_THRESHOLD))
         else {
             return;
         };
         let Some(since) = Instant::now().checked_sub(late_for) else { return };
-        if !probe_history(job).is_idle_since(since) || job.target.proven_blocker_of(spec).is_some()
+        if !probe_history(job).is_idle_since(since)
+            || job.target.confirmed_fault_blocking(spec).is_some()
         {
             return;
         }
@@ -158,10 +161,13 @@ impl ProbeScheduler {
     fn start(&mut self, job: Arc<ProbeJob>, trigger: ProbeTrigger) -> bool {
         let mut history = probe_history(&job);
         let is_first = history.is_empty();
-        let Some(in_progress) = history.add_if_due(trigger, Instant::now()) else { return false };
+        let Some(in_progress) = history.record_start_if_due(trigger, Instant::now()) else {
+            return false;
+        };
         self.is_required = trigger == ProbeTrigger::AtStart && job.mode() == Mode::Require;
         let (job, control) = (Arc::clone(&job), self.control.clone());
-        // Only one probe at a time fits a small cluster.
+        // A small cluster has capacity for only one probe, so a probe after the specs first waits for the earlier
+        // probes.
         let earlier =
             (trigger == ProbeTrigger::AfterSpecs).then(|| std::mem::take(&mut self.tasks));
         self.tasks.spawn(async move {
@@ -171,15 +177,14 @@ impl ProbeScheduler {
             }
             job.run(trigger, is_first, control.clone()).await;
             if control.borrow().stop {
-                probe_history(&job).note_stop();
+                probe_history(&job).record_stop();
             }
             drop(in_progress);
         });
         true
     }
 
-    /// Whether the process may still probe beside its specs.
-    pub(super) fn can_start_more(&self) -> bool {
+    pub(super) fn can_probe_alongside_specs(&self) -> bool {
         self.job.is_some()
     }
 
@@ -214,7 +219,7 @@ impl ProbeScheduler {
         Some(job)
     }
 
-    /// Probes after the end of a process in which a serial spec has failed.
+    /// Called after the process has ended. Starts a probe if one of the process's serial specs has failed.
     pub(super) fn probe_after_serial_failure(&mut self) {
         if let Some(job) = self.job_after_serial.take().filter(|_| self.has_serial_failure) {
             self.control.send_modify(|control| {

@@ -3,8 +3,8 @@
 //! requests are answered.
 
 pub(super) mod extra_groups;
-mod gather;
-mod hung;
+mod gather_reports;
+mod hang_detection;
 pub(super) mod idle_waits;
 mod interrupt;
 mod observe;
@@ -21,28 +21,29 @@ use std::time::Duration;
 use multibeam_ginkgo::protocol::{Answer, Request};
 use multibeam_model::link::{ProcessEvent, ProcessOrder, StopMode, WorkerMessage};
 use multibeam_model::outcome::ProcessEnd;
-use multibeam_text::with_causes;
+use multibeam_text::format_error_chain;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::Instant;
 use tracing::Instrument as _;
 
-use self::hung::HangDetector;
+use self::hang_detection::HangDetector;
 use super::attempt_spans::AttemptSpans;
 use super::blocking::with_blocking_io;
 use super::cluster::Outage;
 use super::start::{ProcessContext, StartError, StartedProcess, start_suite_process};
-use super::start_queue::{self, Inbox, PermitRequest, ProcessMessage, StartQueue};
+use super::start_queue::{self, PermitRequest, ProcessInbox, ProcessMessage, StartQueue};
 use crate::driver::{Driver, Input, Output, Ticket};
 use crate::guard::wire::Exit;
-use crate::spool::Loss;
-use crate::suite::crash_output::ErrorPipe;
+use crate::spool::OutputLoss;
+use crate::suite::crash_output::StderrPipe;
 use crate::suite::process::Control;
 use crate::suite::server::IncomingRequest;
 
 const SIGKILL: i32 = nix::sys::signal::Signal::SIGKILL as i32;
 
-/// How long a process may take to act on an "abort" answer after reading it. It only has to take an in-memory lock.
+/// How long a process may take to act on an "abort" answer after reading it. One second is ample, because Ginkgo only
+/// has to take a mutex.
 const ABORT_REACTION_TIME: Duration = Duration::from_secs(1);
 
 /// The result of one of the supervisor's background tasks.
@@ -53,8 +54,8 @@ pub(super) enum TaskOutcome {
     /// The cluster was checked after a failed spec.
     ClusterChecked(Ticket, Option<Outage>),
     /// The grace period of an interrupted process is over.
-    GraceOver,
-    /// A stage of the interrupt is over.
+    GracePeriodEnded,
+    /// The timer for the current step of interrupting the process has expired.
     InterruptTimer,
     /// The process was paused before its next spec (see [`idle_waits`]), and may continue.
     PauseEnded,
@@ -65,7 +66,7 @@ pub(super) enum TaskOutcome {
 }
 
 /// Starts a suite process when the start queue allows it, and supervises it until it exits.
-pub(super) async fn run(
+pub(super) async fn start_and_supervise(
     mut context: ProcessContext,
     node_flags: impl Future<Output = Vec<String>>,
     queue: (StartQueue, PermitRequest),
@@ -78,7 +79,7 @@ pub(super) async fn run(
         None
     };
     context.start_order.serial_share.extend(filler_group);
-    let mut inbox = Inbox::new(inbox);
+    let mut inbox = ProcessInbox::new(inbox);
     let (permit, node_flags) =
         start_queue::acquire_permit_after(node_flags, queue, &mut inbox).await.unzip();
     let mut credential_changes =
@@ -93,15 +94,18 @@ pub(super) async fn run(
         Ok(started) => started,
         Err(error) => {
             let end = ProcessEnd::NotStarted;
-            let ended =
-                ProcessEvent::Ended { end, complete: false, last_output: with_causes(&error) };
+            let ended = ProcessEvent::Ended {
+                end,
+                complete: false,
+                last_output: format_error_chain(&error),
+            };
             return send_event(&context, ended).await;
         }
     };
-    let map = Arc::clone(&context.target.suite_map);
+    let suite_map = Arc::clone(&context.target.suite_map);
     let cluster = context.cluster.as_ref().map(|cluster| cluster.name().to_owned());
-    let mut driver = Driver::new(context.process, map, cluster)
-        .started_with(&context.start_order.serial_share, context.target.catalog_upload.clone());
+    let mut driver = Driver::new(context.process, suite_map, cluster)
+        .with_assignment(&context.start_order.serial_share, context.target.catalog_upload.clone());
     driver.detects_races = context.target.detects_races;
     driver.may_have_old_ledger = context.is_service;
     driver.isolates_disruptive = context.target.isolates_disruptive();
@@ -109,13 +113,13 @@ pub(super) async fn run(
         let catalog = &context.target.catalog;
         driver.add_extra_groups(
             extra_groups::unselected_groups(catalog),
-            extra_groups::marker_groups(catalog),
+            extra_groups::invariant_marker_groups(catalog),
             filler_group,
         );
     }
     let mut ignored_outputs = Vec::new();
-    for fact in &context.start_order.facts {
-        driver.handle(Input::Fact(fact.clone()), &mut ignored_outputs);
+    for before_suite_result in &context.start_order.facts {
+        driver.handle(Input::Fact(before_suite_result.clone()), &mut ignored_outputs);
     }
     let mut supervisor = ProcessSupervisor {
         guard_control: started.handle.control(),
@@ -129,10 +133,10 @@ pub(super) async fn run(
         suite_started: false,
         hang_detector: HangDetector::new(),
         polls: polls::IdlePolls::default(),
-        stderr_pipe: ErrorPipe::default(),
+        stderr_pipe: StderrPipe::default(),
         kill_reason: None,
         last_report_times: [Instant::now(); 2],
-        exit: None,
+        unreported_exit: None,
         reported_output_loss: None,
         cancellable_tasks: JoinSet::new(),
         interrupt_state: interrupt::InterruptState::default(),
@@ -164,33 +168,36 @@ pub(super) async fn send_event(context: &ProcessContext, event: ProcessEvent) {
 pub(super) struct ProcessSupervisor {
     pub(super) context: ProcessContext,
     guard_control: Control,
+    /// The reply channels of unanswered requests. A ticket is the id of a request.
     replies: BTreeMap<Ticket, oneshot::Sender<Answer>>,
     last_ticket: u64,
     /// Tasks that must be done before the process's end is reported.
     pub(super) required_tasks: JoinSet<TaskOutcome>,
-    /// Cluster checks after failed specs. They must finish before the exit is reported, unless the process is killed:
-    /// then the failed spec counts as still running.
+    /// Checks for a cluster outage after failed specs. The process's exit is reported only after these checks have
+    /// finished. A killed process does not wait for them: its failed spec is treated as if it had still been running.
     pub(super) cluster_checks: JoinSet<TaskOutcome>,
     /// Whether the coordinator ordered the process killed.
     pub(super) killed: bool,
     /// Whether the process was interrupted, or is about to be. A second interrupt would abort its clean-up.
     interrupted: bool,
-    /// Whether the process is stopped through Ginkgo's abort poll. Unlike a signal, that spares a clean-up in progress.
+    /// Whether the process is being stopped by answering Ginkgo's abort poll. Unlike a signal, an abort does not
+    /// interrupt a clean-up in progress.
     is_aborting: bool,
     /// Whether Ginkgo has started its suite, and so handles signals.
     suite_started: bool,
     hang_detector: HangDetector,
     polls: polls::IdlePolls,
-    pub(super) stderr_pipe: ErrorPipe,
+    pub(super) stderr_pipe: StderrPipe,
     /// Why the worker killed the process without an order.
     pub(super) kill_reason: Option<String>,
-    /// The times of the last two reports of specs or suite nodes that ran. If credentials were refused between the two,
-    /// the later spec may have failed for that reason: a client renews its token only after a refusal.
+    /// The times of the last two reports of specs or suite nodes that ran, which bracket the latest spec. If the
+    /// cluster refused the credentials in that interval, the spec may have failed for that reason, because a client
+    /// renews its token only after a refusal.
     last_report_times: [Instant; 2],
     /// The exit status, until it has been sent to the agent.
-    pub(super) exit: Option<ProcessEnd>,
-    /// The lost output that the coordinator knows about.
-    reported_output_loss: Option<Loss>,
+    pub(super) unreported_exit: Option<ProcessEnd>,
+    /// The loss of process output that was last reported to the coordinator.
+    reported_output_loss: Option<OutputLoss>,
     /// Tasks that can be dropped once the process has exited.
     cancellable_tasks: JoinSet<TaskOutcome>,
     spans: AttemptSpans,
@@ -206,25 +213,27 @@ pub(super) struct ProcessSupervisor {
 }
 
 impl ProcessSupervisor {
+    /// The event loop. Turns the process's requests, the coordinator's orders, and task results into inputs for the
+    /// driver, and performs the driver's outputs. Returns after reporting the process's exit.
     async fn supervise(
         &mut self,
         mut driver: Driver,
         mut started: StartedProcess,
         credential_changes: &mut Option<watch::Receiver<()>>,
-        inbox: &mut Inbox,
+        inbox: &mut ProcessInbox,
     ) {
-        let mut out = Vec::new();
+        let mut outputs = Vec::new();
         let mut inbox_open = true;
-        let mut ticks = hung::hang_check_timer();
-        let mut output_loss = started.handle.loss();
-        let mut memory = self.context.memory.add(started.handle.pid());
+        let mut ticks = hang_detection::hang_check_timer();
+        let mut output_loss = started.handle.watch_output_loss();
+        let mut memory = self.context.memory.watch_process(started.handle.pid());
         loop {
             let input = tokio::select! {
                 // Handle requests before the exit, because the last requests of a process still count.
                 biased;
                 Some(incoming) = started.requests.recv() => {
                     let Some(incoming) = self.polls.hold_if_idle_poll(incoming) else { continue };
-                    let Some(incoming) = self.take_forced_report(incoming).await else { continue };
+                    let Some(incoming) = self.filter_hung_spec_report(incoming).await else { continue };
                     match &incoming.request {
                         Request::DidRun(report) => self.observe_report(report),
                         Request::SuiteWillBegin(_) => self.on_suite_start(),
@@ -235,11 +244,11 @@ impl ProcessSupervisor {
                         _ => {}
                     }
                     if self.watch_for_interrupt(&incoming.request, &mut driver, inbox).await {
-                        let leave = self.on_worker_shutdown(&mut driver);
-                        driver.handle(leave, &mut out);
+                        let shutdown_input = self.on_worker_shutdown(&mut driver);
+                        driver.handle(shutdown_input, &mut outputs);
                     }
-                    // Answer at once: Ginkgo asks this at the start of a node, and a delay would let the signal hit
-                    // that node.
+                    // Answer the abort poll at once (`Gone` means "abort"). Ginkgo polls at the start of a node, and a
+                    // delay would let the interrupt signal hit that node.
                     if (self.is_aborting || self.interrupt_state.is_pending())
                         && matches!(incoming.request, Request::ShouldAbort)
                     {
@@ -256,7 +265,8 @@ impl ProcessSupervisor {
                     self.on_invalid_message(&error).await;
                     continue;
                 }
-                // This must precede the wait for the cluster, whose completion would let the process continue.
+                // Check for new credentials before the task results. Otherwise a finished wait for the cluster would
+                // let the process continue with its stale credentials.
                 Some(()) = async { credential_changes.as_mut()?.changed().await.ok() } => {
                     self.restart_with_new_credentials(&driver).await;
                     continue;
@@ -277,8 +287,8 @@ impl ProcessSupervisor {
                     Some(ProcessMessage::Order(ProcessOrder::Stop(StopMode::Hung), _)) => {
                         self.hang_detector.suspect_hang();
                         self.context.probes.job_after_serial = None;
-                        driver.retire(&mut out);
-                        self.perform_outputs(&mut out).await;
+                        driver.exit_after_current_group(&mut outputs);
+                        self.perform_outputs(&mut outputs).await;
                         continue;
                     }
                     Some(ProcessMessage::Order(order, contexts)) => {
@@ -287,7 +297,7 @@ impl ProcessSupervisor {
                         self.apply_stop_order(&order).await;
                         Input::Order(order)
                     }
-                    Some(ProcessMessage::Fact(fact)) => Input::Fact(fact),
+                    Some(ProcessMessage::BeforeSuiteResult(before_suite_result)) => Input::Fact(before_suite_result),
                     Some(ProcessMessage::WorkerShutdown) => self.on_worker_shutdown(&mut driver),
                     Some(ProcessMessage::Teardown(teardown)) => {
                         driver.set_teardown(teardown);
@@ -301,23 +311,23 @@ impl ProcessSupervisor {
                     }
                 },
                 () = self.context.probes.wait_until_unblocked(), if self.held_answer.is_some() => {
-                    out.extend(self.held_answer.take());
-                    self.perform_outputs(&mut out).await;
+                    outputs.extend(self.held_answer.take());
+                    self.perform_outputs(&mut outputs).await;
                     continue;
                 }
                 _ = ticks.tick() => {
-                    self.release_for_teardown(&driver).await;
-                    self.check_assumed_interrupt(&driver).await;
-                    self.probe_if_late(&driver);
+                    self.unblock_if_shutting_down(&driver).await;
+                    self.interrupt_if_signal_missed(&driver).await;
+                    self.probe_if_spec_overdue(&driver);
                     let Some(input) = self.stop_if_hung(&driver).await else { continue };
                     input
                 }
-                Ok(()) = self.context.lease.changed() => {
-                    let lease = *self.context.lease.borrow();
+                Ok(()) = self.context.lease_deadline.changed() => {
+                    let lease = *self.context.lease_deadline.borrow();
                     self.guard_control.renew(lease).await;
                     continue;
                 }
-                () = self.context.progress.requested() => {
+                () = self.context.progress.wait_for_request() => {
                     self.request_progress(started.handle.pid()).await;
                     continue;
                 }
@@ -331,11 +341,11 @@ impl ProcessSupervisor {
                     continue;
                 }
                 exit = started.handle.wait() => {
-                    self.exit = Some(to_process_end(exit));
-                    self.flush_reports(&mut driver, &mut out, inbox).await;
+                    self.unreported_exit = Some(to_process_end(exit));
+                    self.flush_reports(&mut driver, &mut outputs, inbox).await;
                     self.report_output_loss(&output_loss).await;
                     self.finish_probes(driver.running_spec().is_none(), inbox).await;
-                    self.context.idle_waits.finish().await;
+                    self.context.idle_wait_skipper.finish().await;
                     with_blocking_io(self.collect_files(&started.raw_output)).await;
                     self.finish_observer().await;
                     let exit_event = self.build_exit_event(exit, &started.handle);
@@ -343,15 +353,15 @@ impl ProcessSupervisor {
                 }
             };
             let suite_start_ticket = probe_hold::suite_start_ticket(&input);
-            driver.handle(input, &mut out);
-            self.hold_for_probe(&driver, suite_start_ticket, &mut out);
-            self.hold_before_idle_wait(&driver, &mut out);
+            driver.handle(input, &mut outputs);
+            self.hold_for_probe(&driver, suite_start_ticket, &mut outputs);
+            self.hold_before_idle_wait(&driver, &mut outputs);
             if self.interrupted {
-                out.extend(self.held_answer.take());
-                out.extend(self.context.idle_waits.release());
+                outputs.extend(self.held_answer.take());
+                outputs.extend(self.context.idle_wait_skipper.take_held_answer());
                 self.cancel_report_wait = None;
             }
-            self.perform_outputs(&mut out).await;
+            self.perform_outputs(&mut outputs).await;
         }
     }
 
@@ -375,6 +385,7 @@ impl ProcessSupervisor {
         Ticket(self.last_ticket)
     }
 
+    /// Handles the result of a background task, and returns the input for the driver, if there is one.
     pub(super) async fn on_task_outcome(
         &mut self,
         outcome: Result<TaskOutcome, tokio::task::JoinError>,
@@ -384,11 +395,11 @@ impl ProcessSupervisor {
             Ok(TaskOutcome::Input(input)) => Some(input),
             Ok(TaskOutcome::ClusterChecked(ticket, outage)) => {
                 if outage == Some(Outage::CredentialsRejected) {
-                    driver.clear_disruptive_spec();
+                    driver.clear_disruptive_spec_blame();
                 }
                 Some(Input::ClusterChecked { ticket, unreachable: outage.is_some() })
             }
-            Ok(TaskOutcome::GraceOver) => {
+            Ok(TaskOutcome::GracePeriodEnded) => {
                 self.on_grace_period_end().await;
                 None
             }
@@ -398,7 +409,7 @@ impl ProcessSupervisor {
                 None
             }
             Ok(TaskOutcome::PauseEnded) => {
-                let answer = self.context.idle_waits.release();
+                let answer = self.context.idle_wait_skipper.take_held_answer();
                 self.perform_outputs(&mut Vec::from_iter(answer)).await;
                 None
             }
@@ -412,11 +423,13 @@ impl ProcessSupervisor {
         }
     }
 
-    pub(super) async fn perform_outputs(&mut self, out: &mut Vec<Output>) {
-        for output in out.drain(..) {
+    /// Performs the I/O that the driver asks for, such as answering requests, uploading to the ledger (`Ship`),
+    /// checking the cluster, and sending events to the coordinator (`News`).
+    pub(super) async fn perform_outputs(&mut self, outputs: &mut Vec<Output>) {
+        for output in outputs.drain(..) {
             match output {
                 Output::Answer(ticket, answer) if self.interrupt_state.is_pending() => {
-                    self.interrupt_state.hold(ticket, answer)
+                    self.interrupt_state.withhold_answer(ticket, answer)
                 }
                 Output::Answer(ticket, answer) => {
                     self.hang_detector.on_answer(ticket);
@@ -424,12 +437,12 @@ impl ProcessSupervisor {
                     // The process may have exited.
                     let _ = self.replies.remove(&ticket).map(|reply| reply.send(answer));
                 }
-                Output::Ship(ticket, shipment) => {
+                Output::Ship(ticket, payload) => {
                     let uploader = self.context.ledger_uploader.clone();
                     let session = self.context.process.session;
-                    let span = self.spans.upload_span(&shipment);
+                    let span = self.spans.upload_span(&payload);
                     let upload = async move {
-                        match uploader.upload(shipment, session).await {
+                        match uploader.upload(payload, session).await {
                             Ok(reply) => TaskOutcome::Input(Input::Shipped { ticket, reply }),
                             Err(error) => TaskOutcome::UploadRefused(error.to_string()),
                         }
@@ -437,7 +450,7 @@ impl ProcessSupervisor {
                     self.required_tasks.spawn(upload.instrument(span));
                 }
                 Output::CheckCluster(ticket) => {
-                    self.context.probes.note_failure();
+                    self.context.probes.on_spec_failure();
                     let (cluster, since) =
                         (self.context.cluster.clone(), self.last_report_times[0]);
                     self.cluster_checks.spawn(async move {
@@ -461,7 +474,7 @@ impl ProcessSupervisor {
                     });
                 }
                 Output::KeepReport(report) => {
-                    self.context.reports.store_report(
+                    self.context.end_reports.store_report(
                         &self.context.run,
                         self.context.process,
                         report,

@@ -8,18 +8,18 @@ use multibeam_model::Timestamp;
 use multibeam_model::link::{ProcessEvent, ProcessOrder, StopMode};
 use multibeam_rt::clock::wall_ns;
 
-use super::cover;
-use super::files::merge_omitted;
+use super::coverage_profiles;
+use super::files::merge_omitted_files;
 use super::process::{ProcessSupervisor, send_event, to_process_end};
-use super::raw_output::{REPORTS_DIR, RawOutput};
+use super::raw_output::{REPORTS_DIR, UnredactedOutput};
 use super::start::ProcessContext;
-use super::start_queue::Inbox;
+use super::start_queue::ProcessInbox;
 use super::start_queue::ProcessMessage;
 use crate::discover;
 use crate::driver::{Driver, Input, Output, ProcessExitEvent};
 use crate::guard::wire::Exit;
 use crate::suite::crash_output;
-use crate::suite::process::Handle;
+use crate::suite::process::SuiteProcessHandle;
 
 /// How long to wait for a killed process's pending reports to reach the ledger.
 const UPLOAD_WAIT_AFTER_KILL: Duration = Duration::from_secs(1);
@@ -34,12 +34,12 @@ impl ProcessSupervisor {
         &mut self,
         driver: &mut Driver,
         out: &mut Vec<Output>,
-        inbox: &mut Inbox,
+        inbox: &mut ProcessInbox,
     ) {
         if self.killed {
             self.cluster_checks.abort_all();
             let uploads = self.wait_for_uploads(driver, out, inbox);
-            // Reports that arrive later belong to a lost attempt.
+            // After the timeout, the attempt counts as lost, even if its reports still arrive.
             let _ = tokio::time::timeout(UPLOAD_WAIT_AFTER_KILL, uploads).await;
         } else {
             self.wait_for_uploads(driver, out, inbox).await;
@@ -50,7 +50,7 @@ impl ProcessSupervisor {
         &mut self,
         driver: &mut Driver,
         out: &mut Vec<Output>,
-        inbox: &mut Inbox,
+        inbox: &mut ProcessInbox,
     ) {
         while !(self.required_tasks.is_empty() && self.cluster_checks.is_empty()) {
             let result = tokio::select! {
@@ -70,10 +70,11 @@ impl ProcessSupervisor {
                     Some(_) => continue,
                     None => return,
                 },
-                // The teardown of process 1 waits for this exit. A worker that is shutting down handles the event
-                // locally, without forwarding it.
-                () = tokio::time::sleep(UPLOAD_WAIT_BEFORE_TEARDOWN), if self.is_shutting_down && self.exit.is_some() => {
-                    if let Some(end) = self.exit.take() {
+                // During a shutdown, announce the exit without waiting for slow uploads, because process 1 cannot start
+                // its teardown before then. The worker handles this event itself, and does not forward it to the
+                // coordinator.
+                () = tokio::time::sleep(UPLOAD_WAIT_BEFORE_TEARDOWN), if self.is_shutting_down && self.unreported_exit.is_some() => {
+                    if let Some(end) = self.unreported_exit.take() {
                         send_event(&self.context, ProcessEvent::Ended { end, complete: false, last_output: String::new() }).await;
                     }
                     continue;
@@ -87,31 +88,35 @@ impl ProcessSupervisor {
     }
 
     /// Collects the coverage profile of the process, and the files in its report directory.
-    pub(super) async fn collect_files(&self, raw_output: &RawOutput) {
-        let ProcessContext { target, run, process, directory, files, start_order, .. } =
+    pub(super) async fn collect_files(&self, raw_output: &UnredactedOutput) {
+        let ProcessContext { target, run, process, directory, uploader, start_order, .. } =
             &self.context;
-        cover::merge_process_profile(target, run, *process).await;
+        coverage_profiles::merge_process_profile(target, run, *process).await;
         let (reports, args) = (directory.join(REPORTS_DIR), &target.suite.args);
-        // These reports cover only the specs that this process knows of. The complete ones are generated from the
-        // ledger.
-        let junit = given::junit_name(&given::value_of(args, "report-prefix").unwrap_or_default());
-        let complete_reports = [given::COMPLETE_JSON, given::COMPLETE_JUNIT].into_iter();
-        for name in
-            complete_reports.filter(|_| given::wants_complete_reports(args)).chain([&*junit])
-        {
+        // Delete the suite's own JSON and JUnit reports: they cover only the specs that this process knows of. The
+        // reports for the whole run are generated from the ledger.
+        let junit =
+            given::junit_name(&given::last_flag_value(args, "report-prefix").unwrap_or_default());
+        let suite_reports = [given::COMPLETE_JSON, given::COMPLETE_JUNIT].into_iter();
+        for name in suite_reports.filter(|_| given::wants_complete_reports(args)).chain([&*junit]) {
             let _ = std::fs::remove_file(raw_output.reports.join(name));
         }
         let redaction = raw_output
-            .redact(target.redactor.with_output(&raw_output.output).current_redactor())
+            .redact(target.redactor.scanning_output_file(&raw_output.output).current_redactor())
             .await;
-        let upload = files.send_directory(run, start_order.target, &reports, "files").await;
-        if let Some(omitted) = redaction.err().into_iter().chain(upload.err()).reduce(merge_omitted)
+        let upload = uploader.upload_directory(run, start_order.target, &reports, "files").await;
+        if let Some(omitted) =
+            redaction.err().into_iter().chain(upload.err()).reduce(merge_omitted_files)
         {
             send_event(&self.context, ProcessEvent::OutputCut(omitted)).await;
         }
     }
 
-    pub(super) fn build_exit_event(&mut self, exit: Exit, handle: &Handle) -> ProcessExitEvent {
+    pub(super) fn build_exit_event(
+        &mut self,
+        exit: Exit,
+        handle: &SuiteProcessHandle,
+    ) -> ProcessExitEvent {
         let output = handle.output_tail(crash_output::PIPE_CAPACITY_BYTES.into())
             + &self.stderr_pipe.take_unread();
         self.context.target.redactor.add_masks(|masks| masks.read_text(output.as_bytes()));
@@ -132,21 +137,22 @@ impl ProcessSupervisor {
         }
     }
 
-    /// Tells the coordinator that the process has exited. A report of the exit may have to go to the ledger first.
+    /// Tells the coordinator that the process has exited. If the driver creates a report about the exit, that report is
+    /// uploaded to the ledger first.
     pub(super) async fn report_exit(
         &mut self,
         mut driver: Driver,
         exit_event: ProcessExitEvent,
-        inbox: &mut Inbox,
+        inbox: &mut ProcessInbox,
     ) {
         let target = &self.context.target;
         if driver.discovery_may_be_stale() && discover::is_catalog_reusable(&target.catalog) {
-            discover::invalidate_cache(&target.dry_run);
+            discover::invalidate_cache(&target.dry_run_report);
         }
         let mut out = Vec::new();
         driver.handle(Input::Ended(exit_event), &mut out);
         self.perform_outputs(&mut out).await;
-        // A killed process has nothing more to report, and its older reports may never arrive.
+        // Do not wait after a kill: the process has nothing more to report, and its pending uploads may never finish.
         if !self.killed {
             self.wait_for_uploads(&mut driver, &mut out, inbox).await;
             driver.handle(Input::Closed, &mut out);

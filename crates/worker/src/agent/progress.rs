@@ -1,6 +1,7 @@
 //! Serves Ginkgo progress reports to users who ask what a running spec is doing.
 //!
-//! Ginkgo adds each such report to the report of its spec, so none is requested unless a user has asked.
+//! Ginkgo also attaches every progress report to the spec's final report. So the worker requests one only when a user
+//! has asked.
 
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
@@ -10,12 +11,12 @@ use multibeam_model::{ProcessId, RunId, TargetId};
 use multibeam_proto::progress::progress_client::ProgressClient;
 use multibeam_proto::progress::{AnswerRequest, ListenRequest, Report};
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_text::cut;
+use multibeam_text::truncate_to_bytes;
 use tokio::sync::broadcast;
 use tokio::task::JoinSet;
 use tonic::{Code, Status};
 
-use super::shared::WorkerState;
+use super::worker_state::WorkerState;
 
 /// How many bytes of a spec's output are sent, from its end.
 const MAX_OUTPUT_BYTES: usize = 64 << 10;
@@ -32,8 +33,8 @@ const MAX_QUEUED_REQUESTS: usize = 64;
 /// How long to wait after the stream of requests has ended.
 const RECONNECT_DELAY: Duration = Duration::from_secs(2);
 
-/// The stream of progress requests, shared by all processes of a target. A connection allows too few streams for one
-/// per process.
+/// The stream of progress requests. All processes of a target share it, because a connection limits its number of
+/// concurrent streams.
 #[derive(Debug, Default)]
 pub(super) struct SharedProgressRequests(Mutex<Weak<RequestStream>>);
 
@@ -46,7 +47,7 @@ struct RequestStream {
 
 /// Connects one suite process with the users who ask for its progress.
 #[derive(Debug)]
-pub(super) struct ProgressLink {
+pub(super) struct ProgressResponder {
     client: ProgressClient<Endpoints>,
     /// An answer without its report.
     answer_template: AnswerRequest,
@@ -55,14 +56,14 @@ pub(super) struct ProgressLink {
     _stream: Arc<RequestStream>,
 }
 
-impl ProgressLink {
+impl ProgressResponder {
     pub(super) fn new(
         shared: &WorkerState,
         run: &RunId,
         process: ProcessId,
         (target, requests): (TargetId, &SharedProgressRequests),
     ) -> Self {
-        let client = shared.progress.clone();
+        let client = shared.progress_client.clone();
         let (run, target) = (run.0.clone(), target.0);
         let mut slot = requests.0.lock().unwrap_or_else(PoisonError::into_inner);
         let stream = slot.upgrade().unwrap_or_else(|| {
@@ -80,19 +81,22 @@ impl ProgressLink {
     }
 
     /// Waits until a user requests this process's progress. Cancel safe.
-    pub(super) async fn requested(&mut self) {
+    pub(super) async fn wait_for_request(&mut self) {
         // `self` keeps the sender alive, so the only possible error is lag.
         while self.requests.recv().await.ok().as_ref() != Some(&self.answer_template.process) {}
         self.is_requested = true;
     }
 
-    /// Sends a progress report of the process, if a user waits for one.
-    pub(super) fn answer(&mut self, json: &[u8]) -> Option<impl Future<Output = ()> + use<>> {
+    /// If a user is waiting for this process's progress, returns a future that sends the report in `json`.
+    pub(super) fn send_if_requested(
+        &mut self,
+        json: &[u8],
+    ) -> Option<impl Future<Output = ()> + use<>> {
         std::mem::take(&mut self.is_requested).then_some(())?;
         let report = summarize(&serde_json::from_slice(json).ok()?);
         let request = AnswerRequest { report: Some(report), ..self.answer_template.clone() };
         let mut client = self.client.clone();
-        // The user is told if no answer arrives.
+        // Ignore errors: the user gets a message if no answer arrives.
         Some(async move { drop(client.answer(request).await) })
     }
 }
@@ -121,7 +125,7 @@ async fn listen(
 }
 
 fn summarize(report: &ProgressReport) -> Report {
-    let text = |text: &str| cut(text, MAX_TEXT_BYTES).to_owned();
+    let text = |text: &str| truncate_to_bytes(text, MAX_TEXT_BYTES).to_owned();
     let millis_since = |start: &GoTime| {
         u64::try_from(report.timeline_location.time.since(start) / 1_000_000).unwrap_or_default()
     };

@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 
 use multibeam_model::incident::OutputCut;
 use multibeam_model::secrets::Redactor;
-use multibeam_redact::Cleaner;
+use multibeam_redact::SecretCleaner;
 use multibeam_rt::walk::files_below;
 use tempfile::NamedTempFile;
 
 use super::credentials::CredentialsDirectory;
-use crate::metrics::SPOOL_FILE;
+use crate::metrics::PROCESS_OUTPUT_FILE;
 
 /// The name of the report directory within a process's directory.
 pub(super) const REPORTS_DIR: &str = "reports";
@@ -25,7 +25,7 @@ const MAX_LISTED_FILES: usize = 50;
 
 /// The paths to which a process writes its unredacted output and reports.
 #[derive(Debug)]
-pub(super) struct RawOutput {
+pub(super) struct UnredactedOutput {
     /// The file for the process's output.
     pub(super) output: PathBuf,
     /// The process's report directory.
@@ -35,9 +35,10 @@ pub(super) struct RawOutput {
     _private: Option<CredentialsDirectory>,
 }
 
-impl RawOutput {
-    /// Creates the directories. If `directory` is inside the results, unredacted files go to a temporary directory,
-    /// which is removed even after `kill -9`. A worker service uses its own data directory, which may have more space.
+impl UnredactedOutput {
+    /// Creates the directories. If `directory` is inside the results directory, unredacted files go to a temporary
+    /// directory, which is removed even after `kill -9`. Otherwise, as for a worker service, they stay in `directory`,
+    /// whose disk may have more space.
     pub(super) fn create(
         directory: &Path,
         has_secrets: bool,
@@ -46,9 +47,10 @@ impl RawOutput {
         let private = (has_secrets && is_among_results).then(CredentialsDirectory::create);
         let private = private.transpose()?;
         let base = private.as_ref().map_or(directory, CredentialsDirectory::path);
-        let output = base.join(SPOOL_FILE);
+        let output = base.join(PROCESS_OUTPUT_FILE);
         let reports = base.join(if has_secrets { RAW_REPORTS_DIR } else { REPORTS_DIR });
-        // Make the run's directory private. The worker's directory may be readable by others, as a volume is.
+        // Make the run's directory private, because the worker's data directory may be world-readable, for example on a
+        // mounted volume.
         directory.parent().map_or(Ok(()), multibeam_files::create_private_dir)?;
         fs::create_dir_all(directory.join(REPORTS_DIR))?;
         fs::create_dir_all(&reports)?;
@@ -63,15 +65,17 @@ impl RawOutput {
             if redactor.secrets().is_empty() {
                 return Ok(());
             }
-            // The suite revealed its first secret after this process started. The suite may have removed the directory,
-            // so errors are ignored.
+            // No secret was known when this process started, so it wrote straight to the final report directory. Move
+            // those reports aside for redaction. Errors are ignored, because the suite may have removed the directory.
             reports.set_file_name(RAW_REPORTS_DIR);
             let _ =
                 fs::rename(&self.reports, &reports).and_then(|()| fs::create_dir(&self.reports));
         }
         let result = tokio::task::spawn_blocking(move || {
-            let cleaner = Cleaner::new(&redactor);
-            if let Err(error) = redact_output(cleaner, &output, &directory.join(SPOOL_FILE)) {
+            let cleaner = SecretCleaner::new(&redactor);
+            if let Err(error) =
+                redact_output(cleaner, &output, &directory.join(PROCESS_OUTPUT_FILE))
+            {
                 tracing::warn!(%error, "the output of a process is not kept");
             }
             let result = redact_reports(cleaner, &reports, &directory.join(REPORTS_DIR));
@@ -84,9 +88,13 @@ impl RawOutput {
     }
 }
 
-/// Redacts a process's output. The original is replaced too, because its tail is read later, and could start in the
-/// middle of a secret.
-fn redact_output(cleaner: Cleaner<'_>, original: &Path, destination: &Path) -> io::Result<()> {
+/// Redacts a process's output. The original file is replaced too: its tail is read later, and a secret that is cut off
+/// at the start of the tail could no longer be recognized.
+fn redact_output(
+    cleaner: SecretCleaner<'_>,
+    original: &Path,
+    destination: &Path,
+) -> io::Result<()> {
     let mut copy = NamedTempFile::new_in(original.parent().unwrap_or(original))?;
     cleaner.copy_text(File::open(original)?, &mut copy)?;
     copy.persist(original)?;
@@ -97,13 +105,14 @@ fn redact_output(cleaner: Cleaner<'_>, original: &Path, destination: &Path) -> i
 }
 
 fn redact_reports(
-    cleaner: Cleaner<'_>,
+    cleaner: SecretCleaner<'_>,
     originals: &Path,
     destination: &Path,
 ) -> Result<(), OutputCut> {
     let (mut omitted, mut bytes) = (Vec::new(), 0);
     for path in files_below(originals) {
-        let (original, name) = (originals.join(&path), cleaner.name(&path.to_string_lossy()));
+        let (original, name) =
+            (originals.join(&path), cleaner.redact_file_name(&path.to_string_lossy()));
         if let Err(reason) = redact_file(cleaner, &original, destination, &name) {
             omitted.push(format!("{name} ({reason})"));
             bytes += fs::metadata(&original).map_or(0, |metadata| metadata.len());
@@ -122,14 +131,14 @@ fn redact_reports(
 }
 
 fn redact_file(
-    cleaner: Cleaner<'_>,
+    cleaner: SecretCleaner<'_>,
     original: &Path,
     destination: &Path,
     name: &str,
 ) -> io::Result<()> {
     let mut copy = NamedTempFile::new_in(destination)?;
     cleaner.copy_file(name, File::open(original)?, &mut copy)?.map_err(io::Error::other)?;
-    // Names that differed only in their secrets are the same now.
+    // Redaction can make two file names equal, so append a number if the name is taken.
     let mut path = destination.join(name);
     for number in 2.. {
         if !path.exists() {

@@ -23,7 +23,7 @@ use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_proto::progress::progress_client::ProgressClient;
 use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_rt::trace::{Inject, TARGET, child_of};
+use multibeam_rt::trace::{InjectTraceContext, TRACE_TARGET, child_span_of};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tracing::{Instrument as _, debug_span};
@@ -33,12 +33,12 @@ use super::cache_warmer::CacheWarmer;
 use super::catalog_uploads::CatalogUploads;
 use super::cluster_holds::{ClusterHolds, directories_of_processes};
 use super::end_reports::EndReports;
-use super::files::Uploader;
-use super::gauge::LoadGauge;
-use super::notify::RemarkSender;
+use super::files::FileUploader;
+use super::load_gauge::LoadGauge;
+use super::notify::NoticeSender;
 use super::prepare::DiscoveryTools;
-use super::shared::WorkerState;
 use super::start_queue::ProcessMessage;
+use super::worker_state::WorkerState;
 use super::{AgentConfig, TargetSetup, lease};
 use crate::guard::clock::BootMillis;
 use crate::retention::{self, OutputRetention};
@@ -48,7 +48,7 @@ use crate::retention::{self, OutputRetention};
 pub(super) struct ActiveRuns {
     worker_state: Arc<WorkerState>,
     epoch: watch::Sender<Option<Epoch>>,
-    lease: watch::Sender<BootMillis>,
+    lease_deadline: watch::Sender<BootMillis>,
     /// When the last acknowledged heartbeat was sent.
     last_acked_heartbeat: Moment,
     /// The lease and heartbeat interval of each run. The shortest ones apply.
@@ -57,8 +57,10 @@ pub(super) struct ActiveRuns {
     /// All processes that were started, including those that have ended.
     started_processes: BTreeSet<(RunId, ProcessId)>,
     /// The `BeforeSuite` results ([`SessionFact`]s) of each session, which is one Ginkgo run on one cluster. They are
-    /// kept because a start order that was issued before a result can arrive after it.
+    /// kept for processes that start later, because the order to start a process may have been issued before the result
+    /// was known.
     before_suite_results: BTreeMap<(RunId, SessionId), Vec<SessionFact>>,
+    /// The state of each process, which a new coordinator needs after a failover.
     inventory: ProcessInventory,
     /// The processes' tasks.
     process_tasks: JoinSet<()>,
@@ -76,7 +78,7 @@ impl ActiveRuns {
         config: AgentConfig,
         setup: Option<Arc<dyn TargetSetup>>,
         coordinator: CoordinatorClient<Endpoints>,
-        ledger: LedgerClient<Inject<Endpoints>>,
+        ledger: LedgerClient<InjectTraceContext<Endpoints>>,
         reports: EndReports,
         coordinators: Endpoints,
         events: mpsc::Sender<WorkerMessage>,
@@ -93,11 +95,11 @@ impl ActiveRuns {
             load_gauge: (config.slots == AUTO)
                 .then(|| LoadGauge::new(Arc::clone(&config.limits.host_load))),
             config,
-            tools,
+            discovery_tools: tools,
             coordinator,
             ledger,
-            files: Uploader::new(coordinators.clone()),
-            progress: ProgressClient::new(coordinators),
+            uploader: FileUploader::new(coordinators.clone()),
+            progress_client: ProgressClient::new(coordinators),
             events,
             targets: Mutex::default(),
             cluster: Mutex::default(),
@@ -105,12 +107,12 @@ impl ActiveRuns {
             started_attempts: 0.into(),
             orphans: Mutex::default(),
             cluster_holds: ClusterHolds::default(),
-            reports: Arc::new(reports),
+            end_reports: Arc::new(reports),
         };
         Self {
             worker_state: Arc::new(worker_state),
             epoch: watch::Sender::new(None),
-            lease: watch::Sender::new(lease),
+            lease_deadline: watch::Sender::new(lease),
             last_acked_heartbeat,
             timings: BTreeMap::new(),
             processes: BTreeMap::new(),
@@ -126,7 +128,7 @@ impl ActiveRuns {
         }
     }
 
-    pub(super) fn epoch(&self) -> Option<Epoch> {
+    pub(super) fn coordinator_epoch(&self) -> Option<Epoch> {
         *self.epoch.borrow()
     }
 
@@ -141,30 +143,30 @@ impl ActiveRuns {
 
     /// Whether this worker is a standalone service, and not embedded in `multibeam run`.
     pub(super) fn is_service(&self) -> bool {
-        self.worker_state.tools.setup.is_some()
+        self.worker_state.discovery_tools.setup.is_some()
     }
 
     pub(super) fn process_count(&self) -> usize {
         self.processes.len()
     }
 
-    /// Handles a coordinator message. `contexts` are the trace contexts that came with it.
+    /// Handles a coordinator message. `contexts` are the trace contexts that came with the message.
     pub(super) async fn handle(&mut self, message: CoordinatorMessage, contexts: Vec<String>) {
-        let context = contexts.first().map(String::as_str);
+        let trace_context = contexts.first().map(String::as_str);
         match message {
             CoordinatorMessage::Welcome { epoch } => {
-                if self.epoch() != Some(epoch) {
+                if self.coordinator_epoch() != Some(epoch) {
                     // The processes continue, and the new coordinator adopts them.
                     tracing::info!(%epoch, processes = self.processes.len(), "connected to a new coordinator");
                     self.epoch.send_replace(Some(epoch));
                 }
             }
             CoordinatorMessage::HeartbeatAck { sent_at } => self.renew_lease(sent_at),
-            CoordinatorMessage::Prepare(order) => self.prepare(*order, context),
+            CoordinatorMessage::Prepare(order) => self.prepare(*order, trace_context),
             CoordinatorMessage::SendCatalog { run, target } => self.send_catalog(run, target),
             CoordinatorMessage::Process { run, process, order } => {
                 self.inventory.note_order(&run, process, &order);
-                let groups = match &order {
+                let assigned_groups = match &order {
                     ProcessOrder::HandOut { .. } => 1,
                     ProcessOrder::SerialPhase { attempts } => attempts.len(),
                     ProcessOrder::Start(_)
@@ -172,23 +174,25 @@ impl ActiveRuns {
                     | ProcessOrder::NoMoreGroups
                     | ProcessOrder::Stop(_) => 0,
                 };
-                self.worker_state.config.metrics.count_assigned_groups(groups);
+                self.worker_state.config.metrics.count_assigned_groups(assigned_groups);
                 if matches!(order, ProcessOrder::NoMoreGroups) {
                     self.cache_warmer.notify_process_idle();
                 }
                 if let ProcessOrder::Start(start) = order {
-                    self.start_order(run, process, start, context);
+                    self.start_process(run, process, start, trace_context);
                 } else {
                     self.send_to_process(&(run, process), ProcessMessage::Order(order, contexts));
                 }
             }
-            CoordinatorMessage::Fact { run, session, fact } => {
-                self.broadcast_fact(&run, session, &fact)
+            CoordinatorMessage::Fact { run, session, fact: before_suite_result } => {
+                self.broadcast_before_suite_result(&run, session, &before_suite_result)
             }
-            CoordinatorMessage::CleanUp { run, process } => self.clean_up(run, process, context),
+            CoordinatorMessage::CleanUp { run, process } => {
+                self.clean_up(run, process, trace_context)
+            }
             CoordinatorMessage::Forget { run } => self.drop_run(&run),
         }
-        while let Some(result) = self.uploads.try_next() {
+        while let Some(result) = self.uploads.try_join_next() {
             propagate_panic(result);
         }
         for tasks in [&mut self.process_tasks, &mut self.tasks, &mut self.lock_releases] {
@@ -202,7 +206,7 @@ impl ActiveRuns {
     /// forwards the results to other workers.
     pub(super) fn on_event(&mut self, event: &WorkerMessage) {
         let WorkerMessage::Process { run, process, news: event } = event else { return };
-        self.inventory.note_news(run, *process, event, lease::now());
+        self.inventory.note_event(run, *process, event, lease::now());
         match event {
             ProcessEvent::Ended { complete, .. } => {
                 if !complete {
@@ -213,37 +217,40 @@ impl ActiveRuns {
             ProcessEvent::Started { .. } => {
                 self.worker_state.started_attempts.fetch_add(1, Ordering::Relaxed);
             }
-            ProcessEvent::Fact(fact) => self.broadcast_fact(run, process.session, fact),
+            ProcessEvent::Fact(before_suite_result) => {
+                self.broadcast_before_suite_result(run, process.session, before_suite_result)
+            }
             _ => {}
         }
     }
 
-    /// The inventory of all processes, for a coordinator that is new to this worker.
+    /// A message that lists the state of all processes, for a coordinator that is new to this worker.
     pub(super) fn inventory(&self) -> WorkerMessage {
-        let epoch = self.epoch().unwrap_or(Epoch(0));
+        let epoch = self.coordinator_epoch().unwrap_or(Epoch(0));
         WorkerMessage::Inventory { epoch, processes: self.inventory.processes(lease::now()) }
     }
 
-    /// Interrupts every process, and tells the schedulers. Returns how long the processes may take to end.
+    /// Interrupts every process, and tells each run's scheduler that the worker is shutting down. Returns how long the
+    /// processes may take to end.
     pub(super) fn interrupt_all(&mut self) -> Duration {
         for inbox in self.processes.values() {
             // A process that no longer reads its inbox is killed later.
             let _ = inbox.try_send(ProcessMessage::WorkerShutdown);
         }
         for run in self.timings.keys() {
-            let Some(remarks) = self.remark_sender(run) else { continue };
+            let Some(notices) = self.notice_sender(run) else { continue };
             let AgentConfig { worker, cluster, .. } = self.worker_state.config.clone();
             self.tasks.spawn(async move {
-                remarks.send_finding(&cluster, ClusterFinding::Leaving(worker)).await
+                notices.send_finding(&cluster, ClusterFinding::WorkerShuttingDown(worker)).await
             });
         }
         Limits { grace: self.effective_timing().grace, ..Limits::default() }.teardown_timeout()
     }
 
     /// A sender for warnings and notices about a whole run, if one of its targets is prepared.
-    pub(super) fn remark_sender(&self, run: &RunId) -> Option<RemarkSender> {
+    pub(super) fn notice_sender(&self, run: &RunId) -> Option<NoticeSender> {
         let target = self.worker_state.targets().keys().find(|(run_id, _)| run_id == run)?.1;
-        Some(RemarkSender::new(self.worker_state.coordinator.clone(), run.clone(), target))
+        Some(NoticeSender::new(self.worker_state.coordinator.clone(), run.clone(), target))
     }
 
     /// Waits until all processes have exited.
@@ -282,20 +289,27 @@ impl ActiveRuns {
     }
 
     /// Passes a `BeforeSuite` result to every process of a session.
-    fn broadcast_fact(&mut self, run: &RunId, session: SessionId, fact: &SessionFact) {
-        self.before_suite_results.entry((run.clone(), session)).or_default().push(fact.clone());
+    fn broadcast_before_suite_result(
+        &mut self,
+        run: &RunId,
+        session: SessionId,
+        result: &SessionFact,
+    ) {
+        self.before_suite_results.entry((run.clone(), session)).or_default().push(result.clone());
         let members = self.processes.keys();
         let members =
             members.filter(|(run_id, process)| run_id == run && process.session == session);
         for member in members.cloned().collect::<Vec<_>>() {
-            self.send_to_process(&member, ProcessMessage::Fact(fact.clone()));
+            self.send_to_process(&member, ProcessMessage::BeforeSuiteResult(result.clone()));
         }
     }
 
+    /// Prepares a target in the background, and reports the result. The first call also starts the tasks that monitor
+    /// the load and the cluster.
     fn prepare(&mut self, order: Prepare, trace_context: Option<&str>) {
-        let span = child_of(trace_context, || {
+        let span = child_span_of(trace_context, || {
             debug_span!(
-                target: TARGET,
+                target: TRACE_TARGET,
                 parent: None,
                 "prepare",
                 run = %order.run,
@@ -306,9 +320,10 @@ impl ActiveRuns {
         let Limits { lease, heartbeat, grace, .. } = order.limits;
         let previous =
             self.timings.insert(order.run.clone(), RunTiming { lease, heartbeat, grace });
-        // The notice that the previous run has ended may have been lost with its coordinator.
+        // Give a new run a fresh cluster connection. `drop_run` normally closes the old one, but the order to drop the
+        // previous run may have been lost in a failover.
         if previous.is_none() && self.processes.is_empty() {
-            self.worker_state.disconnect();
+            self.worker_state.disconnect_cluster();
         }
         self.publish_lease_deadline();
         self.worker_state.cluster_holds.register_run(&order.run);
@@ -355,10 +370,11 @@ impl ActiveRuns {
         });
     }
 
+    /// Deletes the resources that a dead process left in the cluster.
     fn clean_up(&mut self, run: RunId, process: ProcessId, trace_context: Option<&str>) {
-        let span = child_of(
+        let span = child_span_of(
             trace_context,
-            || debug_span!(target: TARGET, parent: None, "clean_up", %run, %process),
+            || debug_span!(target: TRACE_TARGET, parent: None, "clean_up", %run, %process),
         );
         let is_worker_idle = self.processes.is_empty();
         let started_here = self.started_processes.contains(&(run.clone(), process));
@@ -384,11 +400,11 @@ impl ActiveRuns {
         self.uploads.abort_run(run);
         self.timings.remove(run);
         if self.timings.is_empty() {
-            self.worker_state.disconnect();
+            self.worker_state.disconnect_cluster();
         }
         self.publish_lease_deadline();
         self.worker_state.targets().retain(|(run_id, _), _| run_id != run);
-        self.worker_state.reports.forget(run);
+        self.worker_state.end_reports.forget_run(run);
         self.worker_state.cluster_holds.unregister_run(run);
         let (worker_state, run) = (Arc::clone(&self.worker_state), run.clone());
         // An API server that does not answer must not delay the worker's heartbeats.

@@ -14,8 +14,8 @@ pub trait TargetSetup: Debug + Send + Sync {
     ///
     /// # Errors
     /// A message for the user if no suite is available.
-    async fn provide(&self, suite: &mut SuiteSpec, version: &str) -> Result<(), String>;
+    async fn provide_suite(&self, suite: &mut SuiteSpec, version: &str) -> Result<(), String>;
 
     /// Returns warnings about cluster problems that may keep the run from being certified.
-    async fn check(&self, cluster: &Cluster, catalog: &Catalog) -> Vec<String>;
+    async fn preflight_warnings(&self, cluster: &Cluster, catalog: &Catalog) -> Vec<String>;
 }

@@ -32,8 +32,8 @@ const LEAVE_ACK_TIMEOUT: Duration = Duration::from_millis(500);
 const LEAVE_ATTEMPTS: u32 = 6;
 
 /// Replaces [`LEAVE_ATTEMPTS`] if a worker service has interrupted specs. Unless the coordinator is told, those specs
-/// are not rescheduled until the worker's lease expires. A node drain can evict the coordinator too, so these attempts
-/// outlast a failover.
+/// are not rescheduled until the worker's lease expires. A node drain can evict the coordinator along with the worker,
+/// so the number is high enough to keep trying throughout a coordinator failover.
 const LEAVE_ATTEMPTS_IN_RUN: u32 = 50;
 
 impl Agent {
@@ -53,11 +53,12 @@ impl Agent {
             tracing::warn!("suite processes did not end in time");
             return;
         }
-        // All attempts use the same timestamp, so that an acknowledgement delayed by the ledger still counts. One
-        // microsecond sets it apart from earlier heartbeats, whose times are whole milliseconds.
+        // The leave message is a heartbeat, and its acknowledgement is recognized by its timestamp. All attempts use
+        // the same timestamp, so that a late acknowledgement of an earlier attempt still counts. The extra microsecond
+        // distinguishes it from ordinary heartbeats, whose times are whole milliseconds.
         let sent_at = lease::now() + Duration::from_micros(1);
-        let blocks_specs = processes > 0 && self.runs.is_service();
-        let attempts = if blocks_specs { LEAVE_ATTEMPTS_IN_RUN } else { LEAVE_ATTEMPTS };
+        let has_specs_to_hand_over = processes > 0 && self.runs.is_service();
+        let attempts = if has_specs_to_hand_over { LEAVE_ATTEMPTS_IN_RUN } else { LEAVE_ATTEMPTS };
         for attempt in 0..attempts {
             if attempt == LEAVE_ATTEMPTS {
                 tracing::warn!("waiting for a coordinator, so that other workers get the specs");
@@ -65,11 +66,13 @@ impl Agent {
             let leave_message = WorkerMessage::Heartbeat { sent_at, leaves: true };
             let ack = async {
                 outgoing.send(leave_message).await.ok()?;
-                while let Some(LinkEvent::Message { message, contexts }) = received.recv().await {
+                while let Some(LinkEvent::Message { message, trace_contexts }) =
+                    received.recv().await
+                {
                     if message == (CoordinatorMessage::HeartbeatAck { sent_at }) {
                         return Some(());
                     }
-                    handle_during_shutdown(&mut self.runs, outgoing, message, contexts).await;
+                    handle_during_shutdown(&mut self.runs, outgoing, message, trace_contexts).await;
                 }
                 None
             };
@@ -97,22 +100,23 @@ impl Agent {
         let mut heartbeat = tokio::time::interval(self.runs.heartbeat_interval());
         let Self { runs, events, config, .. } = self;
         let mut teardowns = TeardownTracker::new(runs.processes());
-        // The workers inside of `multibeam run` only ever leave together.
+        // The `alive` lock file is only set for the workers embedded in `multibeam run`. Those workers always shut down
+        // together, so they wait for each other until the overall deadline.
         let others_deadline =
             if config.alive.is_some() { deadline } else { Instant::now() + OTHER_WORKERS_TIMEOUT };
         let mut others_timed_out = false;
         let mut runs_with_kills = BTreeSet::new();
         loop {
-            while let Some((process, teardown)) = teardowns.decide(others_timed_out) {
+            while let Some((process, teardown)) = teardowns.next_decision(others_timed_out) {
                 runs.send_to_process(&process, ProcessMessage::Teardown(teardown));
             }
             tokio::select! {
                 message = received.recv() => match message {
-                    Some(LinkEvent::Message { message, contexts }) => {
+                    Some(LinkEvent::Message { message, trace_contexts }) => {
                         if let CoordinatorMessage::Process { run, process, order } = &message {
-                            teardowns.note_order(&(run.clone(), *process), order);
+                            teardowns.on_order(&(run.clone(), *process), order);
                         }
-                        handle_during_shutdown(runs, outgoing, message, contexts).await;
+                        handle_during_shutdown(runs, outgoing, message, trace_contexts).await;
                     }
                     Some(LinkEvent::Refused(_)) | None => return false,
                 },
@@ -120,7 +124,7 @@ impl Agent {
                     let permit = outgoing.reserve().await.ok()?;
                     Some((permit, events.recv().await?))
                 } => match exited_process(&event, &mut runs_with_kills) {
-                    Some(process) => teardowns.note_end(&process),
+                    Some(process) => teardowns.on_process_exit(&process),
                     None => permit.send(event),
                 },
                 () = runs.wait_for_all_processes() => break,
@@ -130,7 +134,8 @@ impl Agent {
                 }
                 () = tokio::time::sleep_until(others_deadline), if !others_timed_out => others_timed_out = true,
                 () = tokio::time::sleep_until(deadline) => {
-                    // A local run's ledger cannot be unreachable, only slowed by its disk, so keep waiting for uploads.
+                    // In `multibeam run`, the ledger is local: it can be slow, but never unreachable. So extend the
+                    // deadline while reports are still being uploaded.
                     if config.alive.is_none() || !config.metrics.has_reports_in_flight() {
                         return false;
                     }
@@ -146,13 +151,13 @@ impl Agent {
                 return false;
             }
         }
-        for remarks in runs_with_kills.iter().filter_map(|run| runs.remark_sender(run)) {
+        for notices in runs_with_kills.iter().filter_map(|run| runs.notice_sender(run)) {
             let warning = format!(
                 "the suite was killed during its clean-up on {}, and may have left resources behind (hint: \
                  `limits.grace` sets the time limit)",
                 config.cluster
             );
-            let _ = tokio::time::timeout(UPLOAD_GRACE, remarks.warn(warning)).await;
+            let _ = tokio::time::timeout(UPLOAD_GRACE, notices.warn(warning)).await;
         }
         true
     }
@@ -164,34 +169,35 @@ async fn handle_during_shutdown(
     runs: &mut ActiveRuns,
     outgoing: &mpsc::Sender<WorkerMessage>,
     message: CoordinatorMessage,
-    contexts: Vec<String>,
+    trace_contexts: Vec<String>,
 ) {
-    let previous_epoch = runs.epoch();
+    let previous_epoch = runs.coordinator_epoch();
     if let CoordinatorMessage::HeartbeatAck { .. }
     | CoordinatorMessage::Welcome { .. }
     | CoordinatorMessage::Process { order: ProcessOrder::Stop(StopMode::Kill), .. } = message
     {
-        runs.handle(message, contexts).await;
+        runs.handle(message, trace_contexts).await;
     }
-    if runs.epoch() != previous_epoch {
+    if runs.coordinator_epoch() != previous_epoch {
         // The link may be closed.
         let _ = outgoing.send(runs.inventory()).await;
     }
 }
 
-/// Returns the process if `event` reports its exit. If it was killed, its run is added to `killed`.
+/// Returns the process if `event` reports its exit. If the process was killed, its run is added to `runs_with_kills`.
 ///
-/// Exit events are not forwarded: the exit of an interrupted process says nothing about the suite.
+/// Callers do not forward exit events to the coordinator: the exit status of an interrupted process says nothing about
+/// the suite's result.
 fn exited_process(
     event: &WorkerMessage,
-    killed: &mut BTreeSet<RunId>,
+    runs_with_kills: &mut BTreeSet<RunId>,
 ) -> Option<(RunId, ProcessId)> {
     let WorkerMessage::Process { run, process, news: ProcessEvent::Ended { end, .. } } = event
     else {
         return None;
     };
     if *end == ProcessEnd::Signal(Signal::SIGKILL as i32) {
-        killed.insert(run.clone());
+        runs_with_kills.insert(run.clone());
     }
     Some((run.clone(), *process))
 }

@@ -5,41 +5,41 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use multibeam_ginkgo::argv::given::{REPORT_FLAGS, value_of};
-use multibeam_ginkgo::argv::{ArgvError, Process};
+use multibeam_ginkgo::argv::given::{REPORT_FLAGS, last_flag_value};
+use multibeam_ginkgo::argv::{ArgvError, ProcessSettings};
 use multibeam_ginkgo::catalog::{Catalog, SerialIndex};
 use multibeam_ginkgo::protocol::MessageError;
 use multibeam_kubernetes::SuiteMark;
-use multibeam_kubernetes::host::{KUBERC, is_personal};
+use multibeam_kubernetes::host::{EMPTY_KUBERC, is_user_preference_var};
 use multibeam_model::compat::is_worker_variable;
 use multibeam_model::link::{StartProcess, WorkerMessage};
 use multibeam_model::{GroupId, ProcessId, RunId};
 use multibeam_rt::tasks::TaskGroup;
 use tokio::sync::{mpsc, watch};
 
-use super::cluster::ClusterLink;
-use super::cover;
+use super::cluster::ClusterConnection;
+use super::coverage_profiles;
 use super::end_reports::EndReports;
 use super::evidence::ClusterObserver;
-use super::files::Uploader;
+use super::files::FileUploader;
 use super::host::needs_kuberc_off;
 use super::ledger_upload::LedgerUploader;
-use super::notify::RemarkSender;
+use super::notify::NoticeSender;
 use super::probe::ProbeScheduler;
-use super::process::idle_waits::IdleWaits;
-use super::progress::ProgressLink;
-use super::raw_output::RawOutput;
-use super::target::{REPO_LIST_VARIABLE, Target};
+use super::process::idle_waits::IdleWaitSkipper;
+use super::progress::ProgressResponder;
+use super::raw_output::UnredactedOutput;
+use super::target::{PreparedTarget, REPO_LIST_VARIABLE};
 use crate::guard::clock::BootMillis;
 use crate::memory::MemoryWatch;
 use crate::suite::crash_output;
-use crate::suite::process::{self, GuardProgram, Handle, Launch};
+use crate::suite::process::{self, GuardProgram, Launch, SuiteProcessHandle};
 use crate::suite::server::{IncomingRequest, Protocol, Server};
 
-/// Tells a suite process its target's name, unless the run file sets it.
+/// The environment variable that holds the target's name. The run file can override it.
 const TARGET_VARIABLE: &str = "MULTIBEAM_TARGET";
 
-/// Tells a suite process its cluster's name, unless the run file sets it.
+/// The environment variable that holds the cluster's name. The run file can override it.
 const CLUSTER_VARIABLE: &str = "MULTIBEAM_CLUSTER";
 
 /// The settings of Go's runtime.
@@ -50,43 +50,43 @@ const GODEBUG: &str = "GODEBUG";
 pub(super) struct ProcessContext {
     pub(super) run: RunId,
     pub(super) process: ProcessId,
-    pub(super) target: Arc<Target>,
+    pub(super) target: Arc<PreparedTarget>,
     pub(super) start_order: StartProcess,
     pub(super) guard: GuardProgram,
     pub(super) memory: MemoryWatch,
     /// The process's own directory, for its output and reports.
     pub(super) directory: PathBuf,
-    pub(super) lease: watch::Receiver<BootMillis>,
+    pub(super) lease_deadline: watch::Receiver<BootMillis>,
     pub(super) ledger_uploader: LedgerUploader,
-    pub(super) files: Uploader,
+    pub(super) uploader: FileUploader,
     /// Sends warnings to the users who follow the run.
-    pub(super) remarks: RemarkSender,
+    pub(super) notices: NoticeSender,
     /// Schedules cluster checks with test pods.
     pub(super) probes: ProbeScheduler,
-    pub(super) progress: ProgressLink,
+    pub(super) progress: ProgressResponder,
     /// The state for `--skip-idle-waits`.
-    pub(super) idle_waits: IdleWaits,
-    pub(super) reports: Arc<EndReports>,
+    pub(super) idle_wait_skipper: IdleWaitSkipper,
+    pub(super) end_reports: Arc<EndReports>,
     /// The cluster's name in run files.
     pub(super) cluster_name: String,
-    pub(super) cluster: Option<Arc<ClusterLink>>,
-    /// The mark that the process puts on everything that it creates in the cluster.
+    pub(super) cluster: Option<Arc<ClusterConnection>>,
+    /// The id with which the process tags everything that it creates in the cluster.
     pub(super) mark: Option<SuiteMark>,
-    /// Whether the worker is a service.
+    /// Whether the worker is a standalone service, and not embedded in `multibeam run`.
     pub(super) is_service: bool,
     pub(super) observer: Option<ClusterObserver>,
-    /// See [`crate::suite::process::Launch::alive`].
+    /// A locked file that stays open as long as any suite process is alive.
     pub(super) liveness_file: Option<Arc<File>>,
     pub(super) events: mpsc::Sender<WorkerMessage>,
 }
 
 /// A process that was started.
 pub(super) struct StartedProcess {
-    pub(super) handle: Handle,
+    pub(super) handle: SuiteProcessHandle,
     pub(super) requests: mpsc::Receiver<IncomingRequest>,
     /// Errors for invalid protocol messages from the process.
     pub(super) message_errors: mpsc::Receiver<MessageError>,
-    pub(super) raw_output: RawOutput,
+    pub(super) raw_output: UnredactedOutput,
     /// Dropping this ends the server.
     _server: TaskGroup,
 }
@@ -115,20 +115,23 @@ pub(super) async fn start_suite_process(
 ) -> Result<StartedProcess, StartError> {
     let directory = &context.directory;
     let has_secrets = !context.target.redactor.current_redactor().secrets().is_empty();
-    // Only workers embedded in `multibeam run` have a liveness file, and only they write into the results.
-    let raw_output = RawOutput::create(directory, has_secrets, context.liveness_file.is_some());
+    // The third argument says whether `directory` is inside the results directory. That is true for the workers
+    // embedded in `multibeam run`, which are the only ones with a liveness file.
+    let raw_output =
+        UnredactedOutput::create(directory, has_secrets, context.liveness_file.is_some());
     let raw_output = raw_output.map_err(|error| StartError::Directory(directory.clone(), error))?;
     let reports = &raw_output.reports;
     let server = Server::bind().await.map_err(StartError::Port)?;
-    let mut server = server.with_secrets(context.target.redactor.with_output(&raw_output.output));
-    let message_errors = server.refusals();
+    let mut server =
+        server.with_secrets(context.target.redactor.scanning_output_file(&raw_output.output));
+    let message_errors = server.subscribe_message_errors();
     let host = server.expect_process(context.process.number.0, context.target.protocol);
     let mut args = arguments(context, &host, &reports.to_string_lossy())?;
     // Insert first, because the user's arguments may end flag parsing.
     args.splice(..0, node_flags);
     let target = &context.target;
     let is_kuberc_off = target.catalog.is_kubernetes() && needs_kuberc_off(target).await;
-    let lease = *context.lease.borrow();
+    let lease = *context.lease_deadline.borrow();
     let mut launch =
         Launch::new(&target.binary, &target.directory, &raw_output.output, lease).args(args);
     launch = launch.env(Protocol::ENV_VARIABLE, target.protocol.name());
@@ -149,9 +152,10 @@ pub(super) async fn start_suite_process(
     }
     let mut removed_variables = Vec::new();
     if target.catalog.is_kubernetes() {
-        removed_variables
-            .extend(std::env::vars_os().map(|(name, _)| name).filter(|name| is_personal(name)));
-        let kuberc = if is_kuberc_off { "off".into() } else { write("kuberc", KUBERC)? };
+        removed_variables.extend(
+            std::env::vars_os().map(|(name, _)| name).filter(|name| is_user_preference_var(name)),
+        );
+        let kuberc = if is_kuberc_off { "off".into() } else { write("kuberc", EMPTY_KUBERC)? };
         launch = launch.env("KUBERC", kuberc);
     }
     for (name, value) in target.suite.env.iter().filter(|(name, _)| !is_worker_variable(name)) {
@@ -168,9 +172,10 @@ pub(super) async fn start_suite_process(
     Ok(StartedProcess { handle, requests, message_errors, raw_output, _server: tasks })
 }
 
-/// The `argv[0]` of a process, if it differs from the path of its binary. It normally carries the mark that identifies
-/// the process's objects in the cluster. However, some suites use `argv[0]` to re-execute themselves or to find their
-/// files. So a run without clean-up, such as `multibeam ginkgo`, adds the mark only if there is a cluster.
+/// The `argv[0]` of a process, if it differs from the path of its binary. It normally includes the process's mark:
+/// client-go derives its field manager from `argv[0]`, which tags every object that the process creates. However, some
+/// suites use `argv[0]` to re-execute themselves or to find their files. So a run without clean-up, such as
+/// `multibeam ginkgo`, adds the mark only if there is a cluster or the suite is Kubernetes'.
 fn program_name(context: &ProcessContext) -> Option<PathBuf> {
     let target = &context.target;
     let marked = context.mark.as_ref()?.argv0(&target.binary);
@@ -185,6 +190,8 @@ fn program_name(context: &ProcessContext) -> Option<PathBuf> {
     }
 }
 
+/// Builds the command line. Process 1 gets skip patterns (`not_here`) for all serial groups that are not assigned to it
+/// (its `serial_share`).
 fn arguments(
     context: &ProcessContext,
     host: &str,
@@ -194,15 +201,16 @@ fn arguments(
     let catalog = &target.catalog;
     let is_first = context.process.number.is_first();
     let serial_skips = if is_first {
-        let share = context.start_order.serial_share.iter();
-        let share = share.filter_map(|group| serial_index(catalog, *group)).collect();
-        catalog.skip_all_serial_but(&share)?
+        let assigned = context.start_order.serial_share.iter();
+        let assigned = assigned.filter_map(|group| serial_index(catalog, *group)).collect();
+        catalog.skip_all_serial_but(&assigned)?
     } else {
         Vec::new()
     };
-    let options =
-        target.options.with_own_profiles(&cover::profile_suffix(&context.run, context.process));
-    let mut args = options.process(&Process {
+    let options = target
+        .options
+        .with_profile_suffix(&coverage_profiles::profile_suffix(&context.run, context.process));
+    let mut args = options.process_args(&ProcessSettings {
         process: context.process.number.0,
         total: context.start_order.total,
         host,
@@ -213,7 +221,10 @@ fn arguments(
         output_directory: Some(reports),
     });
     for flag in REPORT_FLAGS {
-        args.splice(..0, value_of(&target.suite.args, flag).map(|path| format!("--{flag}={path}")));
+        args.splice(
+            ..0,
+            last_flag_value(&target.suite.args, flag).map(|path| format!("--{flag}={path}")),
+        );
     }
     if let Some(config) = &target.suite.images.docker_config {
         // Insert first, because the user's arguments may end flag parsing.

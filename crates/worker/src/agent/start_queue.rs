@@ -1,9 +1,9 @@
 //! Limits how many suite processes start at once on a host.
 //!
 //! A process builds its spec tree before its first request. For a Kubernetes `e2e.test` that takes seconds of CPU time.
-//! If all processes started at once, the first would be ready as late as the last. So they wait for a permit, in FIFO
-//! order. Process 1 of each session uses a separate queue, so that no cluster waits for all processes of the other
-//! clusters before it starts.
+//! If all processes started at once, they would compete for the CPUs, and none would be ready early. So they wait for a
+//! permit, in FIFO order. Each cluster's process 1 uses a separate queue, so that a cluster can start without waiting
+//! for all processes of the other clusters.
 
 use std::collections::VecDeque;
 use std::num::NonZero;
@@ -17,12 +17,12 @@ use multibeam_model::link::{ProcessOrder, SessionFact, StopMode};
 use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::timeout;
 
-use crate::driver::Teardown;
+use crate::driver::TeardownPermission;
 
 /// How many processes start at once, per CPU. While one reads its binary, another can use the CPU.
 const STARTS_PER_CPU: usize = 2;
 
-/// A process that has sent no request for this long no longer delays others.
+/// A process normally releases its permit with its first request. After this long, the permit is released anyway.
 pub(super) const MAX_PERMIT_TIME: Duration = Duration::from_secs(60);
 
 /// How long a process keeps its queue position while it waits for its cluster.
@@ -48,17 +48,17 @@ pub(super) enum PermitRequest {
 pub(super) enum ProcessMessage {
     /// An order of the coordinator, and the trace contexts that came with it.
     Order(ProcessOrder, Vec<String>),
-    /// A before-suite result from the process's session.
-    Fact(SessionFact),
+    /// The result of a `BeforeSuite` node in the Ginkgo run that the process belongs to.
+    BeforeSuiteResult(SessionFact),
     /// The worker shuts down.
     WorkerShutdown,
     /// During shutdown, tells process 1 whether it may tear its suite down.
-    Teardown(Teardown),
+    Teardown(TeardownPermission),
 }
 
 /// The messages to a process, in order, including those from before it was started.
 #[derive(Debug)]
-pub(super) struct Inbox {
+pub(super) struct ProcessInbox {
     messages: mpsc::Receiver<ProcessMessage>,
     /// Messages that arrived while the task waited for something else.
     buffered: VecDeque<ProcessMessage>,
@@ -92,7 +92,7 @@ impl StartQueue {
 pub(super) async fn acquire_permit_after<T>(
     wait_for_cluster: impl Future<Output = T>,
     (queue, mut request): (StartQueue, PermitRequest),
-    inbox: &mut Inbox,
+    inbox: &mut ProcessInbox,
 ) -> Option<(OwnedSemaphorePermit, T)> {
     tokio::pin!(wait_for_cluster);
     let output =
@@ -112,7 +112,7 @@ pub(super) async fn acquire_permit_after<T>(
 
 impl PermitRequest {
     /// Waits for the permit. `None` if the process should no longer start.
-    async fn acquire(self, inbox: &mut Inbox) -> Option<OwnedSemaphorePermit> {
+    async fn acquire(self, inbox: &mut ProcessInbox) -> Option<OwnedSemaphorePermit> {
         let permit = async {
             match self {
                 Self::Granted(permit) => permit,
@@ -124,9 +124,9 @@ impl PermitRequest {
     }
 }
 
-// === impl Inbox ===
+// === impl ProcessInbox ===
 
-impl Inbox {
+impl ProcessInbox {
     pub(super) fn new(messages: mpsc::Receiver<ProcessMessage>) -> Self {
         Self { messages, buffered: VecDeque::new() }
     }
@@ -184,9 +184,9 @@ mod tests {
         ProcessMessage::Order(ProcessOrder::Stop(how), Vec::new())
     }
 
-    fn inbox() -> (mpsc::Sender<ProcessMessage>, Inbox) {
+    fn inbox() -> (mpsc::Sender<ProcessMessage>, ProcessInbox) {
         let (sender, messages) = mpsc::channel(8);
-        (sender, Inbox::new(messages))
+        (sender, ProcessInbox::new(messages))
     }
 
     #[tokio::test]

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use multibeam_ginkgo::argv::SuiteOptions;
-use multibeam_ginkgo::argv::given::{REPORT_FLAGS, take, take_switch};
+use multibeam_ginkgo::argv::given::{REPORT_FLAGS, take_flag_values, take_switch};
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_model::GroupId;
 use multibeam_model::compat::runs_as_ginkgo;
@@ -17,18 +17,18 @@ use multibeam_model::run::{Limits, SuiteSpec};
 use multibeam_probe::needs::{Checkup, NEEDS, Need, UnmetNeed};
 use multibeam_probe::suspicion::{Suspicions, describe_spec_blocker};
 
-use super::nodes::NodeFlags;
+use super::nodes::NodeFlagsCache;
 use super::probe_pods::ProbePods;
 use crate::driver::{ExpectedSpec, SuiteMap};
-use crate::suite::secrets::Secrets;
+use crate::suite::secrets::SecretTracker;
 use crate::suite::server::Protocol;
 
-/// Names the file that tells Kubernetes' suite where its images are.
+/// The environment variable for the path of the file that lists the image registries of Kubernetes' suite.
 pub(super) const REPO_LIST_VARIABLE: &str = "KUBE_TEST_REPO_LIST";
 
 /// What the worker needs to start processes for a target.
 #[derive(Debug)]
-pub(super) struct Target {
+pub(super) struct PreparedTarget {
     /// The target's name in the run file.
     pub(super) name: String,
     /// The suite binary on this host.
@@ -44,7 +44,7 @@ pub(super) struct Target {
     /// The suite's settings as options for Ginkgo.
     pub(super) options: SuiteOptions,
     /// Redacts the suite's secrets from its output.
-    pub(super) redactor: Secrets,
+    pub(super) redactor: SecretTracker,
     /// The specs and groups that discovery found.
     pub(super) catalog: Catalog,
     /// What each group is expected to report.
@@ -56,9 +56,9 @@ pub(super) struct Target {
     /// The data for the ledger: the catalog and the reports of the dry run, compressed.
     pub(super) catalog_upload: Bytes,
     /// The report of the dry run, in the cache.
-    pub(super) dry_run: PathBuf,
+    pub(super) dry_run_report: PathBuf,
     /// The SHA-256 of the catalog without the parts that may differ between hosts, in hex.
-    pub(super) digest: String,
+    pub(super) catalog_digest: String,
     /// Whether warming the discovery cache for this suite has been scheduled.
     pub(super) cache_warming_scheduled: AtomicBool,
     /// Whether one of the target's specs has failed on this worker.
@@ -68,10 +68,11 @@ pub(super) struct Target {
     /// The pods that this worker's probes have in the cluster.
     pub(super) probe_pods: ProbePods,
     /// The suite flags about usable and unready nodes.
-    pub(super) node_flags: NodeFlags,
+    pub(super) node_flags: NodeFlagsCache,
     /// The results of the probes' network checks, oldest first.
     pub(super) probe_results: tokio::sync::watch::Sender<Vec<multibeam_probe::ProbeDiagnosis>>,
-    /// The results of the probes' requirement checks, oldest first.
+    /// The results of the probes' requirement checks, oldest first. A requirement (`Need`) is a cluster feature that
+    /// specs depend on.
     pub(super) requirement_results: tokio::sync::watch::Sender<Vec<Checkup>>,
     /// The unconfirmed problems from the latest probe.
     pub(super) suspected_faults: tokio::sync::watch::Sender<Suspicions>,
@@ -87,7 +88,7 @@ pub(super) struct Target {
     pub(super) warned_requirements: std::sync::Mutex<BTreeSet<&'static str>>,
 }
 
-impl Target {
+impl PreparedTarget {
     /// Whether specs with the tag `[Disruptive]` have the cluster to themselves.
     pub(super) fn isolates_disruptive(&self) -> bool {
         self.catalog.is_kubernetes() && !runs_as_ginkgo(&self.suite)
@@ -102,7 +103,7 @@ impl Target {
     }
 
     /// Describes a fault or unmet requirement, proven by a probe, that keeps the named spec from passing.
-    pub(super) fn proven_blocker_of(&self, spec: &str) -> Option<String> {
+    pub(super) fn confirmed_fault_blocking(&self, spec: &str) -> Option<String> {
         let mut unmet = Vec::new();
         for check_result in self.requirement_results.borrow().iter() {
             unmet.retain(|requirement: &&Need| !check_result.met.contains(&requirement.id));
@@ -119,26 +120,27 @@ impl Target {
             self.probe_results.borrow().last().is_some_and(|probe| !probe.faults.is_empty());
         has_fault
             || !self.suspected_faults.borrow().is_empty()
-            || self.proven_blocker_of(spec).is_some()
+            || self.confirmed_fault_blocking(spec).is_some()
     }
 
-    /// Whether the named spec has a requirement that no check has decided yet, and that may be checked again.
+    /// Whether the named spec has a requirement whose checks have all been inconclusive so far, and have not used up
+    /// their tries.
     pub(super) fn has_unchecked_requirement(&self, spec: &str) -> bool {
         const MAX_TRIES: usize = 3;
         let check_results = self.requirement_results.borrow();
         let is_undecided = |Need { id, .. }: &Need| {
             let has_outcome = |check_result: &Checkup| {
                 check_result.met.contains(id)
-                    || check_result.unmet.iter().any(|problem| problem.kind == *id)
+                    || check_result.unmet.iter().any(|problem| problem.need_id == *id)
             };
             let tries = check_results
                 .iter()
-                .filter(|check_result| check_result.untried.contains_key(id))
+                .filter(|check_result| check_result.unchecked.contains_key(id))
                 .count();
             tries < MAX_TRIES && !check_results.iter().any(has_outcome)
         };
         NEEDS.iter().any(|requirement| {
-            !requirement.expect.is_empty()
+            !requirement.check_steps.is_empty()
                 && is_undecided(requirement)
                 && requirement.is_needed_by(spec)
         })
@@ -167,7 +169,8 @@ impl Target {
     }
 }
 
-/// Builds the list of specs that each group is expected to report.
+/// Builds the list of specs that each group is expected to report. A seed that the suite sets in its own code
+/// (`own_seed`) overrides the run's seed.
 pub(super) fn build_suite_map(catalog: &Catalog) -> SuiteMap {
     let groups = |groups: &[Vec<SpecIndex>]| {
         let expected = |index: &SpecIndex| {
@@ -194,7 +197,7 @@ pub(super) fn ginkgo_options(suite: &SuiteSpec) -> SuiteOptions {
     if suite.flake_attempts > 1 {
         args.push(format!("--ginkgo.flake-attempts={}", suite.flake_attempts));
     }
-    take(&mut args, &REPORT_FLAGS);
+    take_flag_values(&mut args, &REPORT_FLAGS);
     let shuffles = take_switch(&mut args, &["ginkgo.randomize-all", "ginkgo.randomizeAllSpecs"]);
     SuiteOptions {
         focus: suite.focus.clone(),

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use multibeam_model::link::{ProcessOrder, StopMode};
 use multibeam_model::{ProcessId, RunId};
 
-use crate::driver::Teardown;
+use crate::driver::TeardownPermission;
 
 /// The state of the other workers in a process's session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,7 +26,9 @@ impl TeardownTracker {
         Self(processes.into_iter().map(|process| (process, OtherWorkers::MayContinue)).collect())
     }
 
-    pub(super) fn note_order(&mut self, process: &(RunId, ProcessId), order: &ProcessOrder) {
+    /// Infers the other workers' state from an order. During shutdown, an interrupt means that they are leaving too,
+    /// and the order to start the serial phase means that their processes have exited.
+    pub(super) fn on_order(&mut self, process: &(RunId, ProcessId), order: &ProcessOrder) {
         let others = match order {
             ProcessOrder::Stop(StopMode::Interrupt) => OtherWorkers::AreLeaving,
             ProcessOrder::SerialPhase { .. } => OtherWorkers::HaveLeft,
@@ -37,12 +39,15 @@ impl TeardownTracker {
         }
     }
 
-    pub(super) fn note_end(&mut self, process: &(RunId, ProcessId)) {
+    pub(super) fn on_process_exit(&mut self, process: &(RunId, ProcessId)) {
         self.0.remove(process);
     }
 
     /// The next decision, if any. `timed_out` says that the coordinator has had enough time to send its orders.
-    pub(super) fn decide(&mut self, timed_out: bool) -> Option<((RunId, ProcessId), Teardown)> {
+    pub(super) fn next_decision(
+        &mut self,
+        timed_out: bool,
+    ) -> Option<((RunId, ProcessId), TeardownPermission)> {
         let decision = self.0.iter().find_map(|(key @ (run, id), others)| {
             let peers = self
                 .0
@@ -50,8 +55,10 @@ impl TeardownTracker {
                 .filter(|(peer_run, peer)| peer_run == run && peer.session == id.session);
             match others {
                 _ if !id.number.is_first() || peers.count() > 1 => None,
-                OtherWorkers::HaveLeft => Some((key.clone(), Teardown::Allowed)),
-                OtherWorkers::MayContinue if timed_out => Some((key.clone(), Teardown::Denied)),
+                OtherWorkers::HaveLeft => Some((key.clone(), TeardownPermission::Allowed)),
+                OtherWorkers::MayContinue if timed_out => {
+                    Some((key.clone(), TeardownPermission::Denied))
+                }
                 OtherWorkers::MayContinue | OtherWorkers::AreLeaving => None,
             }
         })?;

@@ -8,7 +8,7 @@ use std::time::SystemTime;
 
 use aws_lc_rs::digest::{Context, SHA256};
 use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
-use multibeam_ginkgo::protocol::rpc::NewerFields;
+use multibeam_ginkgo::protocol::rpc::NewerFieldsPolicy;
 use multibeam_model::compat::ASK_VERSION_VARIABLE;
 
 use super::DiscoverError;
@@ -73,8 +73,9 @@ fn open(path: &Path) -> Result<(File, PathBuf), DiscoverError> {
 pub fn inspect_blocking(path: &Path) -> Result<Binary, DiscoverError> {
     static DIGEST: FileMemo<String> = FileMemo::new();
     let (file, absolute) = open(path)?;
-    let digest =
-        DIGEST.get(file, SystemTime::now(), sha256).map_err(|error| read_error(path, error))?;
+    let digest = DIGEST
+        .get_or_compute(file, SystemTime::now(), sha256)
+        .map_err(|error| read_error(path, error))?;
     Ok(Binary { path: absolute, digest })
 }
 
@@ -103,9 +104,10 @@ pub(crate) struct BinaryTraits {
     pub(super) is_kubernetes: bool,
     /// Whether it was built with Go's race detector.
     pub(crate) detects_races: bool,
-    /// See [`may_fail_in_main`].
-    may_fail_in_main: bool,
-    /// HTTP for Kubernetes' suite, and if the user's environment asks Ginkgo for it.
+    /// See [`may_fail_in_test_main`].
+    may_fail_in_test_main: bool,
+    /// The parallel protocol to use: HTTP for Kubernetes' suite, or if Ginkgo's environment variable selects HTTP.
+    /// Otherwise Go RPC.
     pub(crate) protocol: Protocol,
 }
 
@@ -121,24 +123,32 @@ impl BinaryTraits {
             "\nbuild\t-race=true\n",
             "testing.(*M).Run\0",
         ];
-        let search =
-            move |file| MATCHES.get(file, SystemTime::now(), |file| find_strings(file, needles));
-        let [has_main, is_kubernetes, has_version_flag, has_old_json, detects_races, is_go_test] =
-            search_file(path, search).await;
+        let search = move |file| {
+            MATCHES.get_or_compute(file, SystemTime::now(), |file| find_strings(file, needles))
+        };
+        let [
+            has_test_main,
+            is_kubernetes,
+            has_version_flag,
+            has_old_json,
+            detects_races,
+            is_go_test,
+        ] = search_file(path, search).await;
         let wants_http =
             std::env::var_os(Protocol::ENV_VARIABLE).is_some_and(|name| name == "HTTP");
         let wants_version =
             std::env::var_os(ASK_VERSION_VARIABLE).is_some_and(|value| value == "1");
-        let fields = if has_old_json { NewerFields::Never } else { NewerFields::IfRecent };
+        let fields =
+            if has_old_json { NewerFieldsPolicy::Never } else { NewerFieldsPolicy::IfRecent };
         Self {
-            tolerates_unknown_flags: !has_main
+            tolerates_unknown_flags: !has_test_main
                 || is_kubernetes
                 || has_version_flag
                 || wants_version,
             is_kubernetes,
             detects_races,
             // A file that is not a Go test may be a wrapper script for any suite.
-            may_fail_in_main: (has_main || !is_go_test) && !is_kubernetes,
+            may_fail_in_test_main: (has_test_main || !is_go_test) && !is_kubernetes,
             protocol: if is_kubernetes || wants_http {
                 Protocol::Http
             } else {
@@ -148,18 +158,20 @@ impl BinaryTraits {
     }
 }
 
-/// Whether it is safe to start a suite with a flag that it may not know. Go exits at once on such a flag, which would
-/// leak whatever a `TestMain` has already set up. Kubernetes' suite and its copies parse their flags first. For another
-/// suite that has `--version`, the user sets `MULTIBEAM_ASK_VERSION=1`.
+/// Whether it is safe to start a suite with a flag that it may not know, such as `--version`. Go exits at once on an
+/// unknown flag, which would leak whatever a `TestMain` has already set up. Kubernetes' suite and suites derived from
+/// it are safe, because they parse their flags before any set-up. For any other suite that supports `--version`, the
+/// user can opt in with `MULTIBEAM_ASK_VERSION=1`.
 #[doc(hidden)]
 pub async fn tolerates_unknown_flags(path: &Path) -> bool {
     BinaryTraits::read(path).await.tolerates_unknown_flags
 }
 
-/// Whether a suite has a `TestMain` that may fail after its tests. Kubernetes' `TestMain` only returns their status.
+/// Whether a suite has a `TestMain` that may fail after the tests have run. Kubernetes' `TestMain` cannot: it just
+/// exits with the tests' status.
 #[doc(hidden)]
-pub async fn may_fail_in_main(path: &Path) -> bool {
-    BinaryTraits::read(path).await.may_fail_in_main
+pub async fn may_fail_in_test_main(path: &Path) -> bool {
+    BinaryTraits::read(path).await.may_fail_in_test_main
 }
 
 /// Whether the file contains each of the strings. All false if it cannot be read.

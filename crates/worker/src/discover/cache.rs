@@ -19,8 +19,8 @@ use super::{Binary, DiscoverError, DiscoverOptions};
 /// The format version of the cache files. Catalogs are versioned separately.
 const FORMAT: u32 = 5;
 
-/// How many discoveries are kept. A run without a seed gets a random one, and so needs a new discovery, which
-/// takes about 25 MB for a suite as large as that of Kubernetes.
+/// How many discoveries are kept. Each takes about 25 MB for Kubernetes' suite, and every run with a random seed adds
+/// one.
 const MAX_ENTRIES: usize = 8;
 
 /// Discoveries that were used within this time are always kept, because another process may be about to read them.
@@ -58,11 +58,12 @@ impl CacheKey {
             digest.update((bytes.len() as u64).to_le_bytes());
             digest.update(bytes);
         };
-        // Keep the keys of format 3, so that a new discovery overwrites the old one, which may contain secrets.
+        // Hash the constant 3 rather than `FORMAT`, so that keys stay the same as in format 3. A new discovery then
+        // overwrites its format 3 entry, which may contain secrets.
         add(&3_u32.to_le_bytes());
         add(binary.digest.as_bytes());
         add(options.directory.as_os_str().as_bytes());
-        for argument in options.options.effective(seed) {
+        for argument in options.options.identifying_args(seed) {
             add(argument.as_bytes());
         }
         contents_of_flag_files(options).iter().for_each(|content| add(content));
@@ -74,8 +75,9 @@ impl CacheKey {
     }
 }
 
-/// The contents of the files that the suite's own flags name. Some, such as `--storage.testdriver`, determine spec
-/// names. The kubeconfig is excluded: it differs for each cluster, and names no spec.
+/// The contents of the files whose paths are passed in the suite's own flags. Some of these files, such as that of
+/// `--storage.testdriver`, determine spec names. The kubeconfig is excluded: it differs for each cluster, and does not
+/// affect the specs.
 fn contents_of_flag_files(options: &DiscoverOptions) -> Vec<Vec<u8>> {
     let mut contents = Vec::new();
     replace_values(&mut options.options.args.clone(), |flag, value| {
@@ -97,25 +99,28 @@ fn contents_of_flag_files(options: &DiscoverOptions) -> Vec<Vec<u8>> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SeedInfo {
     format: u32,
-    /// The key of the newest discovery that listed the suite's specs.
-    found: String,
+    /// The key of the newest discovery that listed the suite's specs, rather than deriving them from another entry.
+    #[serde(rename = "found")]
+    latest_key: String,
     /// Whether the spec order for another seed can be computed; `None` until that has been tested.
-    pub(super) computable: Option<bool>,
+    #[serde(rename = "computable")]
+    pub(super) is_order_computable: Option<bool>,
     /// Whether the specs were listed without running any node of the suite. Absent in files of earlier versions.
     #[serde(default)]
-    pub(super) quiet: bool,
+    #[serde(rename = "quiet")]
+    pub(super) ran_no_nodes: bool,
 }
 
 impl SeedInfo {
-    /// The key of the newest discovery that started the suite.
+    /// The key of the newest discovery that listed the suite's specs.
     pub(super) fn latest_key(&self) -> CacheKey {
-        CacheKey(self.found.clone())
+        CacheKey(self.latest_key.clone())
     }
 }
 
 /// A directory of discoveries.
 #[derive(Debug)]
-pub(super) struct Cache {
+pub(super) struct DiscoveryCache {
     directory: PathBuf,
 }
 
@@ -123,7 +128,8 @@ pub(super) struct Cache {
 struct Entry {
     format: u32,
     /// The SHA-256 of the dry run's report, to make sure that the two files belong together.
-    dry_run: String,
+    #[serde(rename = "dry_run")]
+    dry_run_digest: String,
     catalog: String,
 }
 
@@ -133,7 +139,7 @@ fn is_of_earlier_format(entry: &Path) -> bool {
         && (1..FORMAT).any(|format| start == format!(r#"{{"format":{format},"#).as_bytes())
 }
 
-impl Cache {
+impl DiscoveryCache {
     pub(super) fn open(directory: &Path) -> Result<Self, DiscoverError> {
         let failed = |cause| DiscoverError::Cache { directory: directory.to_owned(), cause };
         fs::create_dir_all(directory)
@@ -154,8 +160,8 @@ impl Cache {
         let read = || -> Option<Catalog> {
             let entry: Entry = serde_json::from_slice(&entry).ok()?;
             let dry_run = fs::read(&dry_run_path).ok()?;
-            let intact =
-                entry.format == FORMAT && entry.dry_run == hex::encode(Sha256::digest(dry_run));
+            let intact = entry.format == FORMAT
+                && entry.dry_run_digest == hex::encode(Sha256::digest(dry_run));
             Catalog::from_json(entry.catalog.as_bytes()).ok().filter(|_| intact)
         };
         let catalog = read();
@@ -164,7 +170,7 @@ impl Cache {
         }
         let catalog = catalog?;
         if redact_arguments(&catalog.arguments) != catalog.arguments {
-            // An earlier version has stored secrets in it.
+            // An earlier release has stored unredacted secrets in this entry.
             let _ = fs::remove_file(&entry_path);
             return None;
         }
@@ -178,12 +184,12 @@ impl Cache {
 
     /// Loads the metadata for a key from [`CacheKey::ignoring_seed`].
     pub(super) fn load_seed_info(&self, seedless_key: &CacheKey) -> Option<SeedInfo> {
-        let seeds: SeedInfo =
+        let seed_info: SeedInfo =
             serde_json::from_slice(&fs::read(self.seeds_path(seedless_key)).ok()?).ok()?;
-        (seeds.format == FORMAT).then_some(seeds)
+        (seed_info.format == FORMAT).then_some(seed_info)
     }
 
-    /// Stores the metadata after a full discovery. It only saves time, so errors are ignored.
+    /// Stores the metadata after a full discovery. Errors are ignored, because the metadata is only an optimization.
     pub(super) fn store_seed_info(
         &self,
         seedless_key: &CacheKey,
@@ -191,13 +197,13 @@ impl Cache {
         is_order_computable: Option<bool>,
         ran_no_nodes: bool,
     ) {
-        let seeds = SeedInfo {
+        let seed_info = SeedInfo {
             format: FORMAT,
-            found: latest_key.0.clone(),
-            computable: is_order_computable,
-            quiet: ran_no_nodes,
+            latest_key: latest_key.0.clone(),
+            is_order_computable,
+            ran_no_nodes,
         };
-        let bytes = serde_json::to_vec(&seeds).expect("strings and numbers can be written");
+        let bytes = serde_json::to_vec(&seed_info).expect("strings and numbers can be written");
         let written = self.make_scratch().and_then(|scratch| {
             write_atomically(scratch.path(), &self.seeds_path(seedless_key), &bytes)
         });
@@ -220,11 +226,11 @@ impl Cache {
         let (entry_path, dry_run_path) = self.paths(key);
         let catalog = String::from_utf8(catalog.to_json()).expect("JSON is UTF-8");
         let entry =
-            Entry { format: FORMAT, dry_run: hex::encode(Sha256::digest(dry_run)), catalog };
+            Entry { format: FORMAT, dry_run_digest: hex::encode(Sha256::digest(dry_run)), catalog };
         let entry = serde_json::to_vec(&entry).expect("strings and numbers can be written");
         let write = || -> io::Result<()> {
             let scratch = self.make_scratch()?;
-            // The entry is written last, because it makes the pair valid.
+            // Write the catalog file last: a discovery counts as cached only once that file exists.
             write_atomically(scratch.path(), &dry_run_path, dry_run)?;
             write_atomically(scratch.path(), &entry_path, &entry)
         };
@@ -236,8 +242,8 @@ impl Cache {
         Ok(dry_run_path)
     }
 
-    /// Removes the discovery whose dry-run report is at this path. Also removes all seed metadata, so that the
-    /// discovery cannot be derived again.
+    /// Removes the discovery whose dry-run report is at this path. Also removes all seed metadata, so that the next
+    /// discovery lists the specs, and does not derive them from the entry for another seed.
     pub(super) fn invalidate(dry_run: &Path) -> io::Result<()> {
         let entry = dry_run.with_extension("").with_extension("catalog.json");
         for file in fs::read_dir(dry_run.parent().unwrap_or(dry_run))? {
@@ -272,14 +278,14 @@ impl Cache {
         for (last_used, key) in entries.into_iter().skip(MAX_ENTRIES) {
             if now.duration_since(last_used).is_ok_and(|age| age > MIN_RETENTION) {
                 let (entry, dry_run) = self.paths(&key);
-                // The entry is removed first, because the pair is invalid without it.
+                // Remove the catalog file first, so that no reader finds it without its dry-run report.
                 fs::remove_file(entry)?;
                 fs::remove_file(dry_run)?;
             }
         }
         for path in seeds {
             let seed_info: Option<SeedInfo> = serde_json::from_slice(&fs::read(&path)?).ok();
-            if seed_info.is_none_or(|seeds| !self.paths(&CacheKey(seeds.found)).0.exists()) {
+            if seed_info.is_none_or(|seeds| !self.paths(&CacheKey(seeds.latest_key)).0.exists()) {
                 fs::remove_file(path)?;
             }
         }
@@ -366,7 +372,7 @@ mod tests {
     #[test]
     fn the_newest_discoveries_and_those_in_use_stay() {
         let directory = tempfile::tempdir().unwrap();
-        let cache = Cache::open(directory.path()).unwrap();
+        let cache = DiscoveryCache::open(directory.path()).unwrap();
         let now = SystemTime::now();
         // The higher the number, the older the entry. Every second one was used within the last hour.
         for number in 0..20_u32 {

@@ -60,7 +60,7 @@ pub enum DiscoverError {
     NotGinkgo {
         /// Path of the suite.
         suite: PathBuf,
-        /// How it ended.
+        /// How the suite exited.
         exit: Exit,
         /// End of its output.
         output: Output,
@@ -70,7 +70,7 @@ pub enum DiscoverError {
     DryRunFailed {
         /// Path of the suite.
         suite: PathBuf,
-        /// How it ended.
+        /// How the suite exited.
         exit: Exit,
         /// End of its output.
         output: Output,
@@ -102,12 +102,12 @@ pub enum DiscoverError {
         /// Path of the suite.
         suite: PathBuf,
     },
-    /// Listing the specs through Ginkgo's parallel protocol failed.
+    /// The probe failed: the start of the suite that lists its specs through Ginkgo's parallel protocol.
     #[error("the probe of {suite} failed ({exit}){output}")]
     Probe {
         /// Path of the suite.
         suite: PathBuf,
-        /// How it ended.
+        /// How the suite exited.
         exit: Exit,
         /// End of its output.
         output: Output,
@@ -174,8 +174,8 @@ impl Output {
     /// How many bytes from the end are shown.
     const MAX_SHOWN_BYTES: usize = 4096;
 
-    /// Picks the line that says which flag is wrong, because pages of flags follow it. If there is none,
-    /// picks the end.
+    /// Keeps the end of the output. If the suite rejected a flag, keeps only that error line instead, because pages of
+    /// usage text follow it.
     pub(super) fn new(text: &str) -> Self {
         if let Some(line) =
             text.lines().find(|line| line.starts_with("flag provided but not defined"))

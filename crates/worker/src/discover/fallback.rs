@@ -7,12 +7,12 @@ use bytes::Bytes;
 use multibeam_ginkgo::catalog::CatalogError;
 use multibeam_ginkgo::dryrun::{DryRun, DryRunError, Selection};
 use multibeam_ginkgo::probe::{Probe, ProbeOutcome};
-use multibeam_ginkgo::serial::{Neighbours, StablePairSearch};
+use multibeam_ginkgo::serial::{AdjacentSpecPairs, StablePairSearch};
 use multibeam_ginkgo::spec::SpecKey;
 use multibeam_ginkgo::version::Version;
 
+use super::discoverer::{Discoverer, ListingFailure};
 use super::probe_session::run_probe;
-use super::steps::{Discoverer, ListingFailure};
 use super::{DiscoverError, SpecListing};
 use crate::guard::wire::Exit;
 
@@ -47,29 +47,29 @@ impl Discoverer<'_> {
 
     async fn run_plain_probe(&self, randomize_all: bool) -> Result<ProbeOutcome, DiscoverError> {
         let options = &self.options.options;
-        let args = |host: &str| options.plain_probe(host, self.options.seed, randomize_all);
+        let args = |host: &str| options.plain_probe_args(host, self.options.seed, randomize_all);
         let probe_run = run_probe(self, "probe.log", Probe::plain(), args).await?;
         self.probe_outcome(probe_run)
     }
 
-    /// The JSON report of a dry run, and the Ginkgo version that its output names. With `shuffled`, all
-    /// groups are in the order of `seed`.
+    /// Runs a dry run. Returns its JSON report, and the Ginkgo version if the suite printed it. With `shuffled`, all
+    /// specs are randomized by `seed`, not just the top-level containers.
     pub(super) async fn dry_run(
         &self,
         seed: i64,
         shuffled: bool,
     ) -> Result<(Bytes, Option<Version>), DiscoverError> {
         let name = format!("dry-run-{seed}-{shuffled}");
-        let path = self.scratch.join(format!("{name}.json"));
+        let path = self.scratch_dir.join(format!("{name}.json"));
         let report = path.to_str().ok_or_else(|| {
             let name = std::io::Error::new(std::io::ErrorKind::InvalidInput, "it is not UTF-8");
             DiscoverError::io(format!("use the cache directory {}", path.display()))(name)
         })?;
         let options = &self.options.options;
         let args = if shuffled {
-            options.shuffled().dry_run(report, seed)
+            options.shuffled().dry_run_args(report, seed)
         } else {
-            options.dry_run(report, seed)
+            options.dry_run_args(report, seed)
         };
         let mut handle =
             self.start_suite(&format!("{name}.log"), args, self.options.timeout).await?;
@@ -95,14 +95,17 @@ impl Discoverer<'_> {
         &self,
         dry_run: &DryRun,
         probe: &ProbeOutcome,
-    ) -> Result<Neighbours, DiscoverError> {
-        let mut always_adjacent = Neighbours::of(probe.serial.iter().map(|listed| &listed.header));
-        always_adjacent.intersect(&Neighbours::of(dry_run.specs.iter().map(|spec| &spec.header)));
+    ) -> Result<AdjacentSpecPairs, DiscoverError> {
+        let mut always_adjacent =
+            AdjacentSpecPairs::of(probe.serial.iter().map(|listed| &listed.header));
+        always_adjacent
+            .intersect(&AdjacentSpecPairs::of(dry_run.specs.iter().map(|spec| &spec.header)));
         let mut always_adjacent = StablePairSearch::new(always_adjacent);
         // With at most one selected serial spec, there is no container that could be split.
         if count_selected_serial(dry_run, probe) > 1 {
-            while let Some(seed_offset) = always_adjacent.next() {
-                always_adjacent.look_at(&self.adjacent_pairs_with_seed(seed_offset).await?);
+            while let Some(seed_offset) = always_adjacent.next_order_number() {
+                always_adjacent
+                    .retain_adjacent_in(&self.adjacent_pairs_with_seed(seed_offset).await?);
             }
         }
         Ok(always_adjacent.pairs())
@@ -112,15 +115,16 @@ impl Discoverer<'_> {
     async fn adjacent_pairs_with_seed(
         &self,
         seed_offset: i64,
-    ) -> Result<Neighbours, DiscoverError> {
+    ) -> Result<AdjacentSpecPairs, DiscoverError> {
         let seed = self.options.seed.wrapping_add(seed_offset);
         let (report, _) = self.dry_run(seed, true).await?;
         let order = self.parse_dry_run(&report)?;
-        Ok(Neighbours::of(order.specs.iter().map(|spec| &spec.header)))
+        Ok(AdjacentSpecPairs::of(order.specs.iter().map(|spec| &spec.header)))
     }
 }
 
-/// Before Ginkgo 2.7, a suite that ranges over a Go map has a different order in every process.
+/// Fails if two starts of the suite list the specs in different orders. Before Ginkgo 2.7, that happens if a suite
+/// defines specs by ranging over a Go map.
 fn expect_same_order(first: &ProbeOutcome, second: &ProbeOutcome) -> Result<(), DiscoverError> {
     let keys = |probe: &ProbeOutcome| -> Vec<Vec<SpecKey>> {
         let groups = probe.parallel.iter().chain([&probe.serial]);

@@ -23,7 +23,7 @@ impl<T: Clone> FileMemo<T> {
     }
 
     /// Returns the memoized value if the file is unchanged since the last call. Otherwise calls `read`.
-    pub(super) fn get(
+    pub(super) fn get_or_compute(
         &self,
         file: File,
         now: SystemTime,
@@ -61,7 +61,7 @@ mod tests {
         let get = |age, value| {
             let now =
                 file.as_file().metadata().unwrap().modified().unwrap() + Duration::from_secs(age);
-            last.get(file.reopen().unwrap(), now, |_| Ok(value)).unwrap()
+            last.get_or_compute(file.reopen().unwrap(), now, |_| Ok(value)).unwrap()
         };
         assert_eq!([get(0, 1), get(0, 2), get(60, 3), get(60, 4)], [1, 2, 3, 3]);
         std::fs::write(&file, "new").unwrap();

@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use multibeam_ginkgo::probe::{Probe, ProbeError, ProbeOutcome, Step};
+use multibeam_ginkgo::probe::{Probe, ProbeAction, ProbeError, ProbeOutcome};
 use multibeam_ginkgo::protocol::{Answer, MessageError, Request};
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
@@ -13,9 +13,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 use super::DiscoverError;
-use super::steps::Discoverer;
+use super::discoverer::Discoverer;
 use crate::guard::wire::{Exit, Signal};
-use crate::suite::process::Handle;
+use crate::suite::process::SuiteProcessHandle;
 use crate::suite::server::{IncomingRequest, Server};
 
 /// How long a suite may take to notice an interrupt. If it notices at all, that takes milliseconds.
@@ -23,7 +23,7 @@ const INTERRUPT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How a probe's process ended, and what the probe found.
 pub(super) struct ProbeRun {
-    pub(super) handle: Handle,
+    pub(super) handle: SuiteProcessHandle,
     pub(super) exit: Exit,
     /// Whether the process called the server, which shows that the suite is built with Ginkgo 2.
     pub(super) contacted_server: bool,
@@ -40,7 +40,7 @@ pub(super) async fn run_probe(
 ) -> Result<ProbeRun, DiscoverError> {
     let action = "open a port on the loopback interface";
     let mut server = Server::bind().await.map_err(DiscoverError::io(action))?;
-    let message_errors = server.refusals();
+    let message_errors = server.subscribe_message_errors();
     let host = server.expect_process(1, discoverer.traits.protocol);
     let (incoming_tx, incoming) = mpsc::channel(1);
     let (stop, stopped) = oneshot::channel::<()>();
@@ -52,8 +52,8 @@ pub(super) async fn run_probe(
     let handle = discoverer.start_suite(log_name, args(&host), discoverer.options.timeout).await?;
     let mut kill_guard = KillOnDrop(Some(Pid::from_raw(handle.pid())));
     let output = StdoutTracker::new(&handle);
-    // A spawned task runs on the same thread as its connection. Otherwise each request would have to wake another
-    // thread.
+    // Run the session as a spawned task, so that Tokio can keep it on the same thread as the task that serves the
+    // connection. Otherwise each request would have to wake another thread.
     let mut tasks = JoinSet::new();
     tasks.spawn(async move {
         let session = ProbeSession { output, handle, incoming, message_errors, held: None };
@@ -79,7 +79,8 @@ pub(super) async fn run_probe(
     }
 }
 
-/// Kills the process of a cancelled discovery before its server stops. Without a server it would run its nodes.
+/// Kills the suite process of a cancelled discovery before the server stops. Without the server's answers, the process
+/// would run its Ginkgo nodes.
 struct KillOnDrop(Option<Pid>);
 
 impl Drop for KillOnDrop {
@@ -90,15 +91,18 @@ impl Drop for KillOnDrop {
 }
 
 struct ProbeSession {
-    handle: Handle,
+    handle: SuiteProcessHandle,
     output: StdoutTracker,
     incoming: mpsc::Receiver<IncomingRequest>,
     message_errors: mpsc::Receiver<MessageError>,
-    /// The request that is held so that the process waits, and until when.
+    /// The reply channel of a request that is left unanswered to pause the process, and the deadline for the process to
+    /// notice its interrupt.
     held: Option<(oneshot::Sender<Answer>, Instant)>,
 }
 
 impl ProbeSession {
+    /// Answers the process's requests until it exits. If the process ignores an interrupt, the probe fails with
+    /// `NotQuiet`, which means that the specs cannot be listed without running Ginkgo nodes.
     async fn run(mut self, mut probe: Probe) -> Result<ProbeRun, MessageError> {
         let (mut contacted_server, mut failure) = (false, None);
         let exit = loop {
@@ -111,11 +115,11 @@ impl ProbeSession {
                     if matches!(message.request, Request::SuiteWillBegin(_)) {
                         self.output.record_original();
                     }
-                    let captured = matches!(message.request, Request::ShouldAbort)
+                    let is_stdout_captured = matches!(message.request, Request::ShouldAbort)
                         && self.output.is_captured();
-                    match next_step(&mut probe, &mut failure, message.request, captured) {
-                        Ok(step) => {
-                            self.apply_step(step, message.reply).await;
+                    match next_action(&mut probe, &mut failure, message.request, is_stdout_captured) {
+                        Ok(action) => {
+                            self.apply_action(action, message.reply).await;
                             continue;
                         }
                         Err(error) => error,
@@ -136,21 +140,21 @@ impl ProbeSession {
         Ok(ProbeRun { handle: self.handle, exit, contacted_server, outcome })
     }
 
-    /// Executes a step. Send errors are ignored, because the process may have been killed.
-    async fn apply_step(&mut self, step: Step, reply: oneshot::Sender<Answer>) {
-        match step {
-            Step::Answer(answer) => {
+    /// Executes the probe's action. Send errors are ignored, because the process may have been killed.
+    async fn apply_action(&mut self, action: ProbeAction, reply: oneshot::Sender<Answer>) {
+        match action {
+            ProbeAction::Answer(answer) => {
                 let _ = reply.send(answer);
             }
-            Step::Hold => {
+            ProbeAction::Hold => {
                 self.held = Some((reply, Instant::now() + INTERRUPT_TIMEOUT));
                 self.interrupt().await;
             }
-            Step::Interrupt(answer) => {
+            ProbeAction::Interrupt(answer) => {
                 let _ = reply.send(answer);
                 self.interrupt().await;
             }
-            Step::Release(answer) => {
+            ProbeAction::Release(answer) => {
                 let _ = reply.send(answer);
                 if let Some((held, _)) = self.held.take() {
                     let _ = held.send(Answer::Ok);
@@ -167,25 +171,27 @@ impl ProbeSession {
 
 /// Chooses the response to a request. If the probe has failed, the process is allowed to finish when that is safe, so
 /// that its `TestMain` can clean up, and `failure` records the reason. On `Err`, the process must be killed.
-fn next_step(
+fn next_action(
     probe: &mut Probe,
     failure: &mut Option<ProbeError>,
     request: Request,
-    captured: bool,
-) -> Result<Step, ProbeError> {
+    is_stdout_captured: bool,
+) -> Result<ProbeAction, ProbeError> {
     let start_request = matches!(request, Request::SuiteWillBegin(_)).then(|| request.clone());
-    match probe.handle(request, captured) {
+    match probe.handle(request, is_stdout_captured) {
         Err(
             error @ (ProbeError::NothingSelected { .. }
             | ProbeError::NotQuiet
             | ProbeError::Aborted),
         ) => {
             failure.get_or_insert(error);
-            let Some(start_request) = start_request else { return Ok(Step::Answer(Answer::Ok)) };
+            let Some(start_request) = start_request else {
+                return Ok(ProbeAction::Answer(Answer::Ok));
+            };
             *probe = Probe::count_only();
-            probe.handle(start_request, captured)
+            probe.handle(start_request, is_stdout_captured)
         }
-        step => step,
+        action => action,
     }
 }
 
@@ -196,7 +202,7 @@ struct StdoutTracker {
 }
 
 impl StdoutTracker {
-    fn new(handle: &Handle) -> Self {
+    fn new(handle: &SuiteProcessHandle) -> Self {
         Self { link: PathBuf::from(format!("/proc/{}/fd/1", handle.pid())), original_target: None }
     }
 

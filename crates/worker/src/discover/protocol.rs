@@ -8,12 +8,12 @@ use multibeam_ginkgo::protocol::UnknownProtocol;
 use multibeam_ginkgo::version::Version;
 
 use super::DiscoverError;
-use super::steps::Discoverer;
+use super::discoverer::Discoverer;
 use crate::suite::crash_output::REPLACED_TRANSPORT_MESSAGE;
 use crate::suite::server::Protocol;
 
 impl Discoverer<'_> {
-    /// The error for a suite that sent an unknown message. Its Ginkgo version then has to come from a dry run.
+    /// The error for a suite that sent an unknown message. Runs a dry run to find out the suite's Ginkgo version.
     pub(super) async fn unknown_protocol_error(&self, detail: String) -> DiscoverError {
         self.unsupported_error(UnknownProtocol { ginkgo: self.ginkgo_version().await, detail })
     }

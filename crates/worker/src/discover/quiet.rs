@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use multibeam_ginkgo::conclude::{Conclusion, conclude};
+use multibeam_ginkgo::conclude::{InferredOrder, infer_spec_order};
 use multibeam_ginkgo::dryrun;
 use multibeam_ginkgo::order::OrderInferenceError;
 use multibeam_ginkgo::priority;
@@ -12,15 +12,16 @@ use multibeam_ginkgo::probe::{Probe, ProbeError, ProbeOutcome};
 use multibeam_ginkgo::spec::SpecKey;
 use multibeam_ginkgo::version::Version;
 
+use super::discoverer::{Discoverer, ListingFailure};
 use super::probe_session::{ProbeRun, run_probe};
-use super::steps::{Discoverer, ListingFailure};
 use super::{DiscoverError, SpecListing};
 use crate::guard::wire::Exit;
 use crate::names::name_similarity;
 use crate::suite::crash_output::has_finished_tests;
 
 impl Discoverer<'_> {
-    /// Lists the specs of a suite. `None` if that is not possible without running reporting nodes.
+    /// Lists the specs of a suite. Runs more probes, with other seeds, for as long as the spec order is still ambiguous
+    /// (`Open`). `None` if the specs cannot be listed without running reporting nodes.
     pub(super) async fn list_without_running_nodes(
         &self,
     ) -> Result<Option<SpecListing>, DiscoverError> {
@@ -28,16 +29,19 @@ impl Discoverer<'_> {
         let Some((first, version)) = self.first_probe().await? else { return Ok(None) };
         let mut probes = vec![first];
         loop {
-            match conclude(self.options.seed, &probes) {
-                Ok(Conclusion { alone, lasting: always_adjacent }) => {
-                    if version.is_some_and(priority::is_hidden)
+            match infer_spec_order(self.options.seed, &probes) {
+                Ok(InferredOrder { alone: single_process_order, lasting: always_adjacent }) => {
+                    if version.is_some_and(priority::has_unreported_priorities)
                         && let Err(error) = self.infer_priorities(&mut probes).await
                     {
                         tracing::error!(%error, "the priorities of specs are unknown, and ignored");
                     }
                     let probe = probes.swap_remove(0);
-                    let report =
-                        dryrun::report_from_probe(&probe, &alone, options.interceptor_mode());
+                    let report = dryrun::report_from_probe(
+                        &probe,
+                        &single_process_order,
+                        options.interceptor_mode(),
+                    );
                     let report = report.map_err(|source| self.unreadable_report_error(source))?;
                     let dry_run = self.parse_dry_run(&report)?;
                     return Ok(Some(SpecListing {
@@ -59,9 +63,11 @@ impl Discoverer<'_> {
         }
     }
 
-    /// Runs the probe with the run's own arguments, which shows the selected specs and the Ginkgo version.
+    /// Runs a probe with the run's own arguments, which shows the selected specs and the Ginkgo version. Tries the
+    /// faster (`hasty`) kind of probe first. If that leaves the selection uncertain, a small suite is probed again the
+    /// slow way. As a last resort, the result is compared with a probe that skips every spec.
     async fn first_probe(&self) -> Result<Option<(ProbeOutcome, Option<Version>)>, DiscoverError> {
-        let args = |host: &str| self.options.options.quiet_probe(host, self.options.seed);
+        let args = |host: &str| self.options.options.quiet_probe_args(host, self.options.seed);
         let mut is_fast = true;
         loop {
             let probe = if is_fast { Probe::hasty() } else { Probe::quiet() };
@@ -75,7 +81,7 @@ impl Discoverer<'_> {
             }
             let mut probe = self.probe_outcome(probe_run)?;
             if !probe.is_selection_reliable() {
-                if std::mem::take(&mut is_fast) && probe.is_of_few_specs() {
+                if std::mem::take(&mut is_fast) && probe.is_small_suite() {
                     continue;
                 }
                 let Some(baseline) = self.baseline_probe().await? else { return Ok(None) };
@@ -92,7 +98,7 @@ impl Discoverer<'_> {
         if let [first] = &probes[..]
             && let Some(boundary_groups) = priority::BoundaryGroups::predict(first, seed)
         {
-            let args = |host: &str| self.options.options.shuffled().quiet_probe(host, seed);
+            let args = |host: &str| self.options.options.shuffled().quiet_probe_args(host, seed);
             let probe_run = run_probe(self, "ends.log", boundary_groups.probe(), args).await;
             if probe_run
                 .and_then(|probe_run| self.probe_outcome(probe_run))
@@ -101,7 +107,7 @@ impl Discoverer<'_> {
                 return Ok(());
             }
         }
-        while priority::infer(probes).is_err() {
+        while priority::infer_priorities(probes).is_err() {
             probes.push(self.shuffled_probe(probes).await?);
         }
         Ok(())
@@ -114,7 +120,7 @@ impl Discoverer<'_> {
     ) -> Result<ProbeOutcome, DiscoverError> {
         let number = earlier.len();
         let seed = self.options.seed.wrapping_add_unsigned(number as u64);
-        let args = |host: &str| self.options.options.shuffled().quiet_probe(host, seed);
+        let args = |host: &str| self.options.options.shuffled().quiet_probe_args(host, seed);
         let probe_run =
             run_probe(self, &format!("probe-{number}.log"), Probe::hasty(), args).await?;
         let mut probe = self.probe_outcome(probe_run)?;
@@ -124,8 +130,8 @@ impl Discoverer<'_> {
 
     /// Runs a probe that skips every spec, to compare the first probe against.
     async fn baseline_probe(&self) -> Result<Option<ProbeOutcome>, DiscoverError> {
-        let options = self.options.options.skipped();
-        let args = |host: &str| options.quiet_probe(host, self.options.seed);
+        let options = self.options.options.with_all_specs_skipped();
+        let args = |host: &str| options.quiet_probe_args(host, self.options.seed);
         let probe_run = run_probe(self, "baseline.log", Probe::baseline(), args).await?;
         match probe_run.outcome {
             Err(ProbeError::NotQuiet) if probe_run.exit != Exit::LeaseExpired => Ok(None),
@@ -159,14 +165,15 @@ impl Discoverer<'_> {
             source => DiscoverError::Probe {
                 suite: self.suite_path(),
                 exit,
-                output: Self::output(&handle),
+                output: Self::output_excerpt(&handle),
                 source,
             },
         })
     }
 }
 
-/// Gives specs whose names change at each start the names that they have in the first probe, so that orders can be compared.
+/// Some specs get a different name at each start of the suite. Renames them in `later` to the names that they have in
+/// `first`, so that the two orders can be compared.
 fn align_spec_names(first: &ProbeOutcome, later: &mut ProbeOutcome) {
     let keys = |probe: &ProbeOutcome| -> BTreeSet<SpecKey> {
         probe.specs().map(|listed| listed.header.key()).collect()

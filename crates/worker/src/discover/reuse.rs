@@ -7,8 +7,9 @@
 //!
 //! A new focus or skip is applied to the cached list, and checked in the same way.
 //!
-//! A run without a seed gets a random one, so the spec order is computed from an earlier discovery. A second discovery
-//! must first confirm that this works, because a suite may read the seed while it builds its specs.
+//! A run without a fixed seed gets a random one, for which nothing is cached. The spec order for that seed is then
+//! computed from a discovery with another seed. This is trusted only after one such prediction has matched a real
+//! listing, because a suite may read the seed while it builds its specs.
 
 use std::future::ready;
 use std::path::{Path, PathBuf};
@@ -17,15 +18,16 @@ use bytes::Bytes;
 use multibeam_ginkgo::catalog::{Catalog, Filters};
 use multibeam_ginkgo::probe::Probe;
 use multibeam_ginkgo::protocol::SuiteHeader;
-use multibeam_ginkgo::reorder::{has_same_options, reorder};
+use multibeam_ginkgo::reorder::{has_same_options, predict_discovery};
 
-use super::cache::{Cache, CacheKey, SeedInfo};
+use super::cache::{CacheKey, DiscoveryCache, SeedInfo};
+use super::discoverer::Discoverer;
 use super::probe_session::run_probe;
-use super::steps::Discoverer;
 use super::{Binary, DiscoverError, DiscoverOptions, build_catalog};
 use crate::suite::process::GuardProgram;
 
-/// Up to this many specs, listing them takes hardly longer than the quick start.
+/// A suite with at most this many specs is always listed anew, because that takes hardly longer than validating a
+/// cached list.
 const MAX_ALWAYS_LISTED: usize = 1000;
 
 /// The catalog, the path of the dry run's report, and whether both came from the cache.
@@ -34,7 +36,8 @@ pub(super) type CatalogLookup = (Catalog, PathBuf, bool);
 /// A cached catalog, and the path of its dry run's report.
 type CachedDiscovery = (Catalog, PathBuf);
 
-/// Whether later discoveries may use this catalog.
+/// Whether later discoveries may use this catalog: it must be large, and from Kubernetes' suite, which lists required
+/// conformance tests.
 pub(crate) fn is_catalog_reusable(catalog: &Catalog) -> bool {
     !catalog.required_tests.is_empty() && catalog.specs.len() > MAX_ALWAYS_LISTED
 }
@@ -42,24 +45,26 @@ pub(crate) fn is_catalog_reusable(catalog: &Catalog) -> bool {
 /// Makes the next discovery list the specs again, after a run has shown the cached list to be wrong. `dry_run` is the
 /// path of the cached report.
 pub(crate) fn invalidate_cache(dry_run: &Path) {
-    if let Err(error) = Cache::invalidate(dry_run) {
+    if let Err(error) = DiscoveryCache::invalidate(dry_run) {
         tracing::warn!(path = %dry_run.display(), %error, "cannot remove a wrong list of specs");
     }
 }
 
-/// Discovers a suite. `same_seed` is the cache entry for exactly these options.
-pub(super) async fn discover(
+/// Returns a cached or predicted catalog if a quick start of the suite confirms it, and otherwise lists the specs.
+/// `exact_entry` is the cache entry for exactly these options.
+pub(super) async fn reuse_or_list_specs(
     guard: &GuardProgram,
     options: &DiscoverOptions,
     binary: &Binary,
-    cache: &Cache,
-    same_seed: Option<CachedDiscovery>,
+    cache: &DiscoveryCache,
+    exact_entry: Option<CachedDiscovery>,
 ) -> Result<CatalogLookup, DiscoverError> {
     let seed_info = cache.load_seed_info(&CacheKey::ignoring_seed(binary, options));
-    let is_order_computable = seed_info.as_ref().and_then(|seed_info| seed_info.computable);
-    let is_exact = same_seed.as_ref().is_some_and(|(catalog, _)| is_catalog_reusable(catalog));
+    let is_order_computable =
+        seed_info.as_ref().and_then(|seed_info| seed_info.is_order_computable);
+    let is_exact = exact_entry.as_ref().is_some_and(|(catalog, _)| is_catalog_reusable(catalog));
     let cached = if is_exact {
-        same_seed
+        exact_entry
     } else {
         seed_info.and_then(|seed_info| find_similar(&seed_info, cache, options))
     };
@@ -113,26 +118,26 @@ pub(super) async fn discover(
     }
 }
 
-/// An earlier discovery from which this one may be computed.
+/// The latest cached discovery with another seed, focus, or skip, if the result for `options` can be predicted from it.
 fn find_similar(
     seed_info: &SeedInfo,
-    cache: &Cache,
+    cache: &DiscoveryCache,
     options: &DiscoverOptions,
 ) -> Option<CachedDiscovery> {
-    if seed_info.computable == Some(false) {
+    if seed_info.is_order_computable == Some(false) {
         return None;
     }
     // If reporting nodes ran during the cached discovery, its reports depend on which specs were selected, so it is
     // reusable only with the same options.
-    cache
-        .load(&seed_info.latest_key())
-        .filter(|(catalog, _)| seed_info.quiet || has_same_options(catalog, &options.options))
+    cache.load(&seed_info.latest_key()).filter(|(catalog, _)| {
+        seed_info.ran_no_nodes || has_same_options(catalog, &options.options)
+    })
 }
 
 impl Discoverer<'_> {
     /// Starts the suite only to read the header of its first report.
     async fn read_suite_header(&self) -> Option<SuiteHeader> {
-        let args = |host: &str| self.options.options.quiet_probe(host, self.options.seed);
+        let args = |host: &str| self.options.options.quiet_probe_args(host, self.options.seed);
         let probe_run = run_probe(self, "glance.log", Probe::count_only(), args).await.ok()?;
         Some(probe_run.outcome.ok()?.suite.header)
     }
@@ -149,18 +154,18 @@ fn header_matches_catalog(suite: Option<&SuiteHeader>, catalog: &Catalog) -> boo
     })
 }
 
-/// After the first discovery, which `options` describe, lists the specs with a second seed, to test whether the order
-/// for other seeds can be computed.
+/// Lists the specs with a second seed, to test whether the order for other seeds can be computed. `options` are those
+/// of the first discovery, which must be cached.
 pub(super) async fn warm_cache(
     guard: &GuardProgram,
     options: &DiscoverOptions,
     binary: &Binary,
-    cache: &Cache,
+    cache: &DiscoveryCache,
 ) -> Result<(), DiscoverError> {
     let seed_info = cache.load_seed_info(&CacheKey::ignoring_seed(binary, options));
-    // Suite nodes that run during discovery could disturb the run in progress.
-    let Some(seed_info) =
-        seed_info.filter(|seed_info| seed_info.computable.is_none() && seed_info.quiet)
+    // Skip a suite whose Ginkgo nodes run during discovery, because they could disturb the run in progress.
+    let Some(seed_info) = seed_info
+        .filter(|seed_info| seed_info.is_order_computable.is_none() && seed_info.ran_no_nodes)
     else {
         return Ok(());
     };
@@ -181,7 +186,7 @@ async fn list_and_compare(
     guard: &GuardProgram,
     options: &DiscoverOptions,
     binary: &Binary,
-    cache: &Cache,
+    cache: &DiscoveryCache,
     is_order_computable: Option<bool>,
     predicted: impl Future<Output = Option<(Catalog, Bytes)>>,
 ) -> Result<CatalogLookup, DiscoverError> {
@@ -191,7 +196,8 @@ async fn list_and_compare(
     let dry_run = cache.store(&key, &catalog, &report)?;
     // A mismatch in the selection says nothing about whether the order is predictable.
     let selects_alike = |other: &Catalog| {
-        other.filters == catalog.filters && other.selected_specs() == catalog.selected_specs()
+        other.filters == catalog.filters
+            && other.selected_spec_count() == catalog.selected_spec_count()
     };
     let predicted = predicted.filter(|(predicted, _)| {
         predicted.specs.len() != catalog.specs.len() || selects_alike(predicted)
@@ -223,7 +229,7 @@ async fn predict(
     let (options, seed) = (options.options.clone(), options.seed);
     let work = move || {
         let report = std::fs::read(report).ok()?.into();
-        reorder(&catalog, &report, &options, seed)
+        predict_discovery(&catalog, &report, &options, seed)
     };
     tokio::task::spawn_blocking(work).await.ok().flatten()
 }

@@ -35,7 +35,7 @@ pub(super) fn shorten_failure_message(message: &str) -> String {
     // A Gomega expectation takes four lines, after the suite's own description.
     const MAX_LINES: usize = 12;
     const MAX_BYTES: usize = 600;
-    let text = multibeam_evidence::message::fold(message);
+    let text = multibeam_evidence::message::condense_object_dumps(message);
     let text = text.trim().lines().take(MAX_LINES).collect::<Vec<_>>().join("\n");
     match text.char_indices().find(|(index, _)| *index >= MAX_BYTES) {
         Some((index, _)) => format!("{}…", &text[..index]),

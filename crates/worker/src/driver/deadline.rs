@@ -4,7 +4,7 @@
 
 use multibeam_ginkgo::protocol::SuiteReport;
 use multibeam_ginkgo::report::GoTime;
-use multibeam_ginkgo::report::duration::display;
+use multibeam_ginkgo::report::duration::format_nanos;
 use multibeam_ginkgo::spec::SpecHeader;
 use serde::Deserialize;
 
@@ -36,6 +36,7 @@ impl SuiteDeadline {
     pub(super) fn message_if_missed_by(self, spec: &SpecHeader) -> Option<String> {
         let elapsed = GoTime::parse(&spec.start_time)?.since(&self.start);
         let is_late = elapsed >= self.timeout - MAX_HEAD_START.min(self.timeout / 10);
-        is_late.then(|| format!("the suite's timeout of {} has elapsed", display(self.timeout)))
+        is_late
+            .then(|| format!("the suite's timeout of {} has elapsed", format_nanos(self.timeout)))
     }
 }

@@ -3,10 +3,10 @@
 use std::sync::OnceLock;
 
 use bytes::Bytes;
-use multibeam_ginkgo::admission::Admission;
+use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::dryrun::DryRun;
 use multibeam_ginkgo::protocol::SpecReport;
-use multibeam_ginkgo::report::Substitute;
+use multibeam_ginkgo::report::SyntheticOutcome;
 use serde_json::json;
 
 use super::ExpectedSpec;
@@ -28,11 +28,11 @@ impl SpecDescriptions {
     pub(super) fn substitute_report(
         &self,
         spec: &ExpectedSpec,
-        outcome: &Substitute,
+        outcome: &SyntheticOutcome,
     ) -> Option<SpecReport> {
         let dry_run = self.dry_run.get_or_init(|| {
             let decompressed = zstd::decode_all(&*self.compressed_catalog).ok()?;
-            Some(Admission::decode(&decompressed.into()).ok()?.dry_run)
+            Some(DiscoveryRecord::decode(&decompressed.into()).ok()?.dry_run)
         });
         let listed = dry_run.as_ref().and_then(|dry_run| dry_run.specs.get(spec.spec.0 as usize));
         let description = listed.map(|listed| listed.raw.clone()).unwrap_or_else(|| {

@@ -1,11 +1,11 @@
-//! Handles the exit of a suite process: ships (writes) its last reports to the ledger, the run's durable record, and
-//! emits events for the coordinator.
+//! Handles the exit of a suite process: uploads its last reports to the ledger (the run's durable record), and emits
+//! events for the coordinator.
 //!
 //! A process that crashes by itself has hit a bug. Its spec fails, because running it again could hide the bug.
 
 use multibeam_ginkgo::compat::{SKIPPED_AFTER_CRASH_MESSAGE, crash_message};
 use multibeam_ginkgo::protocol;
-use multibeam_ginkgo::report::{FailedProcess, GoTime, SpecReport, Substitute, last_lines};
+use multibeam_ginkgo::report::{FailedProcess, GoTime, SpecReport, SyntheticOutcome, last_lines};
 use multibeam_ginkgo::spec as ginkgo;
 use multibeam_model::SpecState;
 use multibeam_model::command::SuiteNode;
@@ -13,7 +13,7 @@ use multibeam_model::link::ProcessEvent;
 
 use super::failure::{ExitContext, ProcessPhase};
 use super::message::ProcessExitEvent;
-use super::{Driver, Output, PendingRequest, Shipment, Ticket};
+use super::{Driver, LedgerUpload, Output, PendingRequest, Ticket};
 use crate::suite::crash_output::{shorten_crash_output, split_at_crash};
 
 /// How much of the process's output the exit event includes.
@@ -22,7 +22,7 @@ const MAX_OUTPUT_BYTES: usize = 2048;
 /// The first line of a report from Go's race detector.
 const RACE_HEADER: &str = "WARNING: DATA RACE";
 
-/// The ticket of a shipment that answers no request.
+/// The ticket (request id) of an upload that answers no request.
 const NO_REQUEST_TICKET: Ticket = Ticket(u64::MAX);
 
 impl Driver {
@@ -38,8 +38,8 @@ impl Driver {
             has_known_cause: self.has_failure
                 || self.report_before_suite_failed()
                 || self.recall.may_have_aborted()
-                || self.aborts_to_retire(),
-            suite: self.suite_end.as_ref(),
+                || self.must_abort_between_groups(),
+            suite_end: self.suite_end.as_ref(),
             phase: self.phase(),
             output: &output,
         };
@@ -59,7 +59,8 @@ impl Driver {
                 }
                 None => self.fail_process(ticket, &failed, out),
             }
-            // Otherwise the coordinator would assume that the next serial group started when the last one ended.
+            // Report the remaining serial groups as not run. Without these events, the coordinator would assume that
+            // the next serial group had started when the previous one ended.
             for attempt in not_started.into_iter().filter(|_| has_crashed) {
                 self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
             }
@@ -68,9 +69,10 @@ impl Driver {
         } else if self
             .pending_requests
             .iter()
-            .any(|(_, pending)| matches!(pending, PendingRequest::Cluster))
+            .any(|(_, pending)| matches!(pending, PendingRequest::ClusterRecovery))
         {
-            // The process was held after a lost group, so it has not started its next serial group.
+            // The process was waiting for its cluster to recover from an outage, so it has not started its next serial
+            // group.
             for attempt in self.serial.unreported_attempts() {
                 self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
             }
@@ -80,18 +82,19 @@ impl Driver {
         self.output_queue.emit(ProcessEvent::Ended { end, complete, last_output }, out);
     }
 
-    /// Ships reports for the rest of the running group: the crashed spec as failed, and later specs as skipped. The
+    /// Uploads reports for the rest of the running group: the crashed spec as failed, and later specs as skipped. The
     /// reports get consecutive tickets, starting at `ticket`.
     fn fail_spec(&mut self, ticket: Ticket, crash: &FailedProcess, out: &mut Vec<Output>) {
         let Some(running) = self.running_group() else { return };
         let (attempt, crashed_spec) = (running.attempt, running.spec.spec);
-        let remaining_specs =
-            Vec::from_iter((running.reported as u32..).zip(running.unreported.iter().cloned()));
-        self.parallel.note_failure(attempt);
-        self.serial.note_failure(attempt);
+        let remaining_specs = Vec::from_iter(
+            (running.reported_count as u32..).zip(running.unreported.iter().cloned()),
+        );
+        self.parallel.mark_failed(attempt);
+        self.serial.mark_failed(attempt);
         let (printed, panic) = split_at_crash(&crash.output);
         for (ticket, (ordinal, spec)) in (ticket.0..).map(Ticket).zip(remaining_specs) {
-            let mut outcome = Substitute {
+            let mut outcome = SyntheticOutcome {
                 state: ginkgo::SpecState::Skipped,
                 message: if spec.selected { SKIPPED_AFTER_CRASH_MESSAGE } else { "" }.to_owned(),
                 start_time: crash.ended,
@@ -135,9 +138,9 @@ impl Driver {
         }
     }
 
-    /// Ships a report about the process itself.
+    /// Uploads a report about the process itself.
     fn fail_process(&mut self, ticket: Ticket, failed: &FailedProcess, out: &mut Vec<Output>) {
-        if std::mem::replace(&mut self.shipped_process_failure, true) {
+        if std::mem::replace(&mut self.uploaded_process_failure, true) {
             return;
         }
         let done = ProcessEvent::SuiteNodeDone {
@@ -152,7 +155,7 @@ impl Driver {
             payload: failed.report(),
         };
         self.pending_requests.push((ticket, PendingRequest::SuiteNode { done }));
-        self.output_queue.ship(ticket, Shipment::SuiteNode(node), false, out);
+        self.output_queue.queue_upload(ticket, LedgerUpload::SuiteNode(node), false, out);
     }
 
     /// Whether process 1 has reported a failed `ReportBeforeSuite`, after which nothing can run. The other processes do
@@ -161,19 +164,19 @@ impl Driver {
         self.report_before_suite.is_some_and(SpecState::is_failure)
     }
 
-    /// Whether only the nodes after the specs are left.
-    pub(crate) fn is_past_its_specs(&self) -> bool {
+    /// Whether the process has run all its specs, so that only nodes such as `AfterSuite` remain.
+    pub(crate) fn has_finished_specs(&self) -> bool {
         self.phase() == ProcessPhase::Finishing
     }
 
     fn phase(&self) -> ProcessPhase {
-        // If process 1 is lost before its before-suite completes, the whole session (the Ginkgo run on this cluster)
-        // restarts.
+        // Process 1 counts as working until its `BeforeSuite` completes. If it is lost before then, the whole session
+        // (the Ginkgo run on this cluster) restarts.
         let is_starting_session = self.process.number.is_first()
             && !self.parallel.has_started()
             && self.before_suite.is_none();
-        let specs_finished =
-            self.parallel.is_over() && (self.serial.may_start() || !self.process.number.is_first());
+        let specs_finished = self.parallel.is_finished()
+            && (self.serial.may_start() || !self.process.number.is_first());
         if is_starting_session || self.parallel.is_running() || self.serial.is_running() {
             ProcessPhase::Working
         } else if specs_finished {

@@ -41,7 +41,8 @@ pub(super) struct SuiteEnd {
 pub(super) enum ProcessPhase {
     /// Running a spec, or setting the suite up. That work is repeated if the process was killed from outside.
     Working,
-    /// The process waited for a group, or started while others were running. Other processes can continue without it.
+    /// Waiting for a group of specs, or starting up after the suite's set-up. The other processes can continue without
+    /// this one.
     Waiting,
     /// Running the nodes after the specs. That work is not repeated.
     Finishing,
@@ -51,13 +52,13 @@ pub(super) enum ProcessPhase {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ExitContext<'a> {
     pub(super) end: ProcessEnd,
-    /// Whether the process was stopped.
+    /// Whether Multibeam interrupted or killed the process.
     pub(super) stopped: bool,
     /// Whether a failed suite is already explained: a failure was reported, or the coordinator aborted the process to
     /// reassign its specs.
     pub(super) has_known_cause: bool,
     /// What the process reported at the end, if it got that far.
-    pub(super) suite: Option<&'a SuiteEnd>,
+    pub(super) suite_end: Option<&'a SuiteEnd>,
     pub(super) phase: ProcessPhase,
     /// The end of the process's output outside of specs and suite nodes.
     pub(super) output: &'a str,
@@ -84,20 +85,21 @@ impl ExitContext<'_> {
             }
             ProcessEnd::LeaseExpired | ProcessEnd::NotStarted => false,
         };
-        by_itself && !self.stopped && self.suite.is_none()
+        by_itself && !self.stopped && self.suite_end.is_none()
     }
 
     /// Describes a failure of the process that none of its reports shows, as a phrase to follow "suite process N".
     pub(super) fn describe_unreported_failure(&self) -> Option<String> {
         let end = self.end;
-        // A stop explains a signal and a failed suite, and nothing else.
-        let has_exited = self.suite.is_some() && matches!(end, ProcessEnd::Exit(_));
-        if self.stopped && !has_exited
+        // If Multibeam stopped the process, an early exit or a death by signal is expected. But a stopped process that
+        // finished its suite and exited is still checked for other failures, such as a data race.
+        let exited_after_suite_end = self.suite_end.is_some() && matches!(end, ProcessEnd::Exit(_));
+        if self.stopped && !exited_after_suite_end
             || matches!(end, ProcessEnd::LeaseExpired | ProcessEnd::NotStarted)
         {
             return None;
         }
-        let lost_connection = match self.suite {
+        let lost_connection = match self.suite_end {
             Some(suite) => {
                 suite.reasons.iter().any(|reason| reason.starts_with(COUNTER_ERROR_MESSAGE))
             }
@@ -106,7 +108,7 @@ impl ExitContext<'_> {
         if lost_connection && !self.stopped {
             return Some(REPLACED_TRANSPORT_MESSAGE.to_owned());
         }
-        let Some(suite) = self.suite else {
+        let Some(suite) = self.suite_end else {
             let has_failed = self.has_crashed() || self.phase == ProcessPhase::Finishing;
             return has_failed.then(|| format!("ended before its suite was over ({end})"));
         };
@@ -123,7 +125,8 @@ impl ExitContext<'_> {
         }
     }
 
-    /// Describes any failure besides the already explained one of `RunSpecs`. The exit status cannot tell them apart.
+    /// Looks in the output for a failure other than that of the specs: a data race, or a second failed Go test. The
+    /// exit status is 1 in all these cases, so it cannot tell them apart.
     fn describe_go_test_failure(&self) -> Option<String> {
         let failed =
             self.output.lines().filter(|line| line.starts_with(FAILED_TEST_PREFIX)).count();
@@ -148,7 +151,7 @@ mod tests {
             end,
             stopped: false,
             has_known_cause: false,
-            suite,
+            suite_end: suite,
             phase: ProcessPhase::Finishing,
             output: "FAIL",
         }
@@ -229,9 +232,9 @@ mod tests {
             check("exit", at(phase, Exit(1)), Some(&before("exit status 1")));
             check("panic", at(phase, Exit(2)), Some(&before("exit status 2")));
             check("crash", at(phase, Signal(11)), Some(&before("killed by signal 11")));
-            let unheard =
+            let lost_connection =
                 ExitContext { output: "--- FAIL: TestSpecs\nFAIL\n", ..at(phase, Exit(1)) };
-            check("its messages were lost", unheard, Some(REPLACED_TRANSPORT_MESSAGE));
+            check("its messages were lost", lost_connection, Some(REPLACED_TRANSPORT_MESSAGE));
         }
         check("others take its place", at(ProcessPhase::Waiting, Signal(9)), None);
         let killed = before("killed by signal 9");

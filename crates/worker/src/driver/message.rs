@@ -1,5 +1,5 @@
-//! The inputs and outputs of the driver, the state machine that answers a suite process's Ginkgo protocol requests. To
-//! "ship" a record is to write it to the ledger, the run's durable record.
+//! The inputs and outputs of the driver, the state machine that answers a suite process's Ginkgo protocol requests. The
+//! ledger is the run's durable record.
 
 use bytes::Bytes;
 use multibeam_ginkgo::protocol::{Answer, Request};
@@ -29,7 +29,7 @@ pub enum Input {
     Fact(SessionFact),
     /// The worker shuts down and interrupts the process. Specs that end because of that have no result.
     Leave,
-    /// A shipment is durable, or was permanently refused.
+    /// An upload is durable, or was permanently refused.
     Shipped {
         /// The ticket from [`Output::Ship`].
         ticket: Ticket,
@@ -53,16 +53,16 @@ pub enum Input {
         /// The ticket from [`Output::AwaitAbort`].
         ticket: Ticket,
     },
-    /// The process and all its descendants have exited, and its reports were shipped.
+    /// The process and all its descendants have exited, and its reports were uploaded.
     Ended(ProcessExitEvent),
-    /// The shipments caused by the exit are durable, or never will be. This is the last input.
+    /// The uploads caused by the exit are durable, or never will be. This is the last input.
     Closed,
 }
 
 /// How a process has ended.
 #[derive(Debug)]
 pub struct ProcessExitEvent {
-    /// The ticket for the shipments that the exit causes.
+    /// The ticket for the uploads that the exit causes.
     pub ticket: Ticket,
     /// How the process ended.
     pub end: ProcessEnd,
@@ -79,12 +79,12 @@ pub struct ProcessExitEvent {
 pub enum Output {
     /// Answer a request.
     Answer(Ticket, Answer),
-    /// Make something durable, then answer with [`Input::Shipped`]. Payloads are not compressed yet.
-    Ship(Ticket, Shipment),
+    /// Upload a record to the ledger, then answer with [`Input::Shipped`]. Payloads are not compressed yet.
+    Ship(Ticket, LedgerUpload),
     /// A spec failed: find out whether the cluster answers, then answer with [`Input::ClusterChecked`].
     CheckCluster(Ticket),
-    /// A group was lost because the cluster does not answer: answer with [`Input::ClusterBack`] when it does
-    /// again.
+    /// A group of specs was lost because the cluster is unreachable: wait until it is reachable again, then answer with
+    /// [`Input::ClusterBack`].
     AwaitCluster(Ticket),
     /// The process was told to abort: answer with [`Input::AbortSeen`] when it has had enough time to notice.
     AwaitAbort(Ticket),
@@ -98,7 +98,7 @@ pub enum Output {
 
 /// A record to write to the ledger.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Shipment {
+pub enum LedgerUpload {
     /// A spec's report.
     Report(Report),
     /// A suite node's report.

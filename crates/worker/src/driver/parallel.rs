@@ -27,12 +27,14 @@ struct CurrentGroup {
     attempt: AttemptId,
     /// How many reports the group has so far.
     reported: u32,
-    /// Whether the process has asked whether to stop, which it does before each spec that it runs.
+    /// Whether a spec of the group has started. The sign is Ginkgo's abort poll, which precedes each spec that runs.
     has_started_spec: bool,
     failed: bool,
-    /// Whether a spec has failed by itself. The group then counts even if Ginkgo skips its remaining specs.
+    /// Whether a spec has failed for a reason other than an interrupt. The group's results then count even if Ginkgo
+    /// skips its remaining specs.
     keeps_results: bool,
-    /// Whether the rest is ignored, because a selected spec was skipped or the cluster was lost.
+    /// Whether the group's remaining reports are ignored, because a selected spec was skipped or the cluster became
+    /// unreachable.
     is_discarded: bool,
 }
 
@@ -51,7 +53,7 @@ pub(super) struct ParallelGroups {
     is_at_unselected: bool,
     /// The groups of the empty marker specs that enable Kubernetes' invariant checks. They are queued in `unselected`,
     /// but do run.
-    pub(super) markers: Vec<GroupId>,
+    pub(super) invariant_markers: Vec<GroupId>,
 }
 
 impl ParallelGroups {
@@ -77,7 +79,7 @@ impl ParallelGroups {
         })
     }
 
-    pub(super) fn note_spec_started(&mut self) {
+    pub(super) fn on_spec_started(&mut self) {
         if let Some(current) = &mut self.current {
             current.has_started_spec = true;
         }
@@ -94,14 +96,14 @@ impl ParallelGroups {
     }
 
     /// The group that the process runs, unless its results are discarded.
-    pub(super) fn running(&self) -> Option<RunningGroup<'_>> {
+    pub(super) fn running_group(&self) -> Option<RunningGroup<'_>> {
         let current = self.current.as_ref().filter(|current| !current.is_discarded)?;
         let group = self.suite_map.parallel_group(current.attempt.group)?;
         RunningGroup::new(current.attempt, group, current.reported as usize)
     }
 
     /// Whether the process has no group and will get no more.
-    pub(super) fn is_over(&self) -> bool {
+    pub(super) fn is_finished(&self) -> bool {
         self.no_more_groups && self.queue.is_empty() && !self.is_running()
     }
 
@@ -110,7 +112,8 @@ impl ParallelGroups {
             && current.reported == 0
             && !current.is_discarded
         {
-            // Go's client retries a request whose connection broke.
+            // The current group has no report yet, so this is a retry after a broken connection. Repeat the previous
+            // answer.
             return CounterReply::Answer(Answer::counter(current.attempt.group.0), None);
         }
         match self.queue.pop_front() {
@@ -132,7 +135,7 @@ impl ParallelGroups {
     }
 
     /// Queues an attempt, or starts it at once if the process is waiting for one.
-    pub(super) fn hand_out(&mut self, attempt: AttemptId) -> Option<(Ticket, Answer, AttemptId)> {
+    pub(super) fn assign(&mut self, attempt: AttemptId) -> Option<(Ticket, Answer, AttemptId)> {
         match self.held_request.take() {
             Some(ticket) => {
                 let (answer, attempt) = self.start(attempt);
@@ -145,7 +148,8 @@ impl ParallelGroups {
         }
     }
 
-    /// There are no more groups: the process is told so once its queue is empty.
+    /// Records that no more groups will be assigned. Returns the answer for the held `/counter` request, if there is
+    /// one.
     pub(super) fn close_queue(&mut self) -> Option<Output> {
         self.no_more_groups = true;
         let ticket = self.held_request.take()?;
@@ -160,14 +164,14 @@ impl ParallelGroups {
     }
 
     /// Takes an attempt out of the queue. Returns whether it was there.
-    pub(super) fn take_back(&mut self, attempt: AttemptId) -> bool {
+    pub(super) fn remove_queued(&mut self, attempt: AttemptId) -> bool {
         let before = self.queue.len();
         self.queue.retain(|queued| *queued != attempt);
         self.queue.len() < before
     }
 
     /// Takes all attempts out of the queue.
-    pub(super) fn drop_queue(&mut self) -> Vec<AttemptId> {
+    pub(super) fn drain_queue(&mut self) -> Vec<AttemptId> {
         self.unselected.clear();
         self.queue.drain(..).collect()
     }
@@ -176,17 +180,17 @@ impl ParallelGroups {
     pub(super) fn match_report(&mut self, header: &SpecHeader) -> ReportMatch {
         if self.is_at_unselected && self.current.is_none() {
             let mut markers = self
-                .markers
+                .invariant_markers
                 .iter()
                 .filter_map(|group| self.suite_map.parallel_group(*group)?.first());
             let is_marker = markers.any(|marker| marker.key == header.key());
-            return ReportMatch::ran_unselected(header)
+            return ReportMatch::mismatch_if_ran(header)
                 .filter(|_| !is_marker)
                 .unwrap_or(ReportMatch::Unselected);
         }
         let Some(current) = self.current.as_mut() else {
-            // After "no more" an interrupted process may still report skipped specs.
-            return if header.was_passed_over() {
+            // An interrupted process may still report skipped specs after it was told that there are no more groups.
+            return if header.was_skipped_without_running() {
                 ReportMatch::Ignored
             } else {
                 ReportMatch::Mismatch(format!(
@@ -219,12 +223,12 @@ impl ParallelGroups {
             return ReportMatch::Ignored;
         }
         if !expected.selected
-            && let Some(mismatch) = ReportMatch::ran_unselected(header)
+            && let Some(mismatch) = ReportMatch::mismatch_if_ran(header)
         {
             return mismatch;
         }
         current.keeps_results |= is_non_interrupt_failure(header);
-        if expected.selected && header.was_passed_over() && !current.keeps_results {
+        if expected.selected && header.was_skipped_without_running() && !current.keeps_results {
             current.is_discarded = true;
             return ReportMatch::NotRun { attempt, ordinal };
         }
@@ -238,7 +242,7 @@ impl ParallelGroups {
         }
     }
 
-    pub(super) fn note_failure(&mut self, attempt: AttemptId) {
+    pub(super) fn mark_failed(&mut self, attempt: AttemptId) {
         if let Some(current) = self.current.as_mut().filter(|c| c.attempt == attempt) {
             current.failed = true;
         }
@@ -259,7 +263,7 @@ impl ParallelGroups {
             is_discarded: false,
         });
         self.has_requested_group = true;
-        if self.markers.contains(&attempt.group) {
+        if self.invariant_markers.contains(&attempt.group) {
             self.unselected.retain(|group| *group != attempt.group);
         }
         (Answer::counter(attempt.group.0), attempt)

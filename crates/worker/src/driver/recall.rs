@@ -1,31 +1,31 @@
 //! Tracks a recall: the coordinator's order that Ginkgo's process 1 give up its remaining serial specs. The process
 //! stops between two groups (single specs or `Ordered` containers), so that no spec is interrupted.
 //!
-//! Every half second, Ginkgo polls whether it should abort. The answer to a group's last report is withheld, so that
-//! the process waits between two groups, where answering the poll with 410 cannot affect a running spec. A moment later
-//! the report is answered too: the process skips its remaining specs, runs its after-suite, and exits.
+//! Every half second, Ginkgo polls whether it should abort. The worker withholds its answer to a group's last report,
+//! which pauses the process between two groups. It then answers the next poll with "abort", which cannot hit a running
+//! spec. A moment later it answers the report too: the process skips its remaining specs, runs `AfterSuite`, and exits.
 
 use super::Ticket;
 
 /// The state of a recall.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Recall {
+pub(super) enum SerialRecall {
     #[default]
     NotOrdered,
     /// The recall was ordered, and a group may still run.
     Ordered,
-    /// The process is held between two groups.
+    /// The process is paused between two groups. The ticket identifies its unanswered request.
     Held(Ticket),
     /// The process was told to abort, and will be released in a moment.
     AbortSent(Ticket),
-    /// The process skips the rest of its list.
+    /// The process has been released, and skips its remaining specs.
     Released,
 }
 
-// === impl Recall ===
+// === impl SerialRecall ===
 
-impl Recall {
-    pub(super) fn order(&mut self) {
+impl SerialRecall {
+    pub(super) fn mark_ordered(&mut self) {
         if *self == Self::NotOrdered {
             *self = Self::Ordered;
         }

@@ -1,5 +1,5 @@
-//! Handles a suite process's spec and suite node reports: matches them to attempts (executions of a spec group), ships
-//! them to the ledger (the run's durable record), and emits events once they are stored.
+//! Handles a suite process's spec and suite node reports: matches them to attempts (executions of a spec group),
+//! uploads them to the ledger (the run's durable record), and emits events once they are stored.
 
 use multibeam_ginkgo::compat::SpecDisposition;
 use multibeam_ginkgo::protocol::{Answer, SpecReport};
@@ -15,14 +15,14 @@ use super::convert::{
     from_ginkgo_state, is_non_interrupt_failure, outage_could_explain, shorten_failure_message,
 };
 use super::suite_map::SAME_SPECS_HINT;
-use super::{Driver, ExpectedSpec, Output, PendingRequest, Shipment, Ticket};
+use super::{Driver, ExpectedSpec, LedgerUpload, Output, PendingRequest, Ticket};
 
 /// The result of matching a spec report against the expected specs.
 #[derive(Debug)]
 pub(super) enum ReportMatch {
     /// The report belongs to this attempt.
     Report { attempt: AttemptId, ordinal: u32, expected: ExpectedSpec },
-    /// The suite skipped a selected spec, so its group did not run. There is only one of these for each attempt.
+    /// The suite skipped a selected spec, so its group did not run. Returned at most once per attempt.
     NotRun { attempt: AttemptId, ordinal: u32 },
     /// The spec is pending or not selected. Only reporting nodes have run for it.
     Unselected,
@@ -33,9 +33,10 @@ pub(super) enum ReportMatch {
 }
 
 impl ReportMatch {
-    /// A mismatch, if a spec ran where an unselected one was expected. Its result must not be silently dropped.
-    pub(super) fn ran_unselected(reported: &SpecHeader) -> Option<Self> {
-        let has_run = reported.run_time > 0 && !reported.was_passed_over();
+    /// For the report of an unselected spec: returns a mismatch if the spec actually ran, so that its result is not
+    /// silently dropped.
+    pub(super) fn mismatch_if_ran(reported: &SpecHeader) -> Option<Self> {
+        let has_run = reported.run_time > 0 && !reported.was_skipped_without_running();
         has_run.then(|| {
             Self::Mismatch(format!(
                 "{} ran although it was not selected in the discovery {SAME_SPECS_HINT}",
@@ -50,7 +51,7 @@ impl ReportMatch {
 pub(super) struct RunningGroup<'a> {
     pub(super) attempt: AttemptId,
     /// How many of the group's specs have a report.
-    pub(super) reported: usize,
+    pub(super) reported_count: usize,
     /// The specs without a report.
     pub(super) unreported: &'a [ExpectedSpec],
     /// The first selected spec in `unreported`.
@@ -67,7 +68,7 @@ impl<'a> RunningGroup<'a> {
         let unreported = group.get(reported..)?;
         Some(Self {
             attempt,
-            reported,
+            reported_count: reported,
             unreported,
             spec: unreported.iter().find(|spec| spec.selected)?,
         })
@@ -77,9 +78,10 @@ impl<'a> RunningGroup<'a> {
 impl Driver {
     /// The group that the process runs, as far as is known.
     pub(super) fn running_group(&self) -> Option<RunningGroup<'_>> {
-        self.serial.running().or_else(|| self.parallel.running())
+        self.serial.running_group().or_else(|| self.parallel.running_group())
     }
 
+    /// Handles Ginkgo's `/did-run` request, which carries the report of a spec or a suite node.
     pub(super) fn on_did_run(&mut self, ticket: Ticket, report: SpecReport, out: &mut Vec<Output>) {
         self.has_failure |= report.header.state.is_failure();
         if self.has_mismatch {
@@ -100,13 +102,13 @@ impl Driver {
         let interrupted = matches!(
             from_ginkgo_state(report.header.state),
             SpecState::Interrupted | SpecState::Aborted
-        ) || report.header.was_passed_over();
+        ) || report.header.was_skipped_without_running();
         if self.is_shutting_down
             && (interrupted || matches!(report_match, ReportMatch::Mismatch(_)))
         {
             return self.return_interrupted_attempt(ticket, &report_match, &report, out);
         }
-        self.retirement.note_report(self.is_between_groups());
+        self.retirement.on_report(self.is_between_groups());
         match report_match {
             ReportMatch::Report { expected, .. }
                 if expected.selected
@@ -141,8 +143,8 @@ impl Driver {
         }
     }
 
-    /// The ledger cannot store a result for a spec that does not run, so a failure of its reporting node counts against
-    /// the process.
+    /// Records that a reporting node failed for an unselected spec. The failure is attributed to the process, because
+    /// the ledger cannot store a result for such a spec.
     fn on_reporting_node_failure(
         &mut self,
         ticket: Ticket,
@@ -163,6 +165,11 @@ impl Driver {
         self.handle_node_report(ticket, report, out);
     }
 
+    /// Converts a spec's report to a ledger record, and uploads it. If an outage could explain a failure, the cluster
+    /// is checked first.
+    ///
+    /// The record's `explained` is true if the spec itself called `Skip()`, or if Ginkgo reported its failure. It is
+    /// false after a crash, and for a spec that was held back by an earlier failure in its `Ordered` container.
     pub(super) fn handle_spec_report(
         &mut self,
         ticket: Ticket,
@@ -200,10 +207,10 @@ impl Driver {
         {
             self.failed_disruptive = self.disrupts(&expected).then_some(ticket);
             self.pending_requests
-                .push((ticket, PendingRequest::Check { report, done: done_event }));
+                .push((ticket, PendingRequest::ClusterCheck { report, done: done_event }));
             out.push(Output::CheckCluster(ticket));
         } else {
-            self.ship_report(ticket, report, done_event, out);
+            self.upload_report(ticket, report, done_event, out);
         }
     }
 
@@ -213,18 +220,18 @@ impl Driver {
     }
 
     /// Records that the current outage cannot have been caused by the failed disruptive spec.
-    pub(crate) fn clear_disruptive_spec(&mut self) {
+    pub(crate) fn clear_disruptive_spec_blame(&mut self) {
         self.failed_disruptive = None;
     }
 
     /// Whether the process runs a parallel group with a disruptive spec, or is about to.
     pub(crate) fn runs_disruptive_group(&self) -> bool {
         self.parallel
-            .running()
+            .running_group()
             .is_some_and(|group| group.unreported.iter().any(|spec| self.disrupts(spec)))
     }
 
-    fn ship_report(
+    fn upload_report(
         &mut self,
         ticket: Ticket,
         report: Report,
@@ -232,8 +239,11 @@ impl Driver {
         out: &mut Vec<Output>,
     ) {
         let Report { attempt, state, .. } = report;
-        // After a failure the process may be about to exit, so it continues only once the report is durable. A recalled
-        // process is held at its last report, and a killed one must start nothing more.
+        // Normally the process is answered before its report is durable. The exceptions:
+        // - After a failure, the process may be about to exit.
+        // - A process that must give up its serial specs (a recall) has to be held at its group's last report.
+        // - A process that is being killed must not start another spec.
+        // - The report is a substitute for one that the process never sent.
         let killed = self.stop_mode == Some(StopMode::Kill);
         let is_substitute = self.postponed_request.is_some();
         let answer_early =
@@ -246,7 +256,7 @@ impl Driver {
             ticket,
             PendingRequest::Report { attempt, failed, done: done_event, answer_early },
         ));
-        self.output_queue.ship(ticket, Shipment::Report(report), answer_early, out);
+        self.output_queue.queue_upload(ticket, LedgerUpload::Report(report), answer_early, out);
         if answer_early {
             self.emit_next_serial_start(out);
         }
@@ -258,12 +268,13 @@ impl Driver {
         unreachable: bool,
         out: &mut Vec<Output>,
     ) {
-        let Some(PendingRequest::Check { mut report, done: done_event }) =
+        let Some(PendingRequest::ClusterCheck { mut report, done: done_event }) =
             self.take_pending_request(ticket)
         else {
             return;
         };
-        // An API server outage after a disruptive spec is blamed on that spec. Only the next spec waits for recovery.
+        // If a disruptive spec has failed and the API server is down, the spec itself is blamed, so its failure counts.
+        // The process still waits for the cluster to recover before its next spec.
         self.failed_disruptive.take_if(|_| !unreachable);
         let unreachable = unreachable && self.failed_disruptive != Some(ticket);
         report.cluster_lost = unreachable;
@@ -272,7 +283,7 @@ impl Driver {
             self.parallel.discard_current(report.attempt);
             self.serial.discard(report.attempt);
         }
-        self.ship_report(ticket, report, done_event, out);
+        self.upload_report(ticket, report, done_event, out);
         if unreachable
             && let Some((_, PendingRequest::Report { attempt, done: done_event, .. })) =
                 self.pending_requests.last_mut()
@@ -309,31 +320,37 @@ impl Driver {
         };
         self.suite_node_count += 1;
         self.pending_requests.push((ticket, PendingRequest::SuiteNode { done: done_event }));
-        self.output_queue.ship(ticket, Shipment::SuiteNode(node), false, out);
+        self.output_queue.queue_upload(ticket, LedgerUpload::SuiteNode(node), false, out);
     }
 
-    pub(super) fn ship_fact(&mut self, ticket: Ticket, fact: SessionFact, out: &mut Vec<Output>) {
-        self.pending_requests.push((ticket, PendingRequest::Fact { fact: fact.clone() }));
-        self.output_queue.ship(ticket, Shipment::Fact(fact), false, out);
+    pub(super) fn upload_before_suite_result(
+        &mut self,
+        ticket: Ticket,
+        result: SessionFact,
+        out: &mut Vec<Output>,
+    ) {
+        self.pending_requests
+            .push((ticket, PendingRequest::BeforeSuiteResult { fact: result.clone() }));
+        self.output_queue.queue_upload(ticket, LedgerUpload::Fact(result), false, out);
     }
 
     /// Handles the ledger's reply. `Sealed` means that the attempt now has all its reports.
-    pub(super) fn on_shipped(&mut self, ticket: Ticket, reply: &Reply, out: &mut Vec<Output>) {
+    pub(super) fn on_uploaded(&mut self, ticket: Ticket, reply: &Reply, out: &mut Vec<Output>) {
         match self.take_pending_request(ticket) {
             Some(PendingRequest::Report { attempt, failed, done: done_event, answer_early }) => {
                 let cluster_lost = matches!(done_event, ProcessEvent::Lost { .. });
                 let is_group_over = *reply == Reply::Sealed || cluster_lost;
                 let sealed = ProcessEvent::Sealed { attempt, failed };
                 let events = [Some(done_event), (*reply == Reply::Sealed).then_some(sealed)];
-                self.output_queue.on_shipped(ticket, events.into_iter().flatten(), out);
+                self.output_queue.on_uploaded(ticket, events.into_iter().flatten(), out);
                 if failed {
-                    self.parallel.note_failure(attempt);
-                    self.serial.note_failure(attempt);
+                    self.parallel.mark_failed(attempt);
+                    self.serial.mark_failed(attempt);
                 }
                 let is_api_server_down =
                     self.failed_disruptive.take_if(|failed| *failed == ticket).is_some();
                 if (cluster_lost || is_api_server_down) && self.stop_mode.is_none() {
-                    self.pending_requests.push((ticket, PendingRequest::Cluster));
+                    self.pending_requests.push((ticket, PendingRequest::ClusterRecovery));
                     out.push(Output::AwaitCluster(ticket));
                     return;
                 }
@@ -346,16 +363,20 @@ impl Driver {
                 }
             }
             Some(PendingRequest::SuiteNode { done: done_event }) => {
-                self.output_queue.on_shipped(ticket, [done_event], out);
+                self.output_queue.on_uploaded(ticket, [done_event], out);
                 out.push(Output::Answer(ticket, Answer::Ok));
             }
-            Some(PendingRequest::Fact { fact }) => {
-                self.record_fact(fact.clone());
-                self.output_queue.on_shipped(ticket, [ProcessEvent::Fact(fact)], out);
+            Some(PendingRequest::BeforeSuiteResult { fact: result }) => {
+                self.record_before_suite_result(result.clone());
+                self.output_queue.on_uploaded(ticket, [ProcessEvent::Fact(result)], out);
                 out.push(Output::Answer(ticket, Answer::Ok));
             }
-            Some(PendingRequest::Provisional) => self.output_queue.on_shipped(ticket, [], out),
-            Some(PendingRequest::Check { .. } | PendingRequest::Cluster | PendingRequest::Stop)
+            Some(PendingRequest::Provisional) => self.output_queue.on_uploaded(ticket, [], out),
+            Some(
+                PendingRequest::ClusterCheck { .. }
+                | PendingRequest::ClusterRecovery
+                | PendingRequest::Stop,
+            )
             | None => {}
         }
     }
@@ -375,7 +396,7 @@ impl Driver {
         if self.is_shutting_down || self.has_exited {
             return;
         }
-        if let Some(attempt) = self.serial.take_next_start() {
+        if let Some(attempt) = self.serial.take_starting_attempt() {
             self.output_queue.emit(ProcessEvent::Started { attempt }, out);
         }
     }

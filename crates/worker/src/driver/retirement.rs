@@ -21,7 +21,7 @@ pub(super) enum Retirement {
 }
 
 impl Retirement {
-    pub(super) fn note_report(&mut self, ends_group: bool) {
+    pub(super) fn on_report(&mut self, ends_group: bool) {
         if *self == Self::Finishing && ends_group {
             *self = Self::Done;
         }
@@ -30,10 +30,10 @@ impl Retirement {
 
 impl Driver {
     /// Lets the process finish its current group, and start no other.
-    pub(crate) fn retire(&mut self, out: &mut Vec<Output>) {
+    pub(crate) fn exit_after_current_group(&mut self, out: &mut Vec<Output>) {
         let is_running = self.parallel.is_running() || self.serial.is_running();
         self.retirement = if is_running { Retirement::Finishing } else { Retirement::Done };
-        for attempt in self.parallel.drop_queue() {
+        for attempt in self.parallel.drain_queue() {
             self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
         }
         out.extend(self.parallel.close_queue());
@@ -46,11 +46,11 @@ impl Driver {
 
     /// The serial spec that the process runs, or is about to.
     pub(crate) fn running_serial_spec(&self) -> Option<&ExpectedSpec> {
-        self.serial.running().map(|running| running.spec)
+        self.serial.running_group().map(|running| running.spec)
     }
 
     /// Whether the process must be told to abort. An interrupted process must not, or it would skip its clean-up.
-    pub(super) fn aborts_to_retire(&self) -> bool {
+    pub(super) fn must_abort_between_groups(&self) -> bool {
         self.retirement == Retirement::Done
             && self.process.number.is_first()
             && self.stop_mode.is_none()

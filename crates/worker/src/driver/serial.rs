@@ -25,8 +25,9 @@ pub(super) struct SerialGroups {
     cursor: (usize, usize),
     /// The group of the share whose start was reported last.
     last_started: Option<usize>,
-    /// How many specs outside of the share have run under another name.
-    pub(super) renamed_specs: usize,
+    /// How many unassigned specs have run anyway, because their names changed after discovery and so escaped the skip
+    /// filters.
+    pub(super) renamed_spec_count: usize,
     /// The index of a group that runs redundantly, so that the process selects at least one spec.
     pub(super) filler_group: Option<usize>,
 }
@@ -35,7 +36,8 @@ pub(super) struct SerialGroups {
 struct AssignedGroup {
     attempt: AttemptId,
     failed: bool,
-    /// Whether a spec has failed by itself. The group then counts even if Ginkgo skips its remaining specs.
+    /// Whether a spec has failed for a reason other than an interrupt. The group's results then count even if Ginkgo
+    /// skips its remaining specs.
     keeps_results: bool,
     /// Whether nothing of the group counts, because a selected spec was skipped.
     is_discarded: bool,
@@ -49,15 +51,16 @@ impl SerialGroups {
             started: false,
             cursor: (0, 0),
             last_started: None,
-            renamed_specs: 0,
+            renamed_spec_count: 0,
             filler_group: None,
         }
     }
 
-    /// Assigns the share. The other processes have finished, and these attempts are in the ledger.
+    /// Assigns the serial groups, which allows the serial phase to start. Called once the other processes have
+    /// finished, and the ledger has recorded these attempts.
     pub(super) fn assign(&mut self, attempts: Vec<AttemptId>) {
         let groups = attempts.into_iter().filter_map(|attempt| {
-            let index = self.suite_map.serial_place(attempt.group)?;
+            let index = self.suite_map.serial_index(attempt.group)?;
             Some((
                 index,
                 AssignedGroup { attempt, failed: false, keeps_results: false, is_discarded: false },
@@ -85,11 +88,11 @@ impl SerialGroups {
     }
 
     /// Whether the process is going through the serial list.
-    pub(super) fn is_in_list(&self) -> bool {
+    pub(super) fn is_walking_serial_list(&self) -> bool {
         self.started && self.cursor.0 < self.suite_map.serial.len()
     }
 
-    /// Whether a group of the share is still to come.
+    /// Whether the serial phase has started, and an assigned group is running or still to come.
     pub(super) fn is_running(&self) -> bool {
         let share = self.share.as_ref().filter(|_| self.started);
         share.is_some_and(|share| share.range(self.cursor.0..).next().is_some())
@@ -104,7 +107,7 @@ impl SerialGroups {
     }
 
     /// The assigned group that the process is running, unless it was discarded.
-    pub(super) fn running(&self) -> Option<RunningGroup<'_>> {
+    pub(super) fn running_group(&self) -> Option<RunningGroup<'_>> {
         let (group, spec_index) = self.cursor;
         let assigned = self.share.as_ref().filter(|_| self.started)?.get(&group)?;
         RunningGroup::new(assigned.attempt, &self.suite_map.serial[group], spec_index)
@@ -145,7 +148,7 @@ impl SerialGroups {
             ));
         }
         if !expected.selected
-            && let Some(mismatch) = ReportMatch::ran_unselected(header)
+            && let Some(mismatch) = ReportMatch::mismatch_if_ran(header)
         {
             return mismatch;
         }
@@ -157,12 +160,14 @@ impl SerialGroups {
         let Some(share) = self.share.as_mut().and_then(|share| share.get_mut(&group)) else {
             if !expected.selected {
                 return ReportMatch::Unselected;
-            } else if header.was_passed_over() || self.has_assigned_spec_with_same_text(expected) {
+            } else if header.was_skipped_without_running()
+                || self.has_assigned_spec_with_same_text(expected)
+            {
                 return ReportMatch::Ignored;
             } else if expected.key != header.key() && !is_non_interrupt_failure(header) {
-                // No filter can exclude a spec whose name changes. A failure is not ignored, because the report may
-                // really belong to an assigned spec.
-                self.renamed_specs += 1;
+                // The spec's name has changed since discovery, so the skip filter missed it. If it had failed, it would
+                // not be ignored, because the report might really belong to an assigned spec.
+                self.renamed_spec_count += 1;
                 return ReportMatch::Ignored;
             } else if is_stopped && !is_non_interrupt_failure(header) {
                 // A process may start its next serial spec before it notices its interrupt.
@@ -178,7 +183,7 @@ impl SerialGroups {
         }
         let ordinal = u32::try_from(spec_index).expect("a group has fewer than 2^32 specs");
         share.keeps_results |= is_non_interrupt_failure(header);
-        if expected.selected && header.was_passed_over() && !share.keeps_results {
+        if expected.selected && header.was_skipped_without_running() && !share.keeps_results {
             share.is_discarded = true;
             return ReportMatch::NotRun { attempt: share.attempt, ordinal };
         }
@@ -186,7 +191,7 @@ impl SerialGroups {
     }
 
     /// The next assigned group, which starts now. Each is returned only once.
-    pub(super) fn take_next_start(&mut self) -> Option<AttemptId> {
+    pub(super) fn take_starting_attempt(&mut self) -> Option<AttemptId> {
         let share = self.share.as_ref().filter(|_| self.started)?;
         let (index, next) = share.range(self.cursor.0..).find(|(_, next)| !next.is_discarded)?;
         let previous = self.last_started.replace(*index);
@@ -200,7 +205,7 @@ impl SerialGroups {
         }
     }
 
-    pub(super) fn note_failure(&mut self, attempt: AttemptId) {
+    pub(super) fn mark_failed(&mut self, attempt: AttemptId) {
         if let Some(assigned) = self.assigned_group_mut(attempt) {
             assigned.failed = true;
         }
@@ -220,7 +225,7 @@ impl SerialGroups {
     }
 
     fn assigned_group_mut(&mut self, attempt: AttemptId) -> Option<&mut AssignedGroup> {
-        let index = self.suite_map.serial_place(attempt.group)?;
+        let index = self.suite_map.serial_index(attempt.group)?;
         self.share.as_mut()?.get_mut(&index).filter(|assigned| assigned.attempt == attempt)
     }
 }

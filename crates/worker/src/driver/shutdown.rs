@@ -2,7 +2,7 @@
 //! then the ledger (the run's durable record) gets only a provisional report of them.
 
 use multibeam_ginkgo::protocol::{Answer, SpecReport};
-use multibeam_ginkgo::report::{GoTime, ProgressReport, Substitute};
+use multibeam_ginkgo::report::{GoTime, ProgressReport, SyntheticOutcome};
 use multibeam_ginkgo::spec::{SpecHeader, SpecState};
 use multibeam_model::command::{Report, SuiteNode};
 use multibeam_model::link::ProcessEvent;
@@ -10,7 +10,7 @@ use multibeam_model::{AttemptId, SpecIndex};
 
 use super::convert::is_non_interrupt_failure;
 use super::reports::ReportMatch;
-use super::{Driver, Output, PendingRequest, Shipment, Ticket};
+use super::{Driver, LedgerUpload, Output, PendingRequest, Ticket};
 
 /// Ginkgo's message for a suite node that is told not to wait for the other processes.
 const WAIT_REFUSED_MESSAGE: &str = "gone";
@@ -21,7 +21,7 @@ const GRACE_TIMEOUT_MESSAGE: &str = "A grace period timeout occurred";
 /// Whether Ginkgo's process 1 may run the teardown nodes shared by all processes of its session (one Ginkgo run on one
 /// cluster).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Teardown {
+pub(crate) enum TeardownPermission {
     /// Process 1 must wait for the decision.
     Undecided,
     /// The other processes have ended.
@@ -31,41 +31,47 @@ pub(crate) enum Teardown {
 }
 
 impl Driver {
-    /// Sets the teardown decision. A process 1 that was already the last of its session needs no permission.
-    pub(crate) fn set_teardown(&mut self, teardown: Teardown) {
+    /// Sets the teardown decision. `Allowed` unblocks process 1 by giving it an empty serial phase, unless its serial
+    /// phase was already allowed to start.
+    pub(crate) fn set_teardown(&mut self, teardown: TeardownPermission) {
         self.teardown = teardown;
-        if teardown == Teardown::Allowed && !self.serial.may_start() {
+        if teardown == TeardownPermission::Allowed && !self.serial.may_start() {
             self.serial.assign(Vec::new());
         }
     }
 
     /// The requests whose answers wait for the ledger.
-    pub(crate) fn awaiting_ledger(&self) -> impl Iterator<Item = Ticket> {
+    pub(crate) fn requests_awaiting_ledger(&self) -> impl Iterator<Item = Ticket> {
         self.pending_requests.iter().filter_map(|(ticket, pending)| match pending {
             PendingRequest::Report { .. }
             | PendingRequest::SuiteNode { .. }
             | PendingRequest::Provisional
-            | PendingRequest::Fact { .. } => Some(*ticket),
-            PendingRequest::Check { .. } | PendingRequest::Cluster | PendingRequest::Stop => None,
+            | PendingRequest::BeforeSuiteResult { .. } => Some(*ticket),
+            PendingRequest::ClusterCheck { .. }
+            | PendingRequest::ClusterRecovery
+            | PendingRequest::Stop => None,
         })
     }
 
     /// Whether the process is running specs, so that an interrupt would make it skip the rest at once.
     pub(crate) fn is_running_specs(&self) -> bool {
-        self.parallel.is_running() || self.serial.is_in_list()
+        self.parallel.is_running() || self.serial.is_walking_serial_list()
     }
 
-    /// Whether a signal came just before this before-suite. Ginkgo then reports it as skipped, almost as after `Skip()`.
+    /// Whether `node` is a `BeforeSuite` that Ginkgo skipped because a signal arrived just before it. Such a report
+    /// looks almost the same as that of a `BeforeSuite` that called `Skip()`.
     pub(crate) fn is_skipped_by_signal(&self, node: &SpecHeader) -> bool {
-        let follows_first = self.is_skip_announced && !self.process.number.is_first();
+        let inherits_skip_from_process_1 =
+            self.is_before_suite_skipped && !self.process.number.is_first();
         matches!(&*node.leaf_node_type, "BeforeSuite" | "SynchronizedBeforeSuite")
-            && node.was_passed_over()
-            && !follows_first
+            && node.was_skipped_without_running()
+            && !inherits_skip_from_process_1
     }
 
-    /// Handles a suite node's report during shutdown. The report counts only if the node failed by itself after specs
-    /// ran, because a later process could not reproduce the state that those specs left. A failed `ReportAfterSuite`
-    /// never counts: it may have failed because of the interrupt, and runs again later.
+    /// Handles a suite node's report during shutdown. The report counts only if the node ran after specs, and failed
+    /// for a reason other than the interrupt. Such a failure may depend on the state that those specs left, which a
+    /// later process could not reproduce. A failed `ReportAfterSuite` never counts: it may have failed because of the
+    /// interrupt, and runs again later.
     pub(super) fn on_node_during_shutdown(
         &mut self,
         ticket: Ticket,
@@ -78,7 +84,7 @@ impl Driver {
             && message != Some(WAIT_REFUSED_MESSAGE)
             && !node.leaf_node_type.ends_with("BeforeSuite");
         // A before-suite that a signal skipped must be reported, or the suite would pass as if it had called `Skip()`.
-        let corrects_skip = self.is_skip_announced && self.is_skipped_by_signal(node);
+        let corrects_skip = self.is_before_suite_skipped && self.is_skipped_by_signal(node);
         if corrects_skip
             || has_failed
                 && self.parallel.has_started()
@@ -91,15 +97,15 @@ impl Driver {
             let node =
                 SuiteNode::provisional(self.process, self.suite_node_count, report.raw.to_vec());
             self.suite_node_count += 1;
-            self.ship_provisional(ticket, Shipment::SuiteNode(node), out);
+            self.upload_provisional(ticket, LedgerUpload::SuiteNode(node), out);
         } else {
             out.push(Output::Answer(ticket, Answer::Ok));
         }
     }
 
-    /// Returns the attempt (one execution of a spec group) of an interrupted spec to the coordinator, so that the
-    /// attempt does not count against the group. Results of the group's earlier specs are kept until the coordinator
-    /// declares the attempt lost.
+    /// Gives the attempt (one execution of a spec group) of an interrupted spec back to the coordinator, so that it
+    /// does not use up one of the group's allowed attempts. If earlier specs of the group already have results, the
+    /// attempt instead stays open until the coordinator declares it lost.
     pub(super) fn return_interrupted_attempt(
         &mut self,
         ticket: Ticket,
@@ -111,7 +117,7 @@ impl Driver {
             ReportMatch::Report { attempt, ordinal, expected }
                 if report.header.state == SpecState::Interrupted =>
             {
-                self.ship_interrupted(ticket, (*attempt, *ordinal, expected.spec), report, out);
+                self.upload_interrupted(ticket, (*attempt, *ordinal, expected.spec), report, out);
             }
             _ => out.push(Output::Answer(ticket, Answer::Ok)),
         }
@@ -130,10 +136,10 @@ impl Driver {
     pub(super) fn report_killed_spec(&mut self, ticket: Ticket, at: GoTime, out: &mut Vec<Output>) {
         let Some(running) = self.running_group() else { return };
         let (attempt, spec) = (running.attempt, running.spec.clone());
-        let ordinal =
-            running.reported + running.unreported.iter().take_while(|spec| !spec.selected).count();
+        let ordinal = running.reported_count
+            + running.unreported.iter().take_while(|spec| !spec.selected).count();
         let progress = self.progress_at_interrupt.take();
-        let outcome = Substitute {
+        let outcome = SyntheticOutcome {
             state: SpecState::Interrupted,
             message: "interrupted, and killed before its clean-up had ended".to_owned(),
             start_time: progress.as_ref().map_or(at, |progress| progress.spec_start_time),
@@ -142,28 +148,29 @@ impl Driver {
             output: progress.as_ref().map(describe_interrupted_spec).unwrap_or_default(),
         };
         if let Some(report) = self.descriptions.substitute_report(&spec, &outcome) {
-            self.ship_interrupted(ticket, (attempt, ordinal as u32, spec.spec), &report, out);
+            self.upload_interrupted(ticket, (attempt, ordinal as u32, spec.spec), &report, out);
         }
     }
 
-    fn ship_interrupted(
+    fn upload_interrupted(
         &mut self,
         ticket: Ticket,
         (attempt, ordinal, spec): (AttemptId, u32, SpecIndex),
         report: &SpecReport,
         out: &mut Vec<Output>,
     ) {
-        // After a lost attempt, a ledger before 0.6 may take such a report for the result.
+        // If an earlier attempt was lost, a ledger before release 0.6 may mistake a provisional report for the final
+        // result.
         if self.may_have_old_ledger && attempt.number > 1 {
             return out.push(Output::Answer(ticket, Answer::Ok));
         }
         let report = Report::provisional(attempt, ordinal, spec, report.raw.to_vec());
-        self.ship_provisional(ticket, Shipment::Report(report), out);
+        self.upload_provisional(ticket, LedgerUpload::Report(report), out);
     }
 
-    fn ship_provisional(&mut self, ticket: Ticket, shipment: Shipment, out: &mut Vec<Output>) {
+    fn upload_provisional(&mut self, ticket: Ticket, upload: LedgerUpload, out: &mut Vec<Output>) {
         self.pending_requests.push((ticket, PendingRequest::Provisional));
-        self.output_queue.ship(ticket, shipment, true, out);
+        self.output_queue.queue_upload(ticket, upload, true, out);
     }
 }
 

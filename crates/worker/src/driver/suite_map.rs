@@ -28,7 +28,7 @@ pub struct ExpectedSpec {
 pub struct SuiteMap {
     /// The seed of that order.
     pub seed: i64,
-    /// Whether groups are shuffled one by one.
+    /// Whether all groups are shuffled (`--randomize-all`), rather than only the top-level containers.
     pub randomize_all: bool,
     /// Parallel groups by `/counter` index.
     pub parallel: Vec<Vec<ExpectedSpec>>,
@@ -54,8 +54,8 @@ pub(super) enum Mismatch {
 }
 
 impl SuiteMap {
-    /// Checks by its first report that a process has exactly this suite. Otherwise group indices would select other
-    /// specs.
+    /// Checks that the header of a process's first report matches this suite. Otherwise group indices would select the
+    /// wrong specs.
     ///
     /// # Errors
     /// The difference and a hint, as a phrase to follow "suite process N".
@@ -80,13 +80,14 @@ impl SuiteMap {
         if stats.total_specs as usize != total {
             return Err(Mismatch::Total { found: stats.total_specs, total });
         }
-        // The filters of process 1 exclude the serial specs of other clusters.
+        // The filters of process 1 exclude the serial specs of other clusters. Their number is not known here, so allow
+        // any.
         let excluded = if process.is_first() { usize::MAX } else { 0 };
         self.check_selection(suite, excluded).map(drop)
     }
 
-    /// Checks how many specs a process selects, given that its filters should exclude `excluded` of them. Returns how
-    /// many of those it still selects, which happens if their names have changed.
+    /// Checks how many specs a process selects, given that its skip filters should exclude `excluded` specs. Returns
+    /// how many of these specs escape the filters, which happens if their names have changed.
     ///
     /// Comparing counts is enough. If another spec were selected in place of an expected one, the expected spec would
     /// not run, and that is detected later.
@@ -105,10 +106,10 @@ impl SuiteMap {
         Ok(actual - expected)
     }
 
-    /// How many selected specs the filters of process 1 exclude, if it is assigned the serial groups in `share`.
-    pub(super) fn count_excluded_specs(&self, share: &[GroupId]) -> usize {
+    /// How many selected specs the filters of process 1 exclude, if it is assigned these serial groups.
+    pub(super) fn count_excluded_specs(&self, assigned_groups: &[GroupId]) -> usize {
         let assigned: BTreeSet<usize> =
-            share.iter().filter_map(|group| self.serial_place(*group)).collect();
+            assigned_groups.iter().filter_map(|group| self.serial_index(*group)).collect();
         let texts = |is_assigned: bool| -> BTreeSet<&str> {
             let groups = self.serial.iter().enumerate();
             let specs = groups.filter(|(index, _)| assigned.contains(index) == is_assigned);
@@ -141,9 +142,9 @@ impl SuiteMap {
         }
     }
 
-    /// Whether a report belongs to this spec. Names can change between starts, so a different name is accepted, unless
-    /// it is more similar to another spec from the same source line. Ginkgo sorts such specs by name, so their order
-    /// may have changed.
+    /// Whether a report belongs to this spec. Names can change between starts of the suite, so a different name at the
+    /// same source line is accepted. The exception is a name that is more similar to another spec from that line:
+    /// Ginkgo sorts such specs by name, so they may have swapped places.
     pub(super) fn is_report_of(&self, spec: &ExpectedSpec, reported: &SpecKey) -> bool {
         if spec.key.location != reported.location || spec.key.text == reported.text {
             return spec.key == *reported;
@@ -172,7 +173,8 @@ impl SuiteMap {
 
     /// The index of a serial group in the serial list. Serial groups are numbered after the parallel ones.
     #[must_use]
-    pub fn serial_place(&self, group: GroupId) -> Option<usize> {
+    #[doc(hidden)]
+    pub fn serial_index(&self, group: GroupId) -> Option<usize> {
         let index = (group.0 as usize).checked_sub(self.parallel.len())?;
         (index < self.serial.len()).then_some(index)
     }

@@ -1,11 +1,11 @@
 //! The helper through which a guard (the supervising parent of a suite process) starts its suite:
 //! `guard-exec GUARD-PID NAME PROGRAM ARGS...`.
 //!
-//! This process asks the kernel to kill it when the guard dies, and then replaces itself with the suite's
-//! program. Only the new process itself can ask for that, and doing it between fork and exec would need
-//! unsafe code. It is only a second line of defence, because it does not reach grandchildren.
+//! This helper asks the kernel to kill it when the guard dies (`PR_SET_PDEATHSIG`), and then execs the suite. A process
+//! can only set that for itself, and doing so between fork and exec would need unsafe code. The death signal is only a
+//! second line of defence, because it does not reach grandchildren.
 //!
-//! It also makes sure that the kernel kills a suite process rather than the worker when memory runs out.
+//! The helper also makes sure that the kernel kills a suite process rather than the worker when memory runs out.
 
 use std::convert::Infallible;
 use std::ffi::OsString;
@@ -20,7 +20,7 @@ use nix::unistd::getppid;
 
 use crate::memory;
 
-/// Added to the score by which the kernel chooses a process when memory runs out. 1000 stands for all memory.
+/// Added to `oom_score_adj`. The OOM killer then treats the process as if it used another 50% of all memory.
 const OOM_SCORE_INCREASE: i32 = 500;
 
 /// Replaces this process with the suite binary. Returns only if that fails.

@@ -10,7 +10,7 @@ use std::thread;
 use std::time::Duration;
 
 use multibeam_kubernetes::host::Executable;
-use nix::sys::signal::{Signal as Unix, kill};
+use nix::sys::signal::{Signal as UnixSignal, kill};
 use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{Pid, getpid, setsid};
 
@@ -24,14 +24,14 @@ use crate::spool::Spool;
 /// it. NAME becomes the suite's `argv[0]`.
 pub const GUARD_COMMAND: &str = "guard";
 
-/// First argument of the step between guard and suite, see the `child` module.
+/// First argument of the helper process through which the guard starts the suite. See the `child` module.
 pub const EXEC_COMMAND: &str = "guard-exec";
 
 /// How often the tree is searched for remaining processes while it is being killed.
 const KILL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The wait for a deadline is divided into pieces of this length, because timed waits stop while the host
-/// sleeps, but the lease's clock does not.
+/// How often the lease deadline is checked. A single long timeout would not do: timeouts pause while the host is
+/// suspended, but the lease's clock keeps running.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs a guard, or the exec helper between a guard and its suite. `args` start with [`GUARD_COMMAND`] or
@@ -90,7 +90,8 @@ impl GuardArgs {
     }
 
     fn run(self) {
-        // This only fails for the leader of a process group, which the terminal does not reach anyway.
+        // Start a new session, out of reach of Ctrl-C. This only fails if the guard already leads its own process
+        // group, which the terminal's signals do not reach either.
         let _ = setsid();
         let prepared = nix::sys::prctl::set_child_subreaper(true)
             .and_then(|()| super::signals::blocked_signals().thread_block())
@@ -112,7 +113,7 @@ impl GuardArgs {
         };
         send_report(&Report::Started(suite.as_raw()));
 
-        let pump = thread::spawn(move || {
+        let output_copier = thread::spawn(move || {
             spool.drain(output, |loss| send_report(&Report::Lost(loss)));
             let (_, loss) = spool.finish();
             loss
@@ -125,22 +126,23 @@ impl GuardArgs {
 
         let exit = supervise(suite, self.lease, &events);
         reaper.join().expect("the reaper does not panic");
-        // All writers are dead, so the pump reaches the end of the pipe.
-        if let Some(loss) = pump.join().expect("the pump does not panic") {
+        // All writers are dead, so the thread that copies the output reaches the end of the pipe.
+        if let Some(loss) = output_copier.join().expect("the pump does not panic") {
             send_report(&Report::Lost(loss));
         }
         send_report(&Report::Ended(exit));
     }
 }
 
-/// Starts the suite in a process group of its own. Must be called on the main thread, because the kernel
-/// treats the end of the starting thread as the end of the guard.
+/// Starts the suite in a process group of its own. Must be called on the main thread, because the kernel sends the
+/// suite its parent-death signal as soon as the thread that started it exits.
 fn start(command: &[OsString], output: io::PipeWriter) -> io::Result<Pid> {
     use std::os::unix::process::CommandExt as _;
 
-    // The child inherits the pipe twice. This process must not keep a copy, or the pipe would never end.
+    // The pipe becomes the child's stdout and stderr. The guard must not keep a write end open, or the reader would
+    // never see EOF.
     let errors = output.try_clone()?;
-    let child = Executable::running()
+    let child = Executable::current()
         .command()
         .arg(EXEC_COMMAND)
         .arg(getpid().to_string())
@@ -150,7 +152,7 @@ fn start(command: &[OsString], output: io::PipeWriter) -> io::Result<Pid> {
         .stderr(errors)
         .process_group(0)
         .spawn()?;
-    // Reaped by `reap`, which takes every child.
+    // The `Child` is not waited for here: `reap` waits for all children.
     Ok(Pid::from_raw(i32::try_from(child.id()).expect("process ids fit")))
 }
 
@@ -164,7 +166,7 @@ fn forward_orders(events: &Sender<Event>) {
             return;
         }
     }
-    // The loop may be over by now.
+    // The event loop may have ended already.
     let _ = events.send(Event::WorkerDisconnected);
 }
 
@@ -184,10 +186,10 @@ fn reap(suite: Pid, events: &Sender<Event>) {
     let _ = events.send(Event::TreeExited);
 }
 
-/// Waits until nothing of the tree is left. When the suite ends, everything that it has left running is
-/// killed.
+/// Executes the worker's orders and enforces the lease, until the whole process tree has exited. When the suite process
+/// exits, its remaining descendants are killed.
 fn supervise(suite: Pid, mut lease: BootMillis, events: &Receiver<Event>) -> Exit {
-    // Set as soon as everything has to be killed, with the reason, if the guard knows it.
+    // Set when the guard decides to kill the process tree.
     let mut kill_reason: Option<Exit> = None;
     let mut suite_exit: Option<Exit> = None;
     loop {
@@ -196,14 +198,14 @@ fn supervise(suite: Pid, mut lease: BootMillis, events: &Receiver<Event>) -> Exi
                 tree::kill_descendants(getpid());
                 KILL_INTERVAL
             }
-            None => lease.until(BootMillis::now()).min(CLOCK_INTERVAL),
+            None => lease.saturating_duration_since(BootMillis::now()).min(CLOCK_INTERVAL),
         };
         match events.recv_timeout(wait) {
             Ok(Event::Order(Order::Lease(deadline))) => lease = deadline,
             Ok(Event::Order(Order::Signal(signal))) if suite_exit.is_none() => {
                 let signal = match signal {
-                    Signal::Interrupt => Unix::SIGINT,
-                    Signal::Progress => Unix::SIGUSR1,
+                    Signal::Interrupt => UnixSignal::SIGINT,
+                    Signal::Progress => UnixSignal::SIGUSR1,
                 };
                 // It may have ended a moment ago.
                 let _ = kill(suite, signal);
@@ -216,19 +218,21 @@ fn supervise(suite: Pid, mut lease: BootMillis, events: &Receiver<Event>) -> Exi
             // If the suite ended by itself, that is reported, even if a kill was ordered meanwhile.
             Ok(Event::TreeExited) | Err(RecvTimeoutError::Disconnected) => {
                 let natural_exit =
-                    suite_exit.filter(|exit| *exit != Exit::Signal(Unix::SIGKILL as i32));
+                    suite_exit.filter(|exit| *exit != Exit::Signal(UnixSignal::SIGKILL as i32));
                 return natural_exit.or(kill_reason).or(suite_exit).unwrap_or(Exit::GuardLost);
             }
             Err(RecvTimeoutError::Timeout) => {}
         }
-        if kill_reason.is_none() && suite_exit.is_none() && lease.until(BootMillis::now()).is_zero()
+        if kill_reason.is_none()
+            && suite_exit.is_none()
+            && lease.saturating_duration_since(BootMillis::now()).is_zero()
         {
             kill_reason = Some(Exit::LeaseExpired);
         }
     }
 }
 
-/// Sends a report to the worker. Errors are ignored, because stdin shows when the worker has exited.
+/// Sends a report to the worker. Write errors are ignored, because the worker's exit is detected by EOF on stdin.
 fn send_report(report: &Report) {
     let mut out = io::stdout().lock();
     let _ = writeln!(out, "{report}").and_then(|()| out.flush());

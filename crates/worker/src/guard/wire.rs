@@ -5,7 +5,7 @@
 use std::fmt;
 
 use super::clock::BootMillis;
-use crate::spool::Loss;
+use crate::spool::OutputLoss;
 
 /// Signals that a worker can send to the suite process itself, but not to its children, which may be needed
 /// for its clean-up.
@@ -44,7 +44,7 @@ pub enum Exit {
 }
 
 impl Exit {
-    /// True for exit status 0. This says nothing about specs, because only reports count.
+    /// True for exit status 0. That does not imply that the specs passed: only their Ginkgo reports show that.
     pub fn is_success(self) -> bool {
         self == Self::Code(0)
     }
@@ -75,7 +75,7 @@ pub enum Report {
     /// The suite process has ended and nothing of its tree is left.
     Ended(Exit),
     /// Suite output is being dropped. Sent at the first loss, and again at the end with the total.
-    Lost(Loss),
+    Lost(OutputLoss),
 }
 
 impl fmt::Display for Order {
@@ -112,8 +112,8 @@ impl fmt::Display for Report {
             Self::Ended(Exit::Killed) => write!(f, "ended killed"),
             Self::Ended(Exit::LeaseExpired) => write!(f, "ended lease-expired"),
             Self::Ended(Exit::GuardLost) => write!(f, "ended guard-lost"),
-            Self::Lost(Loss { bytes, error: None }) => write!(f, "lost {bytes}"),
-            Self::Lost(Loss { bytes, error: Some(error) }) => {
+            Self::Lost(OutputLoss { bytes, error: None }) => write!(f, "lost {bytes}"),
+            Self::Lost(OutputLoss { bytes, error: Some(error) }) => {
                 write!(f, "lost {bytes} {}", one_line(error))
             }
         }
@@ -132,7 +132,7 @@ impl Report {
                     Some((bytes, error)) => (bytes, Some(error.to_owned())),
                     None => (details, None),
                 };
-                Self::Lost(Loss { bytes: bytes.parse().ok()?, error })
+                Self::Lost(OutputLoss { bytes: bytes.parse().ok()?, error })
             }
             ("ended", "killed") => Self::Ended(Exit::Killed),
             ("ended", "lease-expired") => Self::Ended(Exit::LeaseExpired),
@@ -165,7 +165,7 @@ mod tests {
         let ends =
             [Exit::Code(197), Exit::Signal(9), Exit::Killed, Exit::LeaseExpired, Exit::GuardLost];
         let losses = [None, Some("disk full".to_owned())];
-        let losses = losses.map(|error| Report::Lost(Loss { bytes: 7, error }));
+        let losses = losses.map(|error| Report::Lost(OutputLoss { bytes: 7, error }));
         let others = [Report::Started(7), Report::NotStarted("no such".into())];
         let others = losses.into_iter().chain(others);
         for report in ends.map(Report::Ended).into_iter().chain(others) {

@@ -15,7 +15,7 @@ pub(super) fn available_bytes(root: &Path) -> Option<u64> {
         .filter_map(available_in_v1);
     let v2 = cgroup_ancestors(&membership, "", &mount)
         .into_iter()
-        .filter_map(|dir| MemoryCgroup::at(&dir).memory());
+        .filter_map(|dir| MemoryCgroup::at(&dir).usage());
     v2.map(|memory| memory.limit.saturating_sub(memory.used)).chain(v1).chain(host).min()
 }
 

@@ -49,26 +49,28 @@ impl MemoryCgroup {
     }
 
     /// What the cgroup uses at this moment. `None` once it has no limit.
-    pub(super) fn memory(&self) -> Option<MemoryUsage> {
+    pub(super) fn usage(&self) -> Option<MemoryUsage> {
         let limit = read_number(&self.directory, "memory.max")?;
         let current = read_number(&self.directory, "memory.current")?;
         let stat = fs::read_to_string(self.directory.join("memory.stat")).ok()?;
         let stat_value = |name| table_value(&stat, name).unwrap_or(0);
-        // Files in memory (`shmem`) count as files, but cannot be written to a disk.
+        // The `file` statistic includes tmpfs and shared memory (`shmem`), which the kernel cannot reclaim.
         let reclaimable =
             stat_value("file").saturating_sub(stat_value("shmem")) + stat_value("slab_reclaimable");
         Some(MemoryUsage { limit, used: current.saturating_sub(reclaimable) })
     }
 }
 
-/// A process's cgroup and its ancestors, from the text of `/proc/self/cgroup`. Version 2 has an empty `controller`.
+/// The directories of a process's cgroup and its ancestors, from the text of `/proc/self/cgroup`. For cgroup v2, pass
+/// an empty `controller`.
 pub(super) fn cgroup_ancestors(cgroup: &str, controller: &str, mount: &Path) -> Vec<PathBuf> {
     let mut lines = cgroup.lines().filter_map(|line| line.split_once(':')?.1.split_once(":/"));
     let Some((_, path)) = lines.find(|(names, _)| names.split(',').any(|name| name == controller))
     else {
         return Vec::new();
     };
-    // The path is `/../...` if it is outside of the container's view. Then the container's own group is the root.
+    // The path starts with `/..` if the cgroup is outside of the container's cgroup namespace. In that case, use the
+    // root of the mount, which is the container's own cgroup.
     let relative = Path::new(path);
     let is_visible = relative.components().all(|part| matches!(part, Component::Normal(_)));
     let cgroup = mount.join(if is_visible { relative } else { Path::new("") });
@@ -102,7 +104,8 @@ mod tests {
 
     const GIB: u64 = 1 << 30;
 
-    /// Nested groups, each with its limit and whether all its processes are killed together.
+    /// Runs `MemoryCgroup::find` on a fake cgroup tree. Each of `groups` is a path, its `memory.max`, and its
+    /// `memory.oom.group`.
     fn find(own_path: &str, groups: &[(&str, &str, &str)]) -> Option<PathBuf> {
         let mount = tempfile::tempdir().unwrap();
         for (path, limit, oom_group) in groups {
@@ -143,7 +146,7 @@ mod tests {
             "memory.stat",
             format!("anon 5\nfile {}\nshmem {GIB}\nslab_reclaimable 7\n", 2 * GIB),
         );
-        let memory = MemoryCgroup::at(group.path()).memory().unwrap();
+        let memory = MemoryCgroup::at(group.path()).usage().unwrap();
         assert_eq!(memory, MemoryUsage { limit: 4 * GIB, used: 3 * GIB - 7 });
         assert!(!memory.is_nearly_exhausted());
         assert!(MemoryUsage { limit: 4 * GIB, used: 4 * GIB - (100 << 20) }.is_nearly_exhausted());

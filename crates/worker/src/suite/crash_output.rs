@@ -11,7 +11,8 @@ use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _}
 use multibeam_ginkgo::report::last_lines;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 
-/// The capacity of the pipe. A crashing process that prints more would block forever.
+/// The size to which the pipe is enlarged. A crashing process no longer reads its pipe, so it would block forever if it
+/// printed more than this.
 pub(crate) const PIPE_CAPACITY_BYTES: u32 = 256 << 10;
 
 /// The byte limit for a panic, and separately for the output before it.
@@ -23,8 +24,9 @@ pub(crate) const FAILED_TEST_PREFIX: &str = "--- FAIL: ";
 /// Explains why a process's messages do not arrive, as a phrase to follow "suite process N".
 pub(crate) const REPLACED_TRANSPORT_MESSAGE: &str = "cannot report to Multibeam, most likely because the suite has replaced Go's http.DefaultTransport, as HTTP mocks do (hint: let the mock pass requests to 127.0.0.1 on, or give the code under test an http.Client of its own)";
 
-/// The `GODEBUG` value for a suite process, with the user's value appended. With this setting, no goroutine wakes up
-/// after a crash. Otherwise Ginkgo's reader would consume the first lines of the panic.
+/// The `GODEBUG` value for a suite process, with the user's value appended. With `dontfreezetheworld=1`, the Go runtime
+/// does not wake sleeping goroutines after a crash. Without it, the goroutine in which Ginkgo reads the pipe would
+/// consume the first lines of the panic.
 pub(crate) fn godebug_value(user_value: Option<OsString>) -> OsString {
     let mut value = OsString::from("dontfreezetheworld=1");
     if let Some(user_value) = user_value.filter(|user_value| !user_value.is_empty()) {
@@ -35,12 +37,12 @@ pub(crate) fn godebug_value(user_value: Option<OsString>) -> OsString {
 
 /// The pipe that was most recently seen as a process's standard error.
 #[derive(Debug, Default)]
-pub struct ErrorPipe {
+pub struct StderrPipe {
     pipe: Option<File>,
     inode: u64,
 }
 
-impl ErrorPipe {
+impl StderrPipe {
     /// Opens the pipe that the process has now. Ginkgo makes a new one for each spec.
     pub fn attach_to(&mut self, pid: i32) {
         let path = format!("/proc/{pid}/fd/2");
@@ -50,7 +52,7 @@ impl ErrorPipe {
             && let Ok(pipe) =
                 File::options().read(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(&path)
         {
-            // This fails harmlessly if the user has too many large pipes.
+            // Enlarging fails if the kernel's per-user limit for pipe memory is reached. The pipe then keeps its size.
             let _ = fcntl(&pipe, FcntlArg::F_SETPIPE_SZ(PIPE_CAPACITY_BYTES.cast_signed()));
             *self = Self { pipe: Some(pipe), inode: file.ino() };
         }

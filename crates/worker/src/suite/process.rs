@@ -11,16 +11,17 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::{mpsc, watch};
 
+pub use crate::compat::suite_process_names::*;
 use crate::guard::clock::BootMillis;
 use crate::guard::wire::{Exit, Order, Report, Signal};
 use crate::guard::{EXEC_COMMAND, GUARD_COMMAND};
-use crate::spool::{self, Loss};
+use crate::spool::{self, OutputLoss};
 
-/// How many orders may be queued for a guard. The queue fills only if the guard stops reading. Then its lease (a
-/// deadline that the worker must keep renewing) expires.
+/// How many orders may be queued for a guard. The queue fills only if the guard stops reading. In that case the guard
+/// also misses the renewals of its lease, the deadline at which it kills the suite.
 const ORDER_QUEUE_CAPACITY: usize = 64;
 
-/// By default, 64 MiB of a suite's output are kept, plus its end.
+/// The default for [`Launch::spool_limit`]: the first 64 MiB of a suite's output are kept, in addition to its tail.
 pub const DEFAULT_SPOOL_LIMIT: u64 = 64 << 20;
 
 /// How to start a guard.
@@ -35,9 +36,10 @@ impl GuardProgram {
     ///
     /// # Errors
     /// If there is no `/proc`.
-    pub fn this_program() -> io::Result<Self> {
+    #[doc(hidden)]
+    pub fn current_exe() -> io::Result<Self> {
         std::fs::read_link("/proc/self/exe")?;
-        Ok(Self { program: Executable::running() })
+        Ok(Self { program: Executable::current() })
     }
 
     /// Uses another binary that runs [`crate::guard::main`], for tests.
@@ -45,7 +47,7 @@ impl GuardProgram {
         Self { program: Executable::at(path) }
     }
 
-    /// True for a first argument that belongs to [`crate::guard::main`].
+    /// Whether this first command-line argument means that [`crate::guard::main`] should run.
     pub fn is_command(argument: &std::ffi::OsStr) -> bool {
         argument == GUARD_COMMAND || argument == EXEC_COMMAND
     }
@@ -58,7 +60,7 @@ pub struct Launch {
     pub program: PathBuf,
     /// The process's arguments.
     pub args: Vec<OsString>,
-    /// Variables that are added to the environment of this process.
+    /// Variables that are added to the environment that the suite inherits from the worker.
     pub env: Vec<(OsString, OsString)>,
     /// The working directory. Reports show it as the suite's path.
     pub directory: PathBuf,
@@ -131,10 +133,10 @@ pub enum SpawnError {
 /// A running suite process. Once the handle and all clones of its [`Control`] are dropped, the pipe to the guard
 /// closes, and the guard kills the whole process tree.
 #[derive(Debug)]
-pub struct Handle {
+pub struct SuiteProcessHandle {
     control: Control,
     exit: watch::Receiver<Option<Exit>>,
-    loss: watch::Receiver<Option<Loss>>,
+    loss: watch::Receiver<Option<OutputLoss>>,
     pid: i32,
     spool: PathBuf,
 }
@@ -153,7 +155,7 @@ impl Control {
         self.guard_pid.is_some_and(crate::guard::signals::has_pending_interrupt)
     }
 
-    /// Renews the lease. Orders to a process that has ended are lost without harm.
+    /// Renews the lease. Does nothing if the process has exited.
     pub async fn renew(&self, lease: BootMillis) {
         let _ = self.orders.send(Order::Lease(lease)).await;
     }
@@ -169,7 +171,7 @@ impl Control {
     }
 }
 
-impl Handle {
+impl SuiteProcessHandle {
     /// A clone of the process's control, for other tasks.
     pub fn control(&self) -> Control {
         self.control.clone()
@@ -204,12 +206,14 @@ impl Handle {
         }
     }
 
-    /// Lost output, as far as it is known; the whole amount once the process has ended.
-    pub fn loss(&self) -> watch::Receiver<Option<Loss>> {
+    /// Watches how much of the process's output has been dropped. The amount is final only once the process has exited.
+    #[doc(hidden)]
+    pub fn watch_output_loss(&self) -> watch::Receiver<Option<OutputLoss>> {
         self.loss.clone()
     }
 
-    /// The last `length` bytes of its output. While it runs, only the part on disk is included.
+    /// The last `length` bytes of the process's output. While the process runs, this lacks any tail that the guard
+    /// still holds in memory.
     pub fn output_tail(&self, length: u64) -> String {
         spool::read_tail(&self.spool, length)
     }
@@ -217,12 +221,12 @@ impl Handle {
 
 /// Starts a suite process under a guard and waits until it runs.
 ///
-/// A file that is not a program, such as a text file, is started like any other and ends at once with exit
-/// status 126. Its output has the reason.
+/// If the file cannot be executed, as with a text file, this still succeeds. The process then exits at once with status
+/// 126, and prints the reason to its output.
 ///
 /// # Errors
 /// [`SpawnError`].
-pub async fn spawn(guard: &GuardProgram, launch: Launch) -> Result<Handle, SpawnError> {
+pub async fn spawn(guard: &GuardProgram, launch: Launch) -> Result<SuiteProcessHandle, SpawnError> {
     spawn_without_env(guard, launch, &[]).await
 }
 
@@ -231,7 +235,7 @@ pub(crate) async fn spawn_without_env(
     guard: &GuardProgram,
     launch: Launch,
     removed_variables: &[OsString],
-) -> Result<Handle, SpawnError> {
+) -> Result<SuiteProcessHandle, SpawnError> {
     let guard_error = |source| SpawnError::Guard { program: guard.program.file().into(), source };
     let liveness_file = match &launch.alive {
         // Pass the file as the guard's standard error, which is otherwise unused, and which the suite does not inherit.
@@ -289,7 +293,7 @@ pub(crate) async fn spawn_without_env(
         orders_rx,
         Senders { exit: exit_tx, loss: loss_tx },
     ));
-    Ok(Handle { control, exit: exit_rx, loss: loss_rx, pid, spool: launch.spool })
+    Ok(SuiteProcessHandle { control, exit: exit_rx, loss: loss_rx, pid, spool: launch.spool })
 }
 
 struct GuardReportReader {
@@ -309,10 +313,10 @@ impl GuardReportReader {
     }
 }
 
-/// The channels that publish a guard's reports to the [`Handle`].
+/// The channels that publish a guard's reports to the [`SuiteProcessHandle`].
 struct Senders {
     exit: watch::Sender<Option<Exit>>,
-    loss: watch::Sender<Option<Loss>>,
+    loss: watch::Sender<Option<OutputLoss>>,
 }
 
 async fn relay_guard_io(
@@ -342,7 +346,7 @@ async fn relay_guard_io(
                     _ => false,
                 };
                 if !sent {
-                    // The guard sees the end of its input.
+                    // Close the guard's stdin, which makes it kill the process tree.
                     stdin = None;
                 }
             }

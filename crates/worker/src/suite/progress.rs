@@ -22,9 +22,9 @@ pub(crate) fn publish(report: Bytes) {
     let _ = REPORTS.send(report);
 }
 
-/// Whether SIGUSR1, which requests a progress report, is harmless for a process. It would kill a wrapper script, even
-/// one that catches it for an `EXIT` trap. Go's runtime survives it, and is recognized by also catching the real-time
-/// signals.
+/// Whether SIGUSR1, which requests a progress report, is harmless for a process. A Go program survives it. A wrapper
+/// shell script dies, even if the shell catches the signal to run an `EXIT` trap. To tell the two apart, this also
+/// checks for a handler of the last real-time signal, which Go's runtime installs.
 pub(crate) fn survives_progress_signal(pid: i32) -> bool {
     const LAST_REAL_TIME_SIGNAL: u32 = 64;
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();

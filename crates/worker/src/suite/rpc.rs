@@ -1,8 +1,8 @@
 //! The connection of a suite process that speaks Ginkgo's default parallel protocol, Go's `net/rpc`.
 //!
 //! That protocol cannot carry a token or a process number. So a worker gives each process its own port, which accepts
-//! one client and then closes. If another client connected first, the process could not connect, and its run would
-//! fail.
+//! one client and then closes. An impostor therefore cannot go unnoticed: if it connected first, the real process could
+//! not connect, and the run would fail.
 
 use std::io;
 
@@ -21,14 +21,14 @@ const READ_BYTES: usize = 16 << 10;
 
 /// A connected suite process.
 #[derive(Debug)]
-pub struct Connection {
+pub struct RpcConnection {
     stream: TcpStream,
     input: BytesMut,
     /// Translates the process's messages.
     pub codec: Codec,
 }
 
-impl Connection {
+impl RpcConnection {
     /// The clients that complete Go's RPC handshake. Other connections are ignored.
     pub fn clients(listener: TcpListener) -> BoxStream<'static, TcpStream> {
         let accepted = stream::unfold(listener, |listener| async {
@@ -37,7 +37,7 @@ impl Connection {
         accepted.map(handshake).buffer_unordered(usize::MAX).flat_map(stream::iter).boxed()
     }
 
-    /// The connection of one of the [clients](Self::clients).
+    /// Wraps a stream from [`Self::clients`].
     pub fn new(stream: TcpStream, codec: Codec) -> Self {
         Self { stream, input: BytesMut::new(), codec }
     }
@@ -51,10 +51,10 @@ impl Connection {
     /// dropped.
     ///
     /// # Errors
-    /// [`MessageError`] if no known Ginkgo sends this.
+    /// [`MessageError`] if the message is not one that any known Ginkgo version sends.
     pub async fn next_call(&mut self) -> Result<Option<(Call, ReceivedBody)>, MessageError> {
         loop {
-            if let Some(call) = self.codec.read(&mut self.input)? {
+            if let Some(call) = self.codec.decode_call(&mut self.input)? {
                 return Ok(Some(call));
             }
             self.input.reserve(READ_BYTES);
@@ -71,9 +71,9 @@ impl Connection {
     /// Answers a call.
     ///
     /// # Errors
-    /// [`MessageError`] if the answer does not fit the types of the process.
+    /// [`MessageError`] if the answer cannot be encoded in the Go types that the process uses.
     pub async fn answer(&mut self, call: Call, answer: Answer) -> Result<(), MessageError> {
-        let bytes = self.codec.answer(call, answer)?;
+        let bytes = self.codec.encode_answer(call, answer)?;
         // If the process has exited, the next read shows that.
         let _ = self.stream.write_all(&bytes).await;
         Ok(())

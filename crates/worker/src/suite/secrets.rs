@@ -11,36 +11,36 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use multibeam_kubernetes::Cluster;
 use multibeam_model::secrets::Redactor;
-use multibeam_redact::{Cleaner, Masks};
+use multibeam_redact::{MaskedValues, SecretCleaner};
 
 /// How much of a process's output is searched for masks at once.
 const CHUNK_BYTES: u64 = 1 << 20;
 
 /// A growing set of secrets that includes renewed credentials. Clones share it.
 #[derive(Clone, Default)]
-pub(crate) struct Secrets {
+pub(crate) struct SecretTracker {
     suite_redactor: Redactor,
     cluster: Option<Cluster>,
     runtime_secrets: Arc<Mutex<RuntimeSecrets>>,
-    /// The file with what one process prints outside of its reports, and how much of it was searched for masks.
+    /// The path of a process's output file, and how many of its bytes have been searched for masks.
     output: Option<Arc<(PathBuf, AtomicU64)>>,
 }
 
 #[derive(Default)]
 struct RuntimeSecrets {
     credentials: Vec<String>,
-    masks: Masks,
+    masks: MaskedValues,
     /// The cached redactor for all secrets. Reset when they change.
     redactor: Option<Redactor>,
 }
 
-impl Secrets {
+impl SecretTracker {
     pub(crate) fn new(suite_redactor: Redactor, cluster: Option<Cluster>) -> Self {
         Self { suite_redactor, cluster, ..Self::default() }
     }
 
     /// A clone that also looks for masks in the output file of a process.
-    pub(crate) fn with_output(&self, path: &Path) -> Self {
+    pub(crate) fn scanning_output_file(&self, path: &Path) -> Self {
         Self { output: Some(Arc::new((path.to_owned(), AtomicU64::new(0)))), ..self.clone() }
     }
 
@@ -54,12 +54,13 @@ impl Secrets {
             *credentials = renewed;
             *redactor = None;
         }
-        let build = || self.suite_redactor.with_secrets(credentials).with_declared(masks.values());
+        let build =
+            || self.suite_redactor.with_secrets(credentials).with_declared_secrets(masks.values());
         redactor.get_or_insert_with(build).clone()
     }
 
     /// Lets `read` add masks. The closure must return whether it added any.
-    pub(crate) fn add_masks(&self, read: impl FnOnce(&mut Masks) -> bool) {
+    pub(crate) fn add_masks(&self, read: impl FnOnce(&mut MaskedValues) -> bool) {
         let mut runtime_secrets = self.lock_runtime_secrets();
         if read(&mut runtime_secrets.masks) {
             runtime_secrets.redactor = None;
@@ -100,14 +101,14 @@ impl Secrets {
     /// The JSON of a report without secrets.
     pub(crate) fn redact_report(&self, json: Bytes) -> Bytes {
         self.add_masks(|masks| masks.read_report(&json));
-        match Cleaner::new(&self.current_redactor()).report(&json) {
+        match SecretCleaner::new(&self.current_redactor()).redact_ginkgo_report(&json) {
             Cow::Owned(cleaned) => cleaned.into(),
             Cow::Borrowed(_) => json,
         }
     }
 }
 
-impl std::fmt::Debug for Secrets {
+impl std::fmt::Debug for SecretTracker {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         self.suite_redactor.fmt(f)
     }

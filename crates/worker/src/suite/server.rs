@@ -8,8 +8,9 @@
 //! A wrong or missing answer does harm. For example, a broken connection makes process 1 start its serial
 //! specs at once. So requests that get no answer are held open. End the processes first, and then the server.
 //!
-//! Rejecting a message does harm too, because Ginkgo continues as if it had arrived. So oversized reports are
-//! truncated, and the caller should kill a process after any other rejected message: see [`Server::refusals`].
+//! Rejecting a message does harm too, because Ginkgo continues as if it had arrived. So oversized reports are truncated
+//! instead. After any other invalid message, the caller should kill the process: see
+//! [`Server::subscribe_message_errors`].
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -28,17 +29,17 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use multibeam_ginkgo::protocol::rpc::{Codec, NewerFields};
+use multibeam_ginkgo::protocol::rpc::{Codec, NewerFieldsPolicy};
 use multibeam_ginkgo::protocol::{
-    self, Answer, Message, MessageError, Peer, ReceivedBody, Request,
+    self, Answer, Message, MessageError, PeerProtocol, ReceivedBody, Request,
 };
 use multibeam_model::secrets::Redactor;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
-use super::rpc::Connection;
-use super::secrets::Secrets;
+use super::rpc::RpcConnection;
+use super::secrets::SecretTracker;
 use super::socket::accept_with_retry;
 pub use crate::compat::suite_server_names::*;
 
@@ -51,7 +52,7 @@ pub const DEFAULT_BODY_LIMIT: usize = 256 << 20;
 pub(crate) enum Protocol {
     Http,
     /// Ginkgo's default. It does not pass through Go's `http.DefaultTransport`, which a suite may have replaced.
-    Rpc(NewerFields),
+    Rpc(NewerFieldsPolicy),
 }
 
 impl Protocol {
@@ -74,8 +75,8 @@ pub struct IncomingRequest {
     pub process: u32,
     /// The request itself.
     pub request: Request,
-    /// Takes the answer. The process waits until this is used. If it is dropped, the process waits until its
-    /// connection ends.
+    /// The channel for the answer, which the process waits for. If the sender is dropped, the request stays unanswered
+    /// until the connection closes.
     ///
     /// Go's client repeats a GET if its kept-alive connection broke. So a process can send [`Request::Counter`] twice
     /// for one group, and must then get the same index. Such a repetition arrives as a second request of the same
@@ -90,11 +91,12 @@ pub struct Server {
     address: SocketAddr,
     token: Arc<str>,
     body_limit: usize,
-    refusals: Option<mpsc::Sender<MessageError>>,
+    message_errors: Option<mpsc::Sender<MessageError>>,
     /// Wrapped to keep `Server` unwind safe. A panic cannot leave the secrets half updated.
-    redactor: AssertUnwindSafe<Secrets>,
-    /// The number of the only process, if that speaks RPC.
-    rpc: Option<(u32, NewerFields)>,
+    redactor: AssertUnwindSafe<SecretTracker>,
+    /// Set if the server speaks RPC: the number of its only process, and the policy for report fields of newer Ginkgo
+    /// versions.
+    rpc: Option<(u32, NewerFieldsPolicy)>,
 }
 
 /// Makes the URLs for processes. It can still be used after the server was started.
@@ -106,7 +108,8 @@ pub struct Urls {
 
 impl Urls {
     /// The URL of a process, without a slash at the end.
-    pub fn of(&self, process: u32) -> String {
+    #[doc(hidden)]
+    pub fn for_process(&self, process: u32) -> String {
         format!("http://{}/{}/{process}", self.address, self.token)
     }
 }
@@ -120,13 +123,13 @@ impl Server {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let address = listener.local_addr()?;
         let token = random_token()?.into();
-        let (refusals, redactor) = Default::default();
+        let (message_errors, redactor) = Default::default();
         Ok(Self {
             listener,
             address,
             token,
             body_limit: DEFAULT_BODY_LIMIT,
-            refusals,
+            message_errors,
             redactor,
             rpc: None,
         })
@@ -143,19 +146,20 @@ impl Server {
     #[must_use]
     #[deprecated(note = "a worker redacts the secrets of its run itself")]
     pub fn redacting(self, redactor: Redactor) -> Self {
-        self.with_secrets(Secrets::new(redactor, None))
+        self.with_secrets(SecretTracker::new(redactor, None))
     }
 
     /// Redacts reports with a set of secrets that may grow.
-    pub(crate) fn with_secrets(self, redactor: Secrets) -> Self {
+    pub(crate) fn with_secrets(self, redactor: SecretTracker) -> Self {
         Self { redactor: AssertUnwindSafe(redactor), ..self }
     }
 
     /// Subscribes to errors about invalid messages. Such messages then get no answer, so that their process waits until
     /// it is killed. Without a subscriber they get an error status.
-    pub fn refusals(&mut self) -> mpsc::Receiver<MessageError> {
+    #[doc(hidden)]
+    pub fn subscribe_message_errors(&mut self) -> mpsc::Receiver<MessageError> {
         let (sender, receiver) = mpsc::channel(1);
-        self.refusals = Some(sender);
+        self.message_errors = Some(sender);
         receiver
     }
 
@@ -166,7 +170,7 @@ impl Server {
 
     /// Prepares the server for one process, and returns the `--ginkgo.parallel.host` of that process.
     pub(crate) fn expect_process(&mut self, process: u32, protocol: Protocol) -> String {
-        let Protocol::Rpc(fields) = protocol else { return self.urls().of(process) };
+        let Protocol::Rpc(fields) = protocol else { return self.urls().for_process(process) };
         self.rpc = Some((process, fields));
         self.address.to_string()
     }
@@ -181,7 +185,7 @@ impl Server {
             token: self.token,
             body_limit: self.body_limit,
             incoming,
-            refusals: self.refusals,
+            message_errors: self.message_errors,
             redactor: self.redactor.0,
             peers: Mutex::default(),
             log_unknown_message_once: Once::new(),
@@ -223,10 +227,10 @@ struct RequestHandler {
     token: Arc<str>,
     body_limit: usize,
     incoming: mpsc::Sender<IncomingRequest>,
-    refusals: Option<mpsc::Sender<MessageError>>,
-    redactor: Secrets,
+    message_errors: Option<mpsc::Sender<MessageError>>,
+    redactor: SecretTracker,
     /// The protocol state of each process that has started its suite, by process number.
-    peers: Mutex<BTreeMap<u32, Peer>>,
+    peers: Mutex<BTreeMap<u32, PeerProtocol>>,
     log_unknown_message_once: Once,
 }
 
@@ -236,9 +240,9 @@ async fn serve_rpc(
     process: u32,
     handler: Arc<RequestHandler>,
 ) {
-    let mut connection = Connection::accept(listener, codec).await;
+    let mut connection = RpcConnection::accept(listener, codec).await;
     if let Err(error) = handler.answer_calls(&mut connection, process).await {
-        // The connection stays open meanwhile, so that the process waits.
+        // Keep `connection` open during this call, so that the process stays blocked until it is killed.
         handler.refuse(process, error).await;
     }
 }
@@ -278,7 +282,7 @@ impl RequestHandler {
     /// Answers the calls of a process until it closes its connection. Several calls can wait at once.
     async fn answer_calls(
         &self,
-        connection: &mut Connection,
+        connection: &mut RpcConnection,
         process: u32,
     ) -> Result<(), MessageError> {
         self.forward(process, Request::Up).await;
@@ -300,7 +304,7 @@ impl RequestHandler {
         }
     }
 
-    /// The answer to a message; `None` if the message is unknown and cannot matter.
+    /// The answer to a message. `None` for an unknown notification, which is safe to ignore.
     async fn handle_message(
         &self,
         process: u32,
@@ -338,7 +342,7 @@ impl RequestHandler {
         }
         let is_counter = matches!(request, Request::Counter);
         let answer = self.forward(process, request).await;
-        Ok(Some(if is_counter { peer.counter(answer) } else { answer }))
+        Ok(Some(if is_counter { peer.adapt_counter_answer(answer) } else { answer }))
     }
 
     /// Forwards a request to the server's owner. Without an answer, this waits forever.
@@ -352,14 +356,14 @@ impl RequestHandler {
         }
     }
 
-    /// The body of a request; `None` if it breaks off.
+    /// The body of a request; `None` if the connection closes before the body is complete.
     async fn read_body(
         &self,
         path: &str,
         mut body: Body,
     ) -> Result<Option<ReceivedBody>, MessageError> {
         let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-        let mut received = protocol::Body::new(path, self.body_limit, announced)?;
+        let mut received = protocol::BodyBuffer::new(path, self.body_limit, announced)?;
         while let Some(frame) = body.frame().await {
             let Ok(frame) = frame else { return Ok(None) };
             if let Some(bytes) = frame.data_ref() {
@@ -370,9 +374,9 @@ impl RequestHandler {
     }
 
     async fn refuse(&self, process: u32, error: MessageError) -> Response<Full<Bytes>> {
-        if let Some(refusals) = &self.refusals {
+        if let Some(message_errors) = &self.message_errors {
             // If the receiver is closed, the process is already being killed.
-            let _ = refusals.send(error).await;
+            let _ = message_errors.send(error).await;
             return pending().await;
         }
         tracing::error!(process, %error, "cannot use a message of a suite process");
@@ -382,7 +386,7 @@ impl RequestHandler {
         })
     }
 
-    fn peers(&self) -> MutexGuard<'_, BTreeMap<u32, Peer>> {
+    fn peers(&self) -> MutexGuard<'_, BTreeMap<u32, PeerProtocol>> {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -391,7 +395,7 @@ impl RequestHandler {
         let (token, rest) = path.strip_prefix('/')?.split_once('/')?;
         let slash = rest.find('/')?;
         let (process, path) = rest.split_at(slash);
-        // All bytes are compared, so that the time that this takes reveals nothing.
+        // Compare in constant time, to prevent timing attacks on the token.
         let differs = token.len() != self.token.len()
             || token.bytes().zip(self.token.bytes()).fold(0, |acc, (a, b)| acc | (a ^ b)) != 0;
         if differs { None } else { Some((process.parse().ok()?, path)) }

@@ -18,15 +18,15 @@ pub(crate) fn alive(pid: i32) -> bool {
         .is_ok_and(|stat| !stat.rsplit(')').next().unwrap().trim_start().starts_with(['Z', 'X']))
 }
 
-/// Waits for something that must happen. It only takes as long as a minute on a busy machine.
-pub(crate) async fn eventually<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
+/// Polls until `poll` returns a value. Panics after about a minute, which allows for a busy machine.
+pub(crate) async fn eventually<T>(description: &str, mut poll: impl FnMut() -> Option<T>) -> T {
     for _ in 0..6000 {
-        if let Some(found) = poll() {
-            return found;
+        if let Some(value) = poll() {
+            return value;
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    panic!("never happened: {what}");
+    panic!("never happened: {description}");
 }
 
 /// The number that a fixture has written to a file, followed by a line break.

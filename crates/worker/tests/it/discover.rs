@@ -9,10 +9,10 @@ use bytes::Bytes;
 use multibeam_fixtures::suites::{NEWEST, VERSIONS, built};
 use multibeam_ginkgo::argv::SuiteOptions;
 use multibeam_ginkgo::dryrun::{DryRun, Selection};
-use multibeam_ginkgo::reorder::reorder;
+use multibeam_ginkgo::reorder::predict_discovery;
 use multibeam_ginkgo::version::Version;
 use multibeam_worker::discover::{
-    DiscoverError, DiscoverOptions, Discovery, discover, inspect, look_ahead,
+    DiscoverError, DiscoverOptions, Discovery, discover, inspect, warm_discovery_cache,
 };
 use tempfile::TempDir;
 
@@ -31,8 +31,8 @@ fn options(suite: &Path, dir: &TempDir) -> DiscoverOptions {
     }
 }
 
-/// Makes the shaped suite large enough to be remembered. The additional specs are not selected.
-fn large(suite: &Path, dir: &TempDir) -> DiscoverOptions {
+/// Makes the shaped suite large enough to be cached. The additional specs are not selected.
+fn large_suite_options(suite: &Path, dir: &TempDir) -> DiscoverOptions {
     DiscoverOptions { env: vec![("SHAPED_EXTRA".into(), "600".into())], ..options(suite, dir) }
 }
 
@@ -50,7 +50,7 @@ async fn discover_or_reuse(options: &DiscoverOptions) -> Result<Discovery, Disco
     discover(&guard(), options).await
 }
 
-async fn fails(suite: &Path) -> DiscoverError {
+async fn discovery_error(suite: &Path) -> DiscoverError {
     let dir = tempfile::tempdir().unwrap();
     discover_or_reuse(&options(suite, &dir)).await.unwrap_err()
 }
@@ -68,10 +68,10 @@ async fn slow_finds_the_zoo_of_every_version() {
         assert_eq!(catalog.required_tests, [], "{version}");
         assert!(!discovery.cached && !catalog.programmatic_focus, "{version}");
 
-        let places: Vec<_> =
+        let spec_indexes: Vec<_> =
             catalog.groups.iter().chain(&catalog.serial_groups).flatten().copied().collect();
-        let unique: BTreeSet<_> = places.iter().collect();
-        assert_eq!((places.len(), unique.len()), (catalog.specs.len(), catalog.specs.len()));
+        let unique: BTreeSet<_> = spec_indexes.iter().collect();
+        assert_eq!((spec_indexes.len(), unique.len()), (catalog.specs.len(), catalog.specs.len()));
         assert!(catalog.groups.iter().any(|group| group.len() > 1), "Ordered containers");
         assert!(catalog.serial_groups.len() > 1, "{version}");
         assert!(catalog.specs.iter().any(|spec| spec.ordinal > 0), "duplicated names");
@@ -90,10 +90,10 @@ async fn slow_finds_the_zoo_of_every_version() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn slow_finds_the_shaped_suite_of_every_version_and_keeps_it() {
+async fn slow_the_shaped_suite_of_every_version_is_discovered_and_cached() {
     for version in VERSIONS {
         let dir = tempfile::tempdir().unwrap();
-        let mut options = large(&built(version, "shaped.test"), &dir);
+        let mut options = large_suite_options(&built(version, "shaped.test"), &dir);
         options.options.args = vec!["--provider=local".into(), "--report-dir=/nowhere".into()];
         let discovery =
             discover_or_reuse(&options).await.unwrap_or_else(|error| panic!("{version}: {error}"));
@@ -137,11 +137,12 @@ async fn slow_the_order_with_another_seed_can_be_computed() {
         let dir = tempfile::tempdir().unwrap();
         let mut options = options(&built(version, name), &dir);
         options.options.randomize_all = true;
-        let known = discover_or_reuse(&options).await.unwrap();
+        let baseline = discover_or_reuse(&options).await.unwrap();
         for seed in [3, i64::from(i32::MAX)] {
             options.seed = seed;
             let (catalog, report) =
-                reorder(&known.catalog, &report_of(&known), &options.options, seed).unwrap();
+                predict_discovery(&baseline.catalog, &report_of(&baseline), &options.options, seed)
+                    .unwrap();
             let discovery = discover_or_reuse(&options).await.unwrap();
             assert!(!discovery.cached, "a small suite is always listed");
             assert!(catalog.to_json() == discovery.catalog.to_json(), "{version} {name}");
@@ -158,7 +159,7 @@ async fn slow_the_order_with_another_seed_can_be_computed() {
 async fn slow_a_new_focus_or_skip_needs_no_listing_unless_the_suite_disagrees() {
     let dir = tempfile::tempdir().unwrap();
     // This is the Ginkgo of Kubernetes v1.36, whose priorities have to be inferred.
-    let mut options = large(&built("2.28.0", "shaped.test"), &dir);
+    let mut options = large_suite_options(&built("2.28.0", "shaped.test"), &dir);
     let cases: [(&[&str], &[&str], bool); 5] = [
         (&["sig-node"], &[], false),
         (&["(?i)dns", r"\[Serial\]"], &["Daemon", "taint"], true),
@@ -167,31 +168,31 @@ async fn slow_a_new_focus_or_skip_needs_no_listing_unless_the_suite_disagrees() 
         (&["sig-cli|sig-[a&&b]pps"], &[], false),
         (&[r"\Q[sig-auth]\E"], &[], false),
     ];
-    for (number, (focus, skip, is_remembered)) in cases.into_iter().enumerate() {
+    for (number, (focus, skip, is_cached)) in cases.into_iter().enumerate() {
         let owned = |patterns: &[&str]| patterns.iter().map(ToString::to_string).collect();
         (options.options.focus, options.options.skip) = (owned(focus), owned(skip));
         let discovery = discover_or_reuse(&options).await.unwrap();
-        assert_eq!(discovery.cached, is_remembered, "{focus:?}");
-        if is_remembered {
-            let anew =
+        assert_eq!(discovery.cached, is_cached, "{focus:?}");
+        if is_cached {
+            let uncached =
                 DiscoverOptions { cache: dir.path().join(number.to_string()), ..options.clone() };
-            let anew = discover_or_reuse(&anew).await.unwrap();
-            assert!(discovery.catalog == anew.catalog, "{focus:?}");
-            let [discovery, anew] = [discovery, anew]
+            let uncached = discover_or_reuse(&uncached).await.unwrap();
+            assert!(discovery.catalog == uncached.catalog, "{focus:?}");
+            let [discovery, uncached] = [discovery, uncached]
                 .map(|discovery| DryRun::parse(&report_of(&discovery)).unwrap().suite);
-            assert_eq!(discovery, anew);
+            assert_eq!(discovery, uncached);
         }
     }
 }
 
-/// The orders with two seeds show whether those with others can be computed.
+/// Comparing the spec orders of two seeds shows whether the order can be computed for other seeds.
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_the_third_seed_of_a_large_suite_needs_no_listing() {
     let dir = tempfile::tempdir().unwrap();
-    let mut options = large(&built(NEWEST, "shaped.test"), &dir);
-    for (seed, is_remembered) in [(1, false), (2, false), (3, true)] {
+    let mut options = large_suite_options(&built(NEWEST, "shaped.test"), &dir);
+    for (seed, is_cached) in [(1, false), (2, false), (3, true)] {
         options.seed = seed;
-        assert_eq!(discover_or_reuse(&options).await.unwrap().cached, is_remembered, "{seed}");
+        assert_eq!(discover_or_reuse(&options).await.unwrap().cached, is_cached, "{seed}");
     }
     let elsewhere = DiscoverOptions { cache: dir.path().join("new"), ..options.clone() };
     assert!(
@@ -209,19 +210,19 @@ async fn slow_the_second_seed_needs_no_listing_after_cache_warming() {
     let small = options(&counted, &dir);
     assert!(!discover_or_reuse(&small).await.unwrap().cached);
     let before = count();
-    look_ahead(&guard(), &small, &binary).await.unwrap();
+    warm_discovery_cache(&guard(), &small, &binary).await.unwrap();
     assert_eq!(count(), before, "a small suite is not remembered");
 
-    let mut options = large(&counted, &dir);
+    let mut options = large_suite_options(&counted, &dir);
     assert!(!discover_or_reuse(&options).await.unwrap().cached);
     let first = count() - before;
-    look_ahead(&guard(), &options, &binary).await.unwrap();
+    warm_discovery_cache(&guard(), &options, &binary).await.unwrap();
     assert_eq!(count(), before + 2 * first, "it is started as for a discovery");
     for seed in [1, 7] {
         options.seed = seed;
         assert!(discover_or_reuse(&options).await.unwrap().cached, "{seed}");
     }
-    look_ahead(&guard(), &options, &binary).await.unwrap();
+    warm_discovery_cache(&guard(), &options, &binary).await.unwrap();
     assert_eq!(count(), before + 2 * first + 2, "one short start for each");
 }
 
@@ -229,17 +230,17 @@ async fn slow_the_second_seed_needs_no_listing_after_cache_warming() {
 async fn slow_a_cached_list_is_validated_against_the_suite() {
     let dir = tempfile::tempdir().unwrap();
     let options = options(&wrapped(&dir, "export SHAPED_EXTRA=$(cat extra)"), &dir);
-    for (extra, is_remembered) in [(600, false), (600, true), (601, false), (601, true)] {
+    for (extra, is_cached) in [(600, false), (600, true), (601, false), (601, true)] {
         std::fs::write(dir.path().join("extra"), extra.to_string()).unwrap();
         let discovery = discover_or_reuse(&options).await.unwrap();
-        assert_eq!((discovery.catalog.specs.len(), discovery.cached), (402 + extra, is_remembered));
+        assert_eq!((discovery.catalog.specs.len(), discovery.cached), (402 + extra, is_cached));
     }
 }
 
 #[tokio::test]
 async fn slow_a_suite_whose_order_cannot_be_computed_is_started_for_every_seed() {
     let dir = tempfile::tempdir().unwrap();
-    let mut options = large(&built(NEWEST, "shaped.test"), &dir);
+    let mut options = large_suite_options(&built(NEWEST, "shaped.test"), &dir);
     let first = discover_or_reuse(&options).await.unwrap();
     // As if the suite had been different with the first seed.
     let version = first.catalog.suite_version.unwrap();
@@ -260,7 +261,7 @@ async fn slow_a_suite_whose_order_cannot_be_computed_is_started_for_every_seed()
 #[tokio::test]
 async fn slow_damaged_caches_are_replaced() {
     let dir = tempfile::tempdir().unwrap();
-    let options = large(&built(NEWEST, "shaped.test"), &dir);
+    let options = large_suite_options(&built(NEWEST, "shaped.test"), &dir);
     let discovery = discover_or_reuse(&options).await.unwrap();
     let files: Vec<PathBuf> =
         std::fs::read_dir(&options.cache).unwrap().map(|file| file.unwrap().path()).collect();
@@ -284,7 +285,7 @@ async fn slow_damaged_caches_are_replaced() {
 }
 
 #[tokio::test]
-async fn slow_filters_are_the_suites_own() {
+async fn slow_the_catalog_reflects_the_suites_filters() {
     let dir = tempfile::tempdir().unwrap();
     let mut options = options(&built(NEWEST, "zoo.test"), &dir);
     options.options.skip = vec!["Dangerous".into(), "hostile".into()];
@@ -295,7 +296,7 @@ async fn slow_filters_are_the_suites_own() {
     assert_eq!(catalog.filters.skip, ["Dangerous", "hostile"]);
     assert_eq!(catalog.filters.label_filter, "!red");
     assert!(catalog.randomize_all);
-    assert_eq!(catalog.selected_specs(), catalog.pre_run_stats.specs_that_will_run as usize);
+    assert_eq!(catalog.selected_spec_count(), catalog.pre_run_stats.specs_that_will_run as usize);
     assert!(catalog.selected_groups().count() < catalog.groups.len());
     for spec in catalog.specs.iter().filter(|spec| spec.is_selected()) {
         assert!(!spec.match_text().contains("Dangerous"));
@@ -306,29 +307,29 @@ async fn slow_filters_are_the_suites_own() {
 #[tokio::test]
 async fn slow_errors_name_files_that_are_not_suites() {
     let dir = tempfile::tempdir().unwrap();
-    assert!(matches!(fails(Path::new("/no/such")).await, DiscoverError::NotFound { .. }));
-    assert!(matches!(fails(dir.path()).await, DiscoverError::NotAFile { .. }));
+    assert!(matches!(discovery_error(Path::new("/no/such")).await, DiscoverError::NotFound { .. }));
+    assert!(matches!(discovery_error(dir.path()).await, DiscoverError::NotAFile { .. }));
 
     let text = dir.path().join("text");
     std::fs::write(&text, "just words\n").unwrap();
-    assert!(matches!(fails(&text).await, DiscoverError::NotExecutable { .. }));
+    assert!(matches!(discovery_error(&text).await, DiscoverError::NotExecutable { .. }));
     std::fs::set_permissions(&text, std::fs::Permissions::from_mode(0o755)).unwrap();
-    assert!(matches!(fails(&text).await, DiscoverError::NotGinkgo { .. }));
+    assert!(matches!(discovery_error(&text).await, DiscoverError::NotGinkgo { .. }));
 
     let script = dir.path().join("script");
     std::fs::write(&script, "#!/bin/sh\necho a script ran; exit 3\n").unwrap();
     std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
-    let error = fails(&script).await.to_string();
+    let error = discovery_error(&script).await.to_string();
     assert!(error.contains("exit status 3") && error.contains("a script ran"), "{error}");
     for program in ["/bin/true", "/bin/ls", "/bin/cat", "/bin/sleep", "/bin/echo"] {
-        let error = fails(Path::new(program)).await;
+        let error = discovery_error(Path::new(program)).await;
         assert!(matches!(error, DiscoverError::NotGinkgo { .. }), "{program}: {error}");
     }
 }
 
 #[tokio::test]
-async fn slow_ginkgo_1_is_named() {
-    let error = fails(&built("v1", "v1.test")).await;
+async fn slow_a_ginkgo_v1_suite_gets_a_specific_error() {
+    let error = discovery_error(&built("v1", "v1.test")).await;
     assert!(matches!(error, DiscoverError::GinkgoV1 { .. }), "{error}");
 }
 
@@ -344,7 +345,7 @@ async fn slow_programmatic_focus_is_refused_unless_allowed() {
         options.allow_programmatic_focus = true;
         let discovery = discover_or_reuse(&options).await.unwrap();
         assert!(discovery.catalog.programmatic_focus);
-        assert!(discovery.catalog.selected_specs() < discovery.catalog.specs.len());
+        assert!(discovery.catalog.selected_spec_count() < discovery.catalog.specs.len());
     }
 }
 

@@ -1,4 +1,4 @@
-//! Compares what a discovery finds without running anything with Ginkgo's own dry runs.
+//! Tests that spec discovery, which runs no suite nodes, agrees with Ginkgo's dry runs.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -11,7 +11,7 @@ use multibeam_ginkgo::catalog::{Catalog, CatalogInputs};
 use multibeam_ginkgo::dryrun::{DryRun, PlannedSpec};
 use multibeam_ginkgo::probe::{ListedSpec, ProbeOutcome};
 use multibeam_ginkgo::protocol::Request;
-use multibeam_ginkgo::serial::{Neighbours, StablePairSearch};
+use multibeam_ginkgo::serial::{AdjacentSpecPairs, StablePairSearch};
 use multibeam_ginkgo::spec::SpecHeader;
 use multibeam_worker::discover::{DiscoverOptions, discover};
 use tempfile::TempDir;
@@ -20,7 +20,7 @@ use tokio::task::JoinSet;
 use crate::common::guard;
 
 /// Variables that select what the suites do in their own code.
-const SET: [&str; 2] = ["REPORTING_CODE", "QUIRK"];
+const BEHAVIOR_VARIABLES: [&str; 2] = ["REPORTING_CODE", "QUIRK"];
 
 fn options(suite: &Path, seed: i64, options: SuiteOptions, dir: &TempDir) -> DiscoverOptions {
     DiscoverOptions {
@@ -36,15 +36,18 @@ fn options(suite: &Path, seed: i64, options: SuiteOptions, dir: &TempDir) -> Dis
 }
 
 /// Does a dry run of a suite.
-fn dry_run(options: &DiscoverOptions, further: i64) -> DryRun {
+fn dry_run(options: &DiscoverOptions, seed_offset: i64) -> DryRun {
     let report = options.directory.join("dry-run.json");
-    let seed = options.seed + further;
-    let args = match further {
-        0 => options.options.dry_run(report.to_str().unwrap(), seed),
-        _ => options.options.shuffled().dry_run(report.to_str().unwrap(), seed),
+    let seed = options.seed + seed_offset;
+    let args = match seed_offset {
+        0 => options.options.dry_run_args(report.to_str().unwrap(), seed),
+        _ => options.options.shuffled().dry_run_args(report.to_str().unwrap(), seed),
     };
     let mut suite = Command::new(&options.suite);
-    let env = options.env.iter().filter(|(name, _)| SET.iter().any(|set| name == set));
+    let env = options
+        .env
+        .iter()
+        .filter(|(name, _)| BEHAVIOR_VARIABLES.iter().any(|variable| name == variable));
     suite.args(args).current_dir(&options.directory).envs(env.cloned());
     suite.stdout(Stdio::null()).stderr(Stdio::null());
     suite.status().unwrap();
@@ -56,9 +59,9 @@ fn headers(specs: &[PlannedSpec]) -> impl Iterator<Item = &SpecHeader> {
 }
 
 /// The catalog of the same groups, made from dry runs.
-fn by_dry_runs(options: &DiscoverOptions, discovered: &Catalog) -> Catalog {
+fn catalog_from_dry_runs(options: &DiscoverOptions, discovered: &Catalog) -> Catalog {
     let listed = dry_run(options, 0);
-    let told = |index: &multibeam_ginkgo::catalog::SpecIndex| ListedSpec {
+    let listed_spec = |index: &multibeam_ginkgo::catalog::SpecIndex| ListedSpec {
         header: listed.specs[index.0 as usize].header.clone(),
         raw: Bytes::new(),
         selected: discovered.spec(*index).is_selected(),
@@ -66,25 +69,29 @@ fn by_dry_runs(options: &DiscoverOptions, discovered: &Catalog) -> Catalog {
     };
     let mut serial: Vec<_> = discovered.serial_groups.iter().flatten().collect();
     serial.sort();
-    let serial: Vec<ListedSpec> = serial.into_iter().map(told).collect();
+    let serial: Vec<ListedSpec> = serial.into_iter().map(listed_spec).collect();
     let Ok(Request::SuiteWillBegin(suite)) =
         Request::parse("POST", "/suite-will-begin", Bytes::from("{}"))
     else {
         panic!("a suite report is one");
     };
-    let mut lasting = Neighbours::of(serial.iter().map(|told| &told.header));
-    lasting.intersect(&Neighbours::of(headers(&listed.specs)));
-    let mut lasting = StablePairSearch::new(lasting);
-    if serial.iter().filter(|told| told.selected).count() > 1 {
-        while let Some(further) = lasting.next() {
-            lasting.look_at(&Neighbours::of(headers(&dry_run(options, further).specs)));
+    let mut stable_pairs =
+        AdjacentSpecPairs::of(serial.iter().map(|listed_spec| &listed_spec.header));
+    stable_pairs.intersect(&AdjacentSpecPairs::of(headers(&listed.specs)));
+    let mut stable_pairs = StablePairSearch::new(stable_pairs);
+    if serial.iter().filter(|listed_spec| listed_spec.selected).count() > 1 {
+        while let Some(seed_offset) = stable_pairs.next_order_number() {
+            stable_pairs.retain_adjacent_in(&AdjacentSpecPairs::of(headers(
+                &dry_run(options, seed_offset).specs,
+            )));
         }
     }
-    let parallel = discovered.groups.iter().map(|group| group.iter().map(told).collect()).collect();
+    let parallel =
+        discovered.groups.iter().map(|group| group.iter().map(listed_spec).collect()).collect();
     let probe = ProbeOutcome { parallel, serial, suite };
-    Catalog::join(CatalogInputs {
+    Catalog::from_discovery(CatalogInputs {
         suite_digest: discovered.suite_digest.clone(),
-        arguments: options.options.effective(options.seed),
+        arguments: options.options.identifying_args(options.seed),
         seed: options.seed,
         ginkgo: listed.suite.ginkgo.with_exact(discovered.ginkgo.exact),
         suite_version: discovered.suite_version.clone(),
@@ -92,23 +99,23 @@ fn by_dry_runs(options: &DiscoverOptions, discovered: &Catalog) -> Catalog {
         own_settings: discovered.own_settings.clone(),
         dry_run: &listed,
         probe: &probe,
-        lasting: &lasting.pairs(),
+        lasting: &stable_pairs.pairs(),
     })
     .unwrap()
 }
 
 /// Discovers a suite, and checks that none of its nodes runs.
-async fn look_into(
+async fn discover_suite(
     version: &str,
     name: &str,
     seed: i64,
     settings: SuiteOptions,
 ) -> (Catalog, Case) {
-    look_into_set(version, name, seed, settings, "").await
+    discover_configured_suite(version, name, seed, settings, "").await
 }
 
-/// The same with settings in the suite's own code.
-async fn look_into_set(
+/// Like [`discover_suite`], with `code` selecting settings that the suite applies in its own code.
+async fn discover_configured_suite(
     version: &str,
     name: &str,
     seed: i64,
@@ -116,15 +123,15 @@ async fn look_into_set(
     code: &'static str,
 ) -> (Catalog, Case) {
     let dir = tempfile::tempdir().unwrap();
-    let told = dir.path().join("told");
+    let trace_file = dir.path().join("told");
     let mut options = options(&built(version, name), seed, settings, &dir);
-    let tell = ["MULTIBEAM_TRACE", "REPORTING_TO", "QUIRK_ONCE"];
-    options.env = tell.map(|name| (name.into(), told.clone().into())).into();
-    options.env.extend(SET.map(|name| (name.into(), code.into())));
+    let trace_variables = ["MULTIBEAM_TRACE", "REPORTING_TO", "QUIRK_ONCE"];
+    options.env = trace_variables.map(|name| (name.into(), trace_file.clone().into())).into();
+    options.env.extend(BEHAVIOR_VARIABLES.map(|name| (name.into(), code.into())));
     let discovered = discover(&guard(), &options)
         .await
         .unwrap_or_else(|error| panic!("{version} {name}: {error}"));
-    let lines = std::fs::read_to_string(&told).unwrap_or_default();
+    let lines = std::fs::read_to_string(&trace_file).unwrap_or_default();
     for line in lines.lines() {
         assert_eq!(line, "start, MULTIBEAM_DISCOVERY=1", "{version} {name} {code}: {lines}");
     }
@@ -142,7 +149,9 @@ struct Case {
 }
 
 /// Runs tests concurrently, because they spend half of their time waiting.
-async fn all(cases: impl IntoIterator<Item = impl Future<Output = ()> + Send + 'static>) {
+async fn run_concurrently(
+    cases: impl IntoIterator<Item = impl Future<Output = ()> + Send + 'static>,
+) {
     let mut running = JoinSet::new();
     for case in cases {
         if running.len() == 4 {
@@ -176,14 +185,14 @@ async fn slow_a_catalog_is_byte_for_byte_that_of_dry_runs() {
     let cases =
         built.chain(others).zip(1..).map(|((version, name, randomize_all), seed)| async move {
             let settings = SuiteOptions { randomize_all, ..SuiteOptions::default() };
-            let (discovered, case) = look_into(version, name, seed, settings).await;
-            let expected = by_dry_runs(&case.options, &discovered);
+            let (discovered, case) = discover_suite(version, name, seed, settings).await;
+            let expected = catalog_from_dry_runs(&case.options, &discovered);
             assert!(discovered.to_json() == expected.to_json(), "{version} {name} {seed}");
         });
-    all(cases).await;
+    run_concurrently(cases).await;
 }
 
-/// Where a container of the reporting suite begins.
+/// The source line on which a container of the reporting suite starts.
 fn line_of(container: &str) -> usize {
     let source = include_str!("../../../../tests/suites/reporting/reporting_test.go");
     let name = format!("(\"{container}\"");
@@ -217,14 +226,14 @@ async fn slow_the_selection_is_that_of_a_dry_run() {
         };
         let version = NEWEST;
         async move {
-            let (discovered, case) = look_into(version, "reporting.test", 1, settings).await;
+            let (discovered, case) = discover_suite(version, "reporting.test", 1, settings).await;
             let expected = dry_run(&case.options, 0);
             let expected: Vec<_> = expected.specs.iter().map(PlannedSpec::selection).collect();
             let discovered: Vec<_> = discovered.specs.iter().map(|spec| spec.selection).collect();
             assert_eq!(discovered, expected, "{:?}", case.options.options);
         }
     });
-    all(cases).await;
+    run_concurrently(cases).await;
 }
 
 /// A suite does not get flags that would make it write reports.
@@ -234,7 +243,7 @@ async fn slow_a_suite_writes_no_report_during_discovery() {
     let path = reports.path().display();
     let args = vec![format!("--report-dir={path}"), format!("--test.coverprofile={path}/cover")];
     let settings = SuiteOptions { args, ..SuiteOptions::default() };
-    look_into(NEWEST, "reporting.test", 1, settings).await;
+    discover_suite(NEWEST, "reporting.test", 1, settings).await;
     assert_eq!(std::fs::read_dir(reports.path()).unwrap().count(), 0);
 }
 
@@ -258,13 +267,14 @@ async fn slow_suites_that_configure_themselves_are_discovered_correctly() {
         async move {
             let settings = SuiteOptions { randomize_all, ..SuiteOptions::default() };
             let (discovered, case) =
-                look_into_set(version, "reporting.test", 1, settings, code).await;
-            let expected = by_dry_runs(&case.options, &discovered);
+                discover_configured_suite(version, "reporting.test", 1, settings, code).await;
+            let expected = catalog_from_dry_runs(&case.options, &discovered);
             assert!(discovered.to_json() == expected.to_json(), "{code} {randomize_all}");
         }
     });
-    all(cases).await;
-    look_into_set(NEWEST, "reporting.test", 1, SuiteOptions::default(), "reports").await;
+    run_concurrently(cases).await;
+    discover_configured_suite(NEWEST, "reporting.test", 1, SuiteOptions::default(), "reports")
+        .await;
 }
 
 /// Only the newest releases report priorities. Without these, the order of a run with one process is not
@@ -274,7 +284,7 @@ async fn slow_specs_with_priorities_are_found() {
     for version in WITH_COMMAND {
         let settings = SuiteOptions { randomize_all: true, ..SuiteOptions::default() };
         let (discovered, case) =
-            look_into_set(version, "quirks.test", 1, settings, "priority").await;
+            discover_configured_suite(version, "quirks.test", 1, settings, "priority").await;
         let keys = |specs: &mut dyn Iterator<Item = String>| specs.collect::<BTreeSet<_>>();
         let listed = dry_run(&case.options, 0);
         assert_eq!(
@@ -290,7 +300,9 @@ async fn slow_specs_with_priorities_are_found() {
         assert!(groups.contains(&vec!["step 1", "step 2", "step 3"]), "{version}: {groups:?}");
         assert!(groups.len() >= 5, "{version}: {groups:?}");
         if version == NEWEST {
-            assert!(discovered.to_json() == by_dry_runs(&case.options, &discovered).to_json());
+            assert!(
+                discovered.to_json() == catalog_from_dry_runs(&case.options, &discovered).to_json()
+            );
         }
     }
 }
@@ -300,9 +312,9 @@ async fn slow_specs_with_priorities_are_found() {
 async fn slow_specs_with_a_priority_have_the_order_of_a_dry_run() {
     let settings = SuiteOptions { randomize_all: true, ..SuiteOptions::default() };
     let (discovered, case) =
-        look_into_set("2.28.0", "quirks.test", 1, settings, "slow-first").await;
+        discover_configured_suite("2.28.0", "quirks.test", 1, settings, "slow-first").await;
     assert!(
         discovered.specs[..12].iter().all(|spec| spec.labels.iter().any(|label| label == "Slow"))
     );
-    assert!(discovered.to_json() == by_dry_runs(&case.options, &discovered).to_json());
+    assert!(discovered.to_json() == catalog_from_dry_runs(&case.options, &discovered).to_json());
 }

@@ -1,4 +1,4 @@
-//! Guards with real processes.
+//! Tests the guard process, which supervises a suite process and kills its process tree when the lease expires.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -7,32 +7,36 @@ use std::time::Duration;
 use crate::common::{alive, eventually, guard, number_in};
 use multibeam_worker::guard::clock::BootMillis;
 use multibeam_worker::guard::wire::{Exit, Signal};
-use multibeam_worker::spool::Loss;
-use multibeam_worker::suite::process::{Handle, Launch, SpawnError, spawn};
+use multibeam_worker::spool::OutputLoss;
+use multibeam_worker::suite::process::{Launch, SpawnError, SuiteProcessHandle, spawn};
 use nix::sys::signal::{Signal as Unix, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
-const LONG: Duration = Duration::from_secs(3600);
+const LONG_LEASE: Duration = Duration::from_secs(3600);
 
 fn fixture(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(name)
 }
 
 fn launch(dir: &TempDir, program: &str, args: &[&str]) -> Launch {
-    let lease = BootMillis::now().after(LONG);
+    let lease = BootMillis::now().after(LONG_LEASE);
     Launch::new(Path::new(program), dir.path(), &dir.path().join("spool"), lease).args(args)
 }
 
-async fn shell(dir: &TempDir, script: &str) -> Handle {
+async fn shell(dir: &TempDir, script: &str) -> SuiteProcessHandle {
     spawn(&guard(), launch(dir, "/bin/sh", &["-c", script])).await.unwrap()
 }
 
 /// Starts the fixture whose grandchild ignores signals, and returns the process id of the grandchild.
-async fn family(dir: &TempDir, then: &str, lease: BootMillis) -> (Handle, i32) {
+async fn spawn_process_tree(
+    dir: &TempDir,
+    mode: &str,
+    lease: BootMillis,
+) -> (SuiteProcessHandle, i32) {
     let pid_file = dir.path().join("grandchild");
     let script = fixture("family.sh");
-    let mut launch = launch(dir, script.to_str().unwrap(), &[pid_file.to_str().unwrap(), then]);
+    let mut launch = launch(dir, script.to_str().unwrap(), &[pid_file.to_str().unwrap(), mode]);
     launch.lease = lease;
     let handle = spawn(&guard(), launch).await.unwrap();
     let grandchild = number_in(&pid_file).await;
@@ -56,24 +60,25 @@ async fn reports_how_a_process_ended_and_its_output() {
 #[tokio::test]
 async fn lost_output_is_reported() {
     let dir = tempfile::tempdir().unwrap();
-    let full = |path: &Path, limit| {
+    let noisy_launch = |path: &Path, limit| {
         let script = "yes | head -c 300000; echo the end";
         let mut launch = launch(&dir, "/bin/sh", &["-c", script]);
         (launch.spool, launch.spool_limit) = (path.to_owned(), limit);
         launch
     };
     // A full disk: the kernel provides one for tests.
-    let mut handle = spawn(&guard(), full(Path::new("/dev/full"), 1 << 20)).await.unwrap();
+    let mut handle = spawn(&guard(), noisy_launch(Path::new("/dev/full"), 1 << 20)).await.unwrap();
     assert!(handle.wait().await.is_success(), "a full disk ends no suite");
-    let lost = handle.loss().borrow().clone().unwrap();
+    let lost = handle.watch_output_loss().borrow().clone().unwrap();
     assert!(lost.error.unwrap().contains("No space left on device"));
     assert_eq!(lost.bytes, 300_008);
 
-    let mut handle = spawn(&guard(), full(&dir.path().join("spool"), 100_000)).await.unwrap();
+    let mut handle =
+        spawn(&guard(), noisy_launch(&dir.path().join("spool"), 100_000)).await.unwrap();
     assert!(handle.wait().await.is_success());
-    let lost = handle.loss().borrow().clone();
+    let lost = handle.watch_output_loss().borrow().clone();
     let bytes = 200_008 - multibeam_worker::spool::TAIL as u64;
-    assert_eq!(lost, Some(Loss { bytes, error: None }));
+    assert_eq!(lost, Some(OutputLoss { bytes, error: None }));
     assert!(handle.output_tail(20).ends_with("the end\n"));
 }
 
@@ -126,7 +131,8 @@ async fn signals_reach_the_process_and_not_its_children() {
 #[tokio::test]
 async fn kill_takes_the_whole_tree() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut handle, grandchild) = family(&dir, "stay", BootMillis::now().after(LONG)).await;
+    let (mut handle, grandchild) =
+        spawn_process_tree(&dir, "stay", BootMillis::now().after(LONG_LEASE)).await;
     assert!(alive(grandchild) && alive(handle.pid()));
     handle.kill().await;
     assert_eq!(handle.wait().await, Exit::Killed);
@@ -136,7 +142,8 @@ async fn kill_takes_the_whole_tree() {
 #[tokio::test]
 async fn nothing_outlives_a_process_that_ends_by_itself() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut handle, grandchild) = family(&dir, "leave", BootMillis::now().after(LONG)).await;
+    let (mut handle, grandchild) =
+        spawn_process_tree(&dir, "leave", BootMillis::now().after(LONG_LEASE)).await;
     assert_eq!(handle.wait().await, Exit::Code(3));
     assert!(!alive(grandchild));
 }
@@ -144,7 +151,8 @@ async fn nothing_outlives_a_process_that_ends_by_itself() {
 #[tokio::test]
 async fn losing_the_worker_kills_the_tree() {
     let dir = tempfile::tempdir().unwrap();
-    let (handle, grandchild) = family(&dir, "stay", BootMillis::now().after(LONG)).await;
+    let (handle, grandchild) =
+        spawn_process_tree(&dir, "stay", BootMillis::now().after(LONG_LEASE)).await;
     let pid = handle.pid();
     drop(handle);
     eventually("tree gone", || (!alive(grandchild) && !alive(pid)).then_some(())).await;
@@ -153,7 +161,8 @@ async fn losing_the_worker_kills_the_tree() {
 #[tokio::test]
 async fn a_lease_that_is_not_renewed_ends_the_tree() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut handle, grandchild) = family(&dir, "stay", BootMillis::now().after(LONG)).await;
+    let (mut handle, grandchild) =
+        spawn_process_tree(&dir, "stay", BootMillis::now().after(LONG_LEASE)).await;
     handle.renew(BootMillis::now().after(Duration::from_millis(100))).await;
     assert_eq!(handle.wait().await, Exit::LeaseExpired);
     assert!(!alive(grandchild));
@@ -174,7 +183,7 @@ async fn a_stopped_worker_cannot_keep_the_tree_alive() {
         .unwrap();
     let mut guard = Command::new(env!("CARGO_BIN_EXE_guard-fixture"))
         .args(["guard", dir.path().join("spool").to_str().unwrap(), "1000", &lease.0.to_string()])
-        // Its name and the program.
+        // The process name, then the executable.
         .args([fixture("family.sh"), fixture("family.sh")])
         .arg(&grandchild_file)
         .arg("stay")
@@ -214,7 +223,7 @@ async fn killing_a_guard_kills_its_suite() {
 }
 
 #[tokio::test]
-async fn a_guard_is_out_of_the_terminals_reach() {
+async fn a_guard_runs_in_its_own_session() {
     let dir = tempfile::tempdir().unwrap();
     let mut handle = shell(&dir, "while :; do sleep 1; done").await;
     let stat = std::fs::read_to_string(format!("/proc/{}/stat", handle.pid())).unwrap();

@@ -1,4 +1,4 @@
-//! The server for the parallel protocol, used over plain sockets.
+//! Tests the server for Ginkgo's parallel protocol over raw TCP sockets.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
@@ -18,7 +18,7 @@ struct Fixture {
 
 async fn start(body_limit: usize) -> Fixture {
     let server = Server::bind().await.unwrap().body_limit(body_limit);
-    let url = server.urls().of(3);
+    let url = server.urls().for_process(3);
     let (incoming_tx, incoming) = mpsc::channel(8);
     let (stop, stopped) = oneshot::channel();
     #[expect(clippy::disallowed_methods, reason = "tests end their own tasks")]
@@ -77,7 +77,7 @@ impl Client {
         (status, String::from_utf8(body).unwrap())
     }
 
-    fn ask(&mut self, method: &str, path: &str, body: &[u8]) -> (u16, String) {
+    fn request(&mut self, method: &str, path: &str, body: &[u8]) -> (u16, String) {
         self.send(method, path, body);
         self.receive()
     }
@@ -88,11 +88,11 @@ async fn a_connection_carries_many_requests() {
     let Fixture { url, mut incoming, stop, server } = start(1 << 20).await;
     let client = spawn_blocking(move || {
         let mut client = Client::connect(&url);
-        assert_eq!(client.ask("GET", "/up", b""), (200, String::new()));
-        assert_eq!(client.ask("GET", "/counter", b""), (200, "{\"Index\":5}".into()));
-        assert_eq!(client.ask("GET", "/counter", b""), (425, String::new()));
-        assert_eq!(client.ask("GET", "/abort", b""), (410, String::new()));
-        assert_eq!(client.ask("POST", "/did-run", b"{\"LeafNodeType\":\"It\"}").0, 200);
+        assert_eq!(client.request("GET", "/up", b""), (200, String::new()));
+        assert_eq!(client.request("GET", "/counter", b""), (200, "{\"Index\":5}".into()));
+        assert_eq!(client.request("GET", "/counter", b""), (425, String::new()));
+        assert_eq!(client.request("GET", "/abort", b""), (410, String::new()));
+        assert_eq!(client.request("POST", "/did-run", b"{\"LeafNodeType\":\"It\"}").0, 200);
     });
     let answers = [Answer::Ok, Answer::counter(5), Answer::TooEarly, Answer::Gone, Answer::Ok];
     let mut names = Vec::new();
@@ -126,7 +126,7 @@ async fn requests_without_the_token_reveal_nothing() {
         ];
         for path in paths {
             let mut client = Client::connect(&format!("http://{host}{path}"));
-            assert_eq!(client.ask("GET", "/up", b""), (404, String::new()), "{path}");
+            assert_eq!(client.request("GET", "/up", b""), (404, String::new()), "{path}");
         }
     })
     .await
@@ -139,17 +139,17 @@ async fn bad_messages_are_refused() {
     let Fixture { url, mut incoming, stop: _stop, .. } = start(1000).await;
     spawn_blocking(move || {
         let mut client = Client::connect(&url);
-        assert_eq!(client.ask("POST", "/did-run", b"{").0, 400);
-        assert_eq!(client.ask("GET", "/new-endpoint", b"").0, 400);
+        assert_eq!(client.request("POST", "/did-run", b"{").0, 400);
+        assert_eq!(client.request("GET", "/new-endpoint", b"").0, 400);
         let mut client = Client::connect(&url);
-        assert_eq!(client.ask("POST", "/before-suite-completed", &[b'x'; 1001]).0, 413);
+        assert_eq!(client.request("POST", "/before-suite-completed", &[b'x'; 1001]).0, 413);
     })
     .await
     .unwrap();
     assert!(incoming.try_recv().is_err());
 }
 
-/// A process dies if its output is refused, and takes a refused report for sent.
+/// A suite process dies if its output is refused, and treats a refused report as delivered.
 #[tokio::test]
 async fn output_and_reports_are_never_too_large() {
     let Fixture { url, mut incoming, stop: _stop, .. } = start(1 << 20).await;
@@ -159,9 +159,9 @@ async fn output_and_reports_are_never_too_large() {
         let suite = format!(r#"{{"PreRunStats":{{}},"SuiteConfig":{{}},"SpecReports":[{node}]}}"#);
         let mut client = Client::connect(&url);
         for path in ["/emit-output", "/progress-report", "/did-run"] {
-            assert_eq!(client.ask("POST", path, node.as_bytes()).0, 200, "{path}");
+            assert_eq!(client.request("POST", path, node.as_bytes()).0, 200, "{path}");
         }
-        assert_eq!(client.ask("POST", "/suite-did-end", suite.as_bytes()).0, 200);
+        assert_eq!(client.request("POST", "/suite-did-end", suite.as_bytes()).0, 200);
     });
     let mut reports = Vec::new();
     for _ in 0..4 {
@@ -188,11 +188,11 @@ async fn requests_without_an_answer_are_held() {
     drop(incoming.recv().await.unwrap());
     // A later exchange over another connection shows that the server had enough time to answer.
     let other = url.clone();
-    let asked = spawn_blocking(move || Client::connect(&other).ask("GET", "/up", b""));
+    let response = spawn_blocking(move || Client::connect(&other).request("GET", "/up", b""));
     let message = incoming.recv().await.unwrap();
     assert!(matches!(message.request, Request::Up));
     message.reply.send(Answer::Ok).unwrap();
-    assert_eq!(asked.await.unwrap().0, 200);
+    assert_eq!(response.await.unwrap().0, 200);
     drop(incoming);
     let late = spawn_blocking(move || {
         let mut late = Client::connect(&url);

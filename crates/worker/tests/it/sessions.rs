@@ -11,9 +11,9 @@ use multibeam_worker::discover::{DiscoverOptions, Discovery, discover};
 use tempfile::TempDir;
 
 use crate::common::guard;
-use crate::common::session::{Line, Outcome, Session, pool, read_trace};
+use crate::common::session::{Outcome, Session, TraceLine, pool, read_trace};
 
-async fn find(path: &Path, options: &SuiteOptions, dir: &TempDir) -> Discovery {
+async fn discover_suite(path: &Path, options: &SuiteOptions, dir: &TempDir) -> Discovery {
     let options = DiscoverOptions {
         suite: path.into(),
         options: options.clone(),
@@ -34,7 +34,7 @@ async fn run(
     processes: &[u32],
     dir: &TempDir,
     env: &[(&'static str, String)],
-) -> (Vec<Outcome>, Vec<Vec<Line>>) {
+) -> (Vec<Outcome>, Vec<Vec<TraceLine>>) {
     let pool = pool(&discovery.catalog);
     let mut shares: Vec<BTreeSet<SerialIndex>> = vec![BTreeSet::new(); processes.len()];
     for (i, group) in discovery.catalog.selected_serial_groups().enumerate() {
@@ -54,8 +54,10 @@ async fn run(
         .collect();
     let mut outcomes = Vec::new();
     match &sessions[..] {
-        [one] => outcomes.push(one.run().await),
-        [one, two] => outcomes.extend(<[Outcome; 2]>::from(tokio::join!(one.run(), two.run()))),
+        [first] => outcomes.push(first.run().await),
+        [first, second] => {
+            outcomes.extend(<[Outcome; 2]>::from(tokio::join!(first.run(), second.run())))
+        }
         _ => panic!("one or two clusters"),
     }
     let traces = sessions.iter().map(|session| read_trace(&session.trace())).collect();
@@ -64,7 +66,7 @@ async fn run(
 
 /// Checks that every selected spec started and ended exactly once on all clusters together, and no other spec
 /// did.
-fn expect_exactly_once(version: &str, catalog: &Catalog, traces: &[Vec<Line>]) {
+fn expect_exactly_once(version: &str, catalog: &Catalog, traces: &[Vec<TraceLine>]) {
     let mut expected: BTreeMap<(String, String), usize> = BTreeMap::new();
     for (index, spec) in (0u32..).map(multibeam_ginkgo::catalog::SpecIndex).zip(&catalog.specs) {
         if spec.is_selected() {
@@ -73,17 +75,17 @@ fn expect_exactly_once(version: &str, catalog: &Catalog, traces: &[Vec<Line>]) {
         }
     }
     for event in ["start", "end"] {
-        let mut seen: BTreeMap<(String, String), usize> = BTreeMap::new();
+        let mut actual: BTreeMap<(String, String), usize> = BTreeMap::new();
         for line in traces.iter().flatten().filter(|line| line.event == event) {
             assert_eq!(line.note, "", "{version}: {}", line.text);
-            *seen.entry((line.text.clone(), line.location.clone())).or_default() += 1;
+            *actual.entry((line.text.clone(), line.location.clone())).or_default() += 1;
         }
-        assert_eq!(seen, expected, "{version}: {event}");
+        assert_eq!(actual, expected, "{version}: {event}");
     }
 }
 
 /// Checks that serial specs run on process 1, and that nothing else runs on their cluster at the same time.
-fn expect_serial_alone(version: &str, trace: &[Line]) {
+fn expect_serial_alone(version: &str, trace: &[TraceLine]) {
     let mut open: BTreeSet<(u32, &str)> = BTreeSet::new();
     for line in trace {
         let key = (line.process, line.text.as_str());
@@ -103,7 +105,11 @@ fn expect_serial_alone(version: &str, trace: &[Line]) {
 }
 
 /// Checks that specs of a Serial Ordered container are in the same serial group.
-fn expect_ordered_kept_together(version: &str, catalog: &Catalog, traces: &[Vec<Line>]) -> usize {
+fn expect_ordered_kept_together(
+    version: &str,
+    catalog: &Catalog,
+    traces: &[Vec<TraceLine>],
+) -> usize {
     let lines = traces.iter().flatten().filter(|line| line.event == "start");
     let ordered: BTreeSet<&str> =
         lines.filter(|line| line.serial && line.ordered).map(|line| line.text.as_str()).collect();
@@ -128,7 +134,7 @@ async fn slow_the_zoo_of_every_version_runs_once_over_two_clusters() {
     let options = SuiteOptions { label_filter: Some("!red".into()), ..SuiteOptions::default() };
     for version in VERSIONS {
         let dir = tempfile::tempdir().unwrap();
-        let discovery = find(&built(version, "zoo.test"), &options, &dir).await;
+        let discovery = discover_suite(&built(version, "zoo.test"), &options, &dir).await;
         let catalog = &discovery.catalog;
         let (outcomes, traces) = run(&discovery, &options, &[3, 2], &dir, &[]).await;
 
@@ -146,18 +152,19 @@ async fn slow_the_zoo_of_every_version_runs_once_over_two_clusters() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn failures_come_back_as_ginkgo_saw_them() {
+async fn reported_states_match_the_suites_trace() {
     let version = NEWEST;
     let dir = tempfile::tempdir().unwrap();
     let options = SuiteOptions::default();
-    let discovery = find(&built(version, "zoo.test"), &options, &dir).await;
+    let discovery = discover_suite(&built(version, "zoo.test"), &options, &dir).await;
     let (outcomes, traces) = run(&discovery, &options, &[3], &dir, &[]).await;
     expect_serial_alone(version, &traces[0]);
     let catalog = &discovery.catalog;
     let specs: Vec<_> =
         outcomes[0].reports.iter().filter(|report| report.header.is_spec()).collect();
-    let unselected =
-        |report: &&&multibeam_ginkgo::protocol::SpecReport| report.header.was_passed_over();
+    let unselected = |report: &&&multibeam_ginkgo::protocol::SpecReport| {
+        report.header.was_skipped_without_running()
+    };
     // Nothing is filtered out, so every spec must have an outcome.
     assert_eq!(specs.iter().filter(unselected).count(), 0);
     // Groups with only pending specs are not assigned.
@@ -170,7 +177,7 @@ async fn failures_come_back_as_ginkgo_saw_them() {
     assert!(specs.iter().any(|report| report.header.state.is_failure()));
     assert!(!outcomes[0].exits.values().all(|exit| exit.is_success()));
     for line in traces[0].iter().filter(|line| line.event == "end") {
-        let same: Vec<_> = specs
+        let reported_states: Vec<_> = specs
             .iter()
             .filter(|report| {
                 let header = &report.header;
@@ -179,7 +186,12 @@ async fn failures_come_back_as_ginkgo_saw_them() {
             })
             .map(|report| report.header.state.as_str())
             .collect();
-        assert!(same.contains(&line.state.as_str()), "{}: {} {same:?}", line.text, line.state);
+        assert!(
+            reported_states.contains(&line.state.as_str()),
+            "{}: {} {reported_states:?}",
+            line.text,
+            line.state
+        );
     }
 }
 
@@ -188,7 +200,7 @@ async fn one_process_alone_runs_everything() {
     let version = NEWEST;
     let dir = tempfile::tempdir().unwrap();
     let options = SuiteOptions { label_filter: Some("!red".into()), ..SuiteOptions::default() };
-    let discovery = find(&built(version, "zoo.test"), &options, &dir).await;
+    let discovery = discover_suite(&built(version, "zoo.test"), &options, &dir).await;
     let (outcomes, traces) = run(&discovery, &options, &[1], &dir, &[]).await;
     expect_exactly_once(version, &discovery.catalog, &traces);
     assert!(outcomes[0].exits[&1].is_success());
@@ -199,7 +211,7 @@ async fn the_shaped_suite_runs_once_over_two_clusters() {
     let version = NEWEST;
     let dir = tempfile::tempdir().unwrap();
     let options = SuiteOptions { args: vec!["--provider=local".into()], ..Default::default() };
-    let discovery = find(&built(version, "shaped.test"), &options, &dir).await;
+    let discovery = discover_suite(&built(version, "shaped.test"), &options, &dir).await;
     let env = [("SHAPED_SCALE", "5000".to_owned())];
     let (outcomes, traces) = run(&discovery, &options, &[2, 2], &dir, &env).await;
     expect_exactly_once(version, &discovery.catalog, &traces);

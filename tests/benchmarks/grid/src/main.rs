@@ -12,8 +12,10 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use multibeam_conformance::catalog::{Catalog, Test};
-use multibeam_forecast::{ClusterScenario, Costs, Scenario, SeededRng, TargetScenario, simulate};
-use multibeam_history::{Durations, History};
+use multibeam_forecast::{
+    ClusterScenario, ProcessOverheads, Scenario, SeededRng, TargetScenario, simulate,
+};
+use multibeam_history::{DurationEstimator, History};
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 use multibeam_model::run::Concurrency;
 use multibeam_model::{ClusterId, GroupId, TargetId};
@@ -24,25 +26,26 @@ const DAY: Duration = Duration::from_secs(86_400);
 struct NightlyRunGenerator {
     tests: Vec<Test>,
     scenario: Scenario,
-    draw: SeededRng,
+    rng: SeededRng,
 }
 
 fn main() {
     let mut args = std::env::args().skip(1);
     let results = PathBuf::from(args.next().expect("a directory for the results"));
-    let mut number = |usual: u32| args.next().map_or(usual, |arg| arg.parse().unwrap());
+    let mut number = |default: u32| args.next().map_or(default, |arg| arg.parse().unwrap());
     let (runs, targets) = (number(200), number(1).min(9) as usize);
     let list = Catalog::built_in(Catalog::built_in_minors().into_iter().max().unwrap()).unwrap();
     let mut tests: Vec<Test> = list.tests().take(450).cloned().collect();
     tests.sort_by_key(|test| test.has_tag("Serial"));
-    let mut nights = NightlyRunGenerator { scenario: scenario(&tests), tests, draw: SeededRng(1) };
+    let mut generator =
+        NightlyRunGenerator { scenario: scenario(&tests), tests, rng: SeededRng(1) };
     let midnight = Timestamp::from_second(Timestamp::now().as_second() / 86_400 * 86_400).unwrap();
     for age in 0..runs {
         let started = midnight - DAY * age;
         let run = started.strftime("%Y%m%d-%H%M%S-0000").to_string();
         let directory = results.join(&run);
         let targets: Vec<Value> =
-            (0..targets).map(|at| nights.target(&directory, at, age, started)).collect();
+            (0..targets).map(|index| generator.target(&directory, index, age, started)).collect();
         let summary = json!({
             "format": 1, "run": run, "name": "nightly", "notCertifiable": [], "started": started.to_string(),
             "ended": targets.iter().map(|target| target["ended"].as_str()).max(),
@@ -55,7 +58,7 @@ fn main() {
 
 /// One cluster with eight processes.
 fn scenario(tests: &[Test]) -> Scenario {
-    let durations = Durations::of(&History::default(), &BTreeMap::new());
+    let durations = DurationEstimator::of(&History::default(), &BTreeMap::new());
     let groups = (0..).zip(tests).map(|(id, test)| GroupPlan {
         id: GroupId(id),
         serial: test.has_tag("Serial"),
@@ -71,26 +74,28 @@ fn scenario(tests: &[Test]) -> Scenario {
     Scenario {
         targets: vec![TargetScenario { name, clusters, plan, spread: BTreeMap::new() }],
         clusters: vec![ClusterScenario::new("cluster", 8)],
-        costs: Costs::default(),
+        costs: ProcessOverheads::default(),
         concurrency: Concurrency::default(),
     }
 }
 
 impl NightlyRunGenerator {
     /// Writes the report of a target in the run of `age` days ago, and gives its summary.
-    fn target(&mut self, run: &Path, at: usize, age: u32, started: Timestamp) -> Value {
-        let (cni, mode) =
-            (["calico", "cilium", "flannel"][at / 3], ["ipvs", "iptables", "nftables"][at % 3]);
+    fn target(&mut self, run: &Path, index: usize, age: u32, started: Timestamp) -> Value {
+        let (cni, mode) = (
+            ["calico", "cilium", "flannel"][index / 3],
+            ["ipvs", "iptables", "nftables"][index % 3],
+        );
         let name = format!("{cni}-{mode}");
         let groups = self.scenario.targets[0].plan.groups.iter();
-        let takes = groups.map(|group| {
-            ((TargetId(0), group.id), group.expected.mul_f64(self.draw.log_normal(0.2)))
+        let durations = groups.map(|group| {
+            ((TargetId(0), group.id), group.expected.mul_f64(self.rng.log_normal(0.2)))
         });
-        let course = simulate(&self.scenario, &takes.collect()).unwrap();
-        let is_broken = age > 0 && self.draw.unit() < 0.02;
+        let schedule = simulate(&self.scenario, &durations.collect()).unwrap();
+        let is_broken = age > 0 && self.rng.unit() < 0.02;
         let time = |after: Duration| (started + after).to_string();
-        let specs = course.bars.iter().map(|bar| {
-            let (text, chance) = (&self.tests[bar.group.0 as usize].text, self.draw.unit());
+        let specs = schedule.bars.iter().map(|bar| {
+            let (text, chance) = (&self.tests[bar.group.0 as usize].text, self.rng.unit());
             let message = match bar.group.0 {
                 _ if is_broken && chance < 0.8 => "etcdserver: request timed out",
                 _ if mode == "ipvs" && age < 4 && text.contains("session affinity") => "the requests of one client went to 3 endpoints",
@@ -112,7 +117,7 @@ impl NightlyRunGenerator {
         json!({
             "name": name, "dir": name, "labels": {"cni": cni, "kube-proxy": mode}, "clusters": [name],
             "verdict": if has_failed { "failed" } else { "passed" },
-            "started": time(Duration::ZERO), "ended": time(course.end()),
+            "started": time(Duration::ZERO), "ended": time(schedule.end()),
             "suite": {
                 "digest": "", "catalogDigest": "", "ginkgo": "2.34.0", "arguments": [],
                 "version": if age < 4 { "v1.37.1" } else { "v1.37.0" },

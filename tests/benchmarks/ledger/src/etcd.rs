@@ -27,7 +27,7 @@ const QUOTA_BYTES: u64 = 8 << 30;
 
 /// How long to wait until the members have a leader and have caught up with it.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// `PutRequest`.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -87,10 +87,10 @@ pub(crate) struct Pair {
 // === impl Etcd ===
 
 impl Etcd {
-    /// Its version, if the program is there.
+    /// The version of the etcd binary, if it can be run.
     pub(crate) fn version(program: &str) -> Option<String> {
-        let said = Command::new(program).arg("--version").output().ok()?;
-        Some(String::from_utf8_lossy(&said.stdout).lines().next()?.replace("etcd Version: ", ""))
+        let output = Command::new(program).arg("--version").output().ok()?;
+        Some(String::from_utf8_lossy(&output.stdout).lines().next()?.replace("etcd Version: ", ""))
     }
 
     pub(crate) async fn start(program: &str, dir: &Path, pki: &BenchmarkCa) -> Outcome<Self> {
@@ -98,8 +98,9 @@ impl Etcd {
         let files = pki.issue(Role::Aggregator, "etcd")?;
         let mut urls = free_urls(2 * MEMBERS as usize)?;
         let peers = urls.split_off(MEMBERS as usize);
-        let all = peers.iter().enumerate().map(|(place, url)| format!("m{place}={url}"));
-        let all = all.collect::<Vec<_>>().join(",");
+        let initial_cluster =
+            peers.iter().enumerate().map(|(index, url)| format!("m{index}={url}"));
+        let initial_cluster = initial_cluster.collect::<Vec<_>>().join(",");
         let mut this = Self {
             commands: Vec::new(),
             logs: dir.to_owned(),
@@ -107,40 +108,46 @@ impl Etcd {
             security: security(&files)?,
             urls: urls.clone(),
         };
-        for (place, (url, peer)) in urls.into_iter().zip(peers).enumerate() {
-            let (dir, all, files) = (dir.join(format!("etcd-{place}")), all.clone(), files.clone());
+        for (index, (url, peer)) in urls.into_iter().zip(peers).enumerate() {
+            let (dir, initial_cluster, files) =
+                (dir.join(format!("etcd-{index}")), initial_cluster.clone(), files.clone());
             let program = program.to_owned();
             this.commands.push(Box::new(move || {
                 let mut command = Command::new(&program);
-                command.args(["--name", &format!("m{place}"), "--initial-cluster", &all]);
+                command.args([
+                    "--name",
+                    &format!("m{index}"),
+                    "--initial-cluster",
+                    &initial_cluster,
+                ]);
                 command.arg("--data-dir").arg(&dir);
                 command.args(["--listen-client-urls", &url, "--advertise-client-urls", &url]);
                 command.args(["--listen-peer-urls", &peer]);
                 command.args(["--initial-advertise-peer-urls", &peer]);
                 command.args(["--quota-backend-bytes", &QUOTA_BYTES.to_string()]);
                 command.args(["--logger", "zap", "--log-level", "error"]);
-                certificates(&mut command, "", &files);
-                certificates(&mut command, "peer-", &files);
+                add_tls_flags(&mut command, "", &files);
+                add_tls_flags(&mut command, "peer-", &files);
                 command
             }));
-            this.start_member(place)?;
+            this.start_member(index)?;
         }
         this.leader().await?;
         Ok(this)
     }
 
-    fn start_member(&mut self, place: usize) -> Outcome<()> {
-        let log = self.logs.join(format!("etcd-{place}.log"));
-        let process = Process::start(self.commands[place](), log)?;
-        if place < self.members.len() {
-            self.members[place] = process;
+    fn start_member(&mut self, index: usize) -> Outcome<()> {
+        let log = self.logs.join(format!("etcd-{index}.log"));
+        let process = Process::start(self.commands[index](), log)?;
+        if index < self.members.len() {
+            self.members[index] = process;
         } else {
             self.members.push(process);
         }
         Ok(())
     }
 
-    pub(crate) fn ids(&self) -> Vec<u32> {
+    pub(crate) fn pids(&self) -> Vec<u32> {
         self.members.iter().map(Process::id).collect()
     }
 
@@ -158,7 +165,7 @@ impl Etcd {
 
     /// Waits until all members know the leader and have the same data. Returns the leader's number.
     pub(crate) async fn leader(&mut self) -> Outcome<usize> {
-        let begun = tokio::time::Instant::now();
+        let started = tokio::time::Instant::now();
         loop {
             for process in &mut self.members {
                 process.check()?;
@@ -182,28 +189,28 @@ impl Etcd {
                     return Ok(leader);
                 }
             }
-            if begun.elapsed() > READY_TIMEOUT {
+            if started.elapsed() > READY_TIMEOUT {
                 return Err("etcd does not become healthy".into());
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    pub(crate) fn kill(&mut self, place: usize) -> Outcome<()> {
-        self.members[place].kill()
+    pub(crate) fn kill(&mut self, index: usize) -> Outcome<()> {
+        self.members[index].kill()
     }
 
     /// Starts a member with its old data.
-    pub(crate) fn restart(&mut self, place: usize) -> Outcome<()> {
-        self.start_member(place)
+    pub(crate) fn restart(&mut self, index: usize) -> Outcome<()> {
+        self.start_member(index)
     }
 }
 
-fn certificates(command: &mut Command, of: &str, files: &PemFiles) {
-    command.arg(format!("--{of}client-cert-auth"));
-    command.arg(format!("--{of}trusted-ca-file")).arg(&files.authority);
-    command.arg(format!("--{of}cert-file")).arg(&files.certificate);
-    command.arg(format!("--{of}key-file")).arg(&files.key);
+fn add_tls_flags(command: &mut Command, prefix: &str, files: &PemFiles) {
+    command.arg(format!("--{prefix}client-cert-auth"));
+    command.arg(format!("--{prefix}trusted-ca-file")).arg(&files.authority);
+    command.arg(format!("--{prefix}cert-file")).arg(&files.certificate);
+    command.arg(format!("--{prefix}key-file")).arg(&files.key);
 }
 
 async fn status(channel: tonic::transport::Channel) -> Result<StatusResponse, Status> {

@@ -33,8 +33,7 @@ pub(crate) const CLUSTER: &str = "bench";
 /// How long to wait for a group to answer, or for its members to catch up.
 const GROUP_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How often to check it.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Issues all certificates for this benchmark.
 pub(crate) struct BenchmarkCa {
@@ -45,7 +44,7 @@ pub(crate) struct BenchmarkCa {
 pub(crate) struct Group {
     program: PathBuf,
     dir: PathBuf,
-    founders: u64,
+    initial_members: u64,
     /// The URLs of the initial members, followed by those of members that may join.
     urls: Vec<String>,
     certificate: PemFiles,
@@ -68,17 +67,17 @@ pub(crate) struct Ledger(LedgerClient<Endpoints>);
 // === impl BenchmarkCa ===
 
 impl BenchmarkCa {
-    const VALID: Duration = Duration::from_secs(24 * 60 * 60);
+    const VALIDITY: Duration = Duration::from_secs(24 * 60 * 60);
 
     pub(crate) fn new(dir: PathBuf) -> Outcome<Self> {
-        pki::make_ca(&dir, Self::VALID)?;
+        pki::make_ca(&dir, Self::VALIDITY)?;
         Ok(Self { dir })
     }
 
     pub(crate) fn issue(&self, role: Role, name: &str) -> Outcome<PemFiles> {
         let identity = Identity { role, name: name.to_owned() };
         let hosts = ["127.0.0.1".to_owned(), "localhost".to_owned()];
-        Ok(pki::issue(&self.dir, &identity, &hosts, Self::VALID)?)
+        Ok(pki::issue(&self.dir, &identity, &hosts, Self::VALIDITY)?)
     }
 }
 
@@ -103,32 +102,32 @@ impl Group {
         program: &Path,
         dir: &Path,
         pki: &BenchmarkCa,
-        founders: u64,
+        initial_members: u64,
     ) -> Outcome<Self> {
         fs::create_dir_all(dir)?;
         let certificate = pki.issue(Role::Aggregator, "bench")?;
         let mut this = Self {
             program: program.to_owned(),
             dir: dir.to_owned(),
-            founders,
-            urls: free_urls(founders as usize + 1)?,
+            initial_members,
+            urls: free_urls(initial_members as usize + 1)?,
             members: BTreeMap::new(),
             worker: security(&pki.issue(Role::Worker, CLUSTER)?)?,
             coordinator: security(&pki.issue(Role::Coordinator, "bench")?)?,
             aggregator: security(&certificate)?,
             certificate,
         };
-        for node in 1..=founders {
+        for node in 1..=initial_members {
             this.start_member(node)?;
         }
-        this.healthy().await?;
+        this.wait_until_healthy().await?;
         Ok(this)
     }
 
     /// Starts an initial member, with its old data if there is any.
     pub(crate) fn start_member(&mut self, node: u64) -> Outcome<()> {
         let mut args = Vec::new();
-        for (member, url) in (1..=self.founders).zip(&self.urls) {
+        for (member, url) in (1..=self.initial_members).zip(&self.urls) {
             args.extend(["--member".to_owned(), format!("{member}={url}")]);
         }
         self.start_with(node, args)
@@ -167,7 +166,7 @@ impl Group {
         Ok(self.members.get_mut(&node).ok_or("no such member runs")?)
     }
 
-    pub(crate) fn ids(&self) -> Vec<u32> {
+    pub(crate) fn pids(&self) -> Vec<u32> {
         self.members.values().map(Process::id).collect()
     }
 
@@ -178,17 +177,17 @@ impl Group {
 
     /// The connection of a worker with these certificates.
     pub(crate) fn ledger(&self, worker: &Security) -> Outcome<Ledger> {
-        Ok(Ledger(sized(self.endpoints(worker)?)))
+        Ok(Ledger(client_with_size_limits(self.endpoints(worker)?)))
     }
 
     /// The URLs of the initial members.
     pub(crate) fn urls(&self) -> &[String] {
-        &self.urls[..self.founders as usize]
+        &self.urls[..self.initial_members as usize]
     }
 
     /// A coordinator's connection to the ledger.
     pub(crate) fn coordinator(&self) -> Outcome<LedgerClient<Endpoints>> {
-        Ok(sized(self.endpoints(&self.coordinator)?))
+        Ok(client_with_size_limits(self.endpoints(&self.coordinator)?))
     }
 
     fn endpoints(&self, security: &Security) -> Outcome<Endpoints> {
@@ -217,40 +216,43 @@ impl Group {
     pub(crate) fn coordinator_of(&self, node: u64) -> Outcome<LedgerClient<Endpoints>> {
         let url = self.url(node).to_owned();
         let channel = self.coordinator.channel(&url)?;
-        Ok(sized(Endpoints::new(vec![(url, channel)])))
+        Ok(client_with_size_limits(Endpoints::new(vec![(url, channel)])))
     }
 
     /// Waits until all running members are alive, can vote, and have everything that a majority has now.
-    pub(crate) async fn healthy(&mut self) -> Outcome<()> {
-        let begun = tokio::time::Instant::now();
+    pub(crate) async fn wait_until_healthy(&mut self) -> Outcome<()> {
+        let started = tokio::time::Instant::now();
         let running = self.members.len();
-        let mut wanted = None;
-        let mut seen = String::new();
+        let mut target_commit = None;
+        let mut last_status = String::new();
         loop {
             for process in self.members.values_mut() {
                 process.check()?;
             }
             if let Ok(list) = self.list().await {
-                let wanted = *wanted.get_or_insert(list.commit);
-                seen = format!("{list:?}");
+                let target_commit = *target_commit.get_or_insert(list.commit);
+                last_status = format!("{list:?}");
                 let members = list.members.iter();
-                let good = members
-                    .filter(|member| member.alive() && member.votes && member.matched() >= wanted);
-                if good.count() == running {
+                let caught_up = members.filter(|member| {
+                    member.alive() && member.votes && member.matched() >= target_commit
+                });
+                if caught_up.count() == running {
                     return Ok(());
                 }
             }
-            if begun.elapsed() > GROUP_TIMEOUT {
-                let tails: Vec<String> = self.members.values().map(Process::last_words).collect();
+            if started.elapsed() > GROUP_TIMEOUT {
+                let tails: Vec<String> = self.members.values().map(Process::log_tail).collect();
                 let tails = tails.join("\n");
-                return Err(format!("the group does not become healthy: {seen}\n{tails}").into());
+                return Err(
+                    format!("the group does not become healthy: {last_status}\n{tails}").into()
+                );
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 }
 
-fn sized(endpoints: Endpoints) -> LedgerClient<Endpoints> {
+fn client_with_size_limits(endpoints: Endpoints) -> LedgerClient<Endpoints> {
     LedgerClient::new(endpoints)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES)
@@ -259,13 +261,13 @@ fn sized(endpoints: Endpoints) -> LedgerClient<Endpoints> {
 // === impl Admin ===
 
 impl Admin {
-    /// Removes a member. Only waits until the removal has begun.
+    /// Removes a member. Only waits until the removal has started.
     pub(crate) async fn remove(&self, node: u64) -> Outcome<()> {
         let changed = retry(Backoff::SERVICE, random, || {
             let mut client = self.client.clone();
             async move { client.remove_member(wire::RemoveMemberRequest { node, force: false }).await }
         });
-        self.done(changed.await.map(|_| ()), node, false).await
+        self.confirm_change(changed.await.map(|_| ()), node, false).await
     }
 
     /// Adds a new member. It gets its vote automatically.
@@ -275,23 +277,28 @@ impl Admin {
             let (mut client, address) = (self.client.clone(), address.clone());
             async move { client.add_member(wire::AddMemberRequest { node, address }).await }
         });
-        self.done(changed.await.map(|_| ()), node, true).await
+        self.confirm_change(changed.await.map(|_| ()), node, true).await
     }
 
     /// The members as the leader sees them.
     async fn list(&self) -> Outcome<wire::ListMembersResponse> {
-        let asked = retry(Backoff::SERVICE, random, || {
+        let response = retry(Backoff::SERVICE, random, || {
             let mut client = self.client.clone();
             async move { client.list_members(wire::ListMembersRequest { stale: false }).await }
         });
-        Ok(asked.await?.into_inner())
+        Ok(response.await?.into_inner())
     }
 
     /// A refusal may be the answer to a repeated call, so this checks whether the change was made.
-    async fn done(&self, changed: Result<(), Status>, node: u64, member: bool) -> Outcome<()> {
+    async fn confirm_change(
+        &self,
+        changed: Result<(), Status>,
+        node: u64,
+        should_be_member: bool,
+    ) -> Outcome<()> {
         let Err(refusal) = changed else { return Ok(()) };
         let members = self.list().await?.members;
-        if members.iter().any(|listed| listed.node == node) == member {
+        if members.iter().any(|listed| listed.node == node) == should_be_member {
             Ok(())
         } else {
             Err(refusal.into())

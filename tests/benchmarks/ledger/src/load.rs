@@ -38,53 +38,53 @@ impl Load {
     /// The latency that this share of the items did not exceed.
     pub(crate) fn quantile(&self, share: f64) -> Duration {
         let last = self.latencies.len().saturating_sub(1);
-        let place = (share * last as f64).round() as usize;
-        self.latencies.get(place).copied().unwrap_or_default()
+        let index = (share * last as f64).round() as usize;
+        self.latencies.get(index).copied().unwrap_or_default()
     }
 }
 
 /// A closed loop: `callers` have one call in flight each, until all items are durable. The callers are
 /// distributed over the clients, which have one connection each.
-pub(crate) async fn closed<S: Store>(
+pub(crate) async fn closed_loop<S: Store>(
     clients: &[S],
     callers: usize,
     items: Vec<S::Item>,
 ) -> Outcome<Load> {
     let items = Arc::new(items);
     let next = Arc::new(AtomicUsize::new(0));
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut tasks = JoinSet::new();
     for client in clients.iter().cycle().take(callers) {
         let (client, items, next) = (client.clone(), Arc::clone(&items), Arc::clone(&next));
         tasks.spawn(async move {
             let mut latencies = Vec::new();
             while let Some(item) = items.get(next.fetch_add(1, Ordering::Relaxed)) {
-                let asked = Instant::now();
+                let sent_at = Instant::now();
                 put(&client, item).await?;
-                latencies.push(asked.elapsed());
+                latencies.push(sent_at.elapsed());
             }
             Ok::<_, Status>(latencies)
         });
     }
     let mut latencies = Vec::new();
-    while let Some(ended) = tasks.join_next().await {
-        latencies.extend(ended??);
+    while let Some(result) = tasks.join_next().await {
+        latencies.extend(result??);
     }
-    Ok(Load::new(begun.elapsed(), latencies))
+    Ok(Load::new(started.elapsed(), latencies))
 }
 
 /// An open loop: items are sent at a fixed rate, however long the answers take, and their latency counts from
 /// the moment at which each was due.
-pub(crate) async fn open<S: Store>(
+pub(crate) async fn open_loop<S: Store>(
     clients: &[S],
     per_second: f64,
     items: Vec<S::Item>,
 ) -> Outcome<Load> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut tasks = JoinSet::new();
     let mut latencies = Vec::with_capacity(items.len());
     for ((number, item), client) in items.into_iter().enumerate().zip(clients.iter().cycle()) {
-        let due = begun + Duration::from_secs_f64(number as f64 / per_second);
+        let due = started + Duration::from_secs_f64(number as f64 / per_second);
         // Timers have a resolution of one millisecond, so items that are due in the same one are sent
         // together.
         if due > Instant::now() {
@@ -95,41 +95,41 @@ pub(crate) async fn open<S: Store>(
             put(&client, &item).await?;
             Ok::<_, Status>(due.elapsed())
         });
-        while let Some(ended) = tasks.try_join_next() {
-            latencies.push(ended??);
+        while let Some(result) = tasks.try_join_next() {
+            latencies.push(result??);
         }
     }
-    while let Some(ended) = tasks.join_next().await {
-        latencies.push(ended??);
+    while let Some(result) = tasks.join_next().await {
+        latencies.push(result??);
     }
-    Ok(Load::new(begun.elapsed(), latencies))
+    Ok(Load::new(started.elapsed(), latencies))
 }
 
 /// How often a probe is sent.
-const PROBE: Duration = Duration::from_millis(20);
+const PROBE_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Sends new items, without waiting for earlier ones, until the first is durable. Returns the time that this
 /// took.
-pub(crate) async fn first<S: Store>(
+pub(crate) async fn time_to_first_write<S: Store>(
     clients: &[S],
     items: impl IntoIterator<Item = S::Item>,
 ) -> Outcome<Duration> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut tasks = JoinSet::new();
     for (item, client) in items.into_iter().zip(clients.iter().cycle()) {
         let client = client.clone();
         tasks.spawn(async move { put(&client, &item).await });
         tokio::select! {
-            Some(ended) = tasks.join_next() => {
-                ended??;
-                let elapsed = begun.elapsed();
+            Some(result) = tasks.join_next() => {
+                result??;
+                let elapsed = started.elapsed();
                 // The others must also finish, because later checks expect their items.
-                while let Some(ended) = tasks.join_next().await {
-                    ended??;
+                while let Some(result) = tasks.join_next().await {
+                    result??;
                 }
                 return Ok(elapsed);
             }
-            () = sleep(PROBE) => {}
+            () = sleep(PROBE_INTERVAL) => {}
         }
     }
     Err("nothing became durable while there were probes (hint: is a majority alive?)".into())

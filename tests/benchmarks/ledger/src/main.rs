@@ -126,14 +126,14 @@ impl Measure {
 
 /// How to measure.
 struct Plan {
-    seconds: Duration,
+    throughput_round_time: Duration,
     rounds: usize,
-    latency_seconds: Duration,
+    latency_round_time: Duration,
     callers: usize,
     connections: usize,
     kills: usize,
     ledger_bytes: u64,
-    usual: bool,
+    fill_with_typical_reports: bool,
 }
 
 /// The data that is stored.
@@ -141,7 +141,7 @@ struct Payloads {
     /// Reports as suites send them.
     plain: Vec<Bytes>,
     /// Reports as workers send them to the ledger.
-    packed: Vec<Bytes>,
+    compressed: Vec<Bytes>,
     /// Incompressible data with the same lengths as the plain reports.
     noise: Vec<Bytes>,
 }
@@ -155,7 +155,7 @@ fn main() -> ExitCode {
     let measured = runtime.block_on(async {
         tokio::select! {
             measured = run(args) => measured,
-            () = asked_to_end() => Err("interrupted".into()),
+            () = shutdown_signal() => Err("interrupted".into()),
         }
     });
     match measured {
@@ -164,8 +164,8 @@ fn main() -> ExitCode {
     }
 }
 
-/// Returns when this program should end, so that it can still remove its files.
-async fn asked_to_end() {
+/// Waits for SIGINT or SIGTERM, so that the benchmark can remove its files before it exits.
+async fn shutdown_signal() {
     let Ok(mut terminate) = signal(SignalKind::terminate()) else { return pending().await };
     tokio::select! {
         _ = tokio::signal::ctrl_c() => {}
@@ -179,12 +179,12 @@ fn fail(error: &dyn Error) -> ExitCode {
 }
 
 /// Shows progress. Only the tables go to standard output.
-fn note(text: &str) {
+fn log_progress(text: &str) {
     eprintln!("  {text}");
 }
 
 async fn run(args: Args) -> Outcome<()> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let directory = tempfile::Builder::new().prefix("multibeam-bench-").tempdir_in(&args.dir)?;
     let dir = directory.path();
     let (workers, ledger): (Vec<_>, Vec<_>) =
@@ -198,13 +198,13 @@ async fn run(args: Args) -> Outcome<()> {
             measure_workers(&args, *asks, &dir).await?;
         }
     }
-    println!("\nThe measurements took {} s.", begun.elapsed().as_secs());
+    println!("\nThe measurements took {} s.", started.elapsed().as_secs());
     Ok(())
 }
 
 async fn measure_ledger(args: &Args, measures: Vec<Measure>, dir: &Path) -> Outcome<()> {
     let version = Etcd::version(&args.etcd);
-    let yardstick = match &version {
+    let baseline = match &version {
         Some(_) => {
             let pki = BenchmarkCa::new(dir.join("etcd-pki"))?;
             let etcd = Etcd::start(&args.etcd, &dir.join("etcd"), &pki).await?;
@@ -212,32 +212,32 @@ async fn measure_ledger(args: &Args, measures: Vec<Measure>, dir: &Path) -> Outc
         }
         None => None,
     };
-    let ours = begin(args, &dir.join("group")).await?;
+    let ours = start_ledger(args, &dir.join("group")).await?;
     let mut bench = Bench {
         payloads: Payloads::new(args.seed)?,
         plan: Plan {
-            seconds: Duration::from_secs(args.seconds),
+            throughput_round_time: Duration::from_secs(args.seconds),
             rounds: args.rounds,
-            latency_seconds: Duration::from_secs(args.latency_seconds),
+            latency_round_time: Duration::from_secs(args.latency_seconds),
             callers: args.callers,
             connections: args.connections,
             kills: args.kills,
             ledger_bytes: args.ledger_mb * 1_000_000,
-            usual: args.usual,
+            fill_with_typical_reports: args.usual,
         },
-        ours,
-        yardstick,
+        ledger: ours,
+        baseline,
     };
     let cpus = std::thread::available_parallelism()?;
-    let yardstick = version.map_or("no etcd".to_owned(), |version| format!("etcd {version}"));
+    let baseline = version.map_or("no etcd".to_owned(), |version| format!("etcd {version}"));
     println!(
-        "## The replicated ledger\n\n{cpus} CPUs, three nodes on the loopback interface, {yardstick}."
+        "## The replicated ledger\n\n{cpus} CPUs, three nodes on the loopback interface, {baseline}."
     );
     let mut rate = 0.0;
     for (n, measure) in measures.into_iter().enumerate() {
-        // Both replace a member, and the first one needs an empty group.
+        // `CatchUp` and `Trial` both replace a member, and `CatchUp` needs an empty ledger.
         if n > 0 && matches!(measure, Measure::CatchUp | Measure::Trial) {
-            bench.ours = begin(args, &dir.join(format!("group-{n}"))).await?;
+            bench.ledger = start_ledger(args, &dir.join(format!("group-{n}"))).await?;
         }
         match measure {
             Measure::Throughput => rate = measure::throughput::measure(&mut bench).await?,
@@ -245,8 +245,8 @@ async fn measure_ledger(args: &Args, measures: Vec<Measure>, dir: &Path) -> Outc
             Measure::Leader => measure::leader::measure(&mut bench).await?,
             Measure::Trial => measure::trial::measure(&mut bench).await?,
             Measure::CatchUp => {
-                // The earlier processes are ended, because they would only use memory and disk space.
-                bench.yardstick = None;
+                // Stop etcd, which would only use memory and disk space.
+                bench.baseline = None;
                 measure::catch_up::measure(&mut bench).await?;
             }
             Measure::Workers => {}
@@ -255,8 +255,8 @@ async fn measure_ledger(args: &Args, measures: Vec<Measure>, dir: &Path) -> Outc
     Ok(())
 }
 
-/// An empty group, and its clients.
-async fn begin(args: &Args, dir: &Path) -> Outcome<LedgerUnderTest> {
+/// Starts an empty Raft group, and connects its clients.
+async fn start_ledger(args: &Args, dir: &Path) -> Outcome<LedgerUnderTest> {
     let pki = BenchmarkCa::new(dir.join("pki"))?;
     let group = Group::start(&args.multibeam, &dir.join("members"), &pki, MEMBERS).await?;
     let coordinator = Coordinator::become_active(group.coordinator()?).await?;
@@ -275,7 +275,7 @@ async fn measure_workers(args: &Args, asks: workers::RequestTiming, dir: &Path) 
         specs: args.specs,
         rates: args.rates.clone(),
         seconds: Duration::from_secs(args.seconds),
-        asks,
+        request_timing: asks,
         seed: args.seed,
     })
     .await
@@ -285,10 +285,12 @@ async fn measure_workers(args: &Args, asks: workers::RequestTiming, dir: &Path) 
 
 impl Payloads {
     fn new(seed: u64) -> Outcome<Self> {
-        let reports = reports::usual(seed, REPORTS)?;
+        let reports = reports::typical(seed, REPORTS)?;
         let noise = reports::noise(seed, reports.iter().map(|report| report.plain.len()));
-        let (plain, packed) =
-            reports.into_iter().map(|report| (report.plain.into(), report.packed.into())).unzip();
-        Ok(Self { plain, packed, noise: noise.into_iter().map(Bytes::from).collect() })
+        let (plain, compressed) = reports
+            .into_iter()
+            .map(|report| (report.plain.into(), report.compressed.into()))
+            .unzip();
+        Ok(Self { plain, compressed, noise: noise.into_iter().map(Bytes::from).collect() })
     }
 }

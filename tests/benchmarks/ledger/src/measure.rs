@@ -33,8 +33,8 @@ pub(crate) struct EtcdBaseline {
 pub(crate) struct Bench {
     pub(crate) plan: Plan,
     pub(crate) payloads: Payloads,
-    pub(crate) ours: LedgerUnderTest,
-    pub(crate) yardstick: Option<EtcdBaseline>,
+    pub(crate) ledger: LedgerUnderTest,
+    pub(crate) baseline: Option<EtcdBaseline>,
 }
 
 // === impl LedgerUnderTest ===
@@ -46,11 +46,11 @@ impl LedgerUnderTest {
         count: usize,
         payloads: &[Bytes],
     ) -> Outcome<Vec<Vec<Bytes>>> {
-        let places = self.coordinator.hand_out(count).await?;
+        let attempts = self.coordinator.hand_out(count).await?;
         let mut items = Vec::with_capacity(count);
-        for (place, payload) in places.into_iter().zip(payloads.iter().cycle()) {
+        for (attempt, payload) in attempts.into_iter().zip(payloads.iter().cycle()) {
             self.live_bytes += payload.len() as u64;
-            items.push(vec![place.report(payload)]);
+            items.push(vec![attempt.report(payload)]);
         }
         Ok(items)
     }

@@ -21,11 +21,15 @@ pub(crate) struct Process {
 impl Process {
     /// Starts a program. Its output goes to a file.
     pub(crate) fn start(mut command: Command, log: PathBuf) -> Outcome<Self> {
-        let said = fs::OpenOptions::new().create(true).append(true).open(&log)?;
-        let child =
-            command.stdin(Stdio::null()).stdout(said.try_clone()?).stderr(said).spawn().map_err(
-                |error| format!("cannot start {}: {error}", command.get_program().display()),
-            )?;
+        let log_file = fs::OpenOptions::new().create(true).append(true).open(&log)?;
+        let child = command
+            .stdin(Stdio::null())
+            .stdout(log_file.try_clone()?)
+            .stderr(log_file)
+            .spawn()
+            .map_err(|error| {
+                format!("cannot start {}: {error}", command.get_program().display())
+            })?;
         Ok(Self { child, log })
     }
 
@@ -43,18 +47,18 @@ impl Process {
     /// Returns an error with the end of its output if it has ended by itself.
     pub(crate) fn check(&mut self) -> Outcome<()> {
         let Some(status) = self.child.try_wait()? else { return Ok(()) };
-        let last = self.last_words();
+        let last = self.log_tail();
         Err(format!("a measured program has ended ({status}):\n{last}").into())
     }
 
     /// The end of its log.
-    pub(crate) fn last_words(&self) -> String {
-        let said = fs::read_to_string(&self.log).unwrap_or_default();
-        let last = said.lines().rev().take(20).collect::<Vec<_>>();
+    pub(crate) fn log_tail(&self) -> String {
+        let text = fs::read_to_string(&self.log).unwrap_or_default();
+        let last = text.lines().rev().take(20).collect::<Vec<_>>();
         last.into_iter().rev().collect::<Vec<_>>().join("\n")
     }
 
-    /// Its peak resident memory since it was started, or since [`Process::forget_peak`].
+    /// Its peak resident memory since it was started, or since [`Process::reset_peak`].
     pub(crate) fn peak_bytes(&self) -> Outcome<u64> {
         let text = fs::read_to_string(format!("/proc/{}/status", self.id()))?;
         let line = text.lines().find_map(|line| line.strip_prefix("VmHWM:"));
@@ -63,7 +67,7 @@ impl Process {
     }
 
     /// Resets the peak to the current memory (proc(5), `clear_refs`), and returns that.
-    pub(crate) fn forget_peak(&self) -> Outcome<u64> {
+    pub(crate) fn reset_peak(&self) -> Outcome<u64> {
         fs::write(format!("/proc/{}/clear_refs", self.id()), "5")?;
         self.peak_bytes()
     }
@@ -78,24 +82,24 @@ impl Drop for Process {
 }
 
 /// Measures the CPU time that processes use from now on.
-pub(crate) struct Meter {
+pub(crate) struct CpuMeter {
     processes: Vec<u32>,
-    begun: Duration,
+    initial_cpu_time: Duration,
 }
 
-impl Meter {
+impl CpuMeter {
     pub(crate) fn start(processes: Vec<u32>) -> Outcome<Self> {
-        let begun = used(&processes)?;
-        Ok(Self { processes, begun })
+        let initial_cpu_time = cpu_time(&processes)?;
+        Ok(Self { processes, initial_cpu_time })
     }
 
     pub(crate) fn read(&self) -> Outcome<Duration> {
-        Ok(used(&self.processes)?.saturating_sub(self.begun))
+        Ok(cpu_time(&self.processes)?.saturating_sub(self.initial_cpu_time))
     }
 }
 
 /// User and system time (proc(5), fields 14 and 15 of `stat`).
-fn used(processes: &[u32]) -> Outcome<Duration> {
+fn cpu_time(processes: &[u32]) -> Outcome<Duration> {
     let mut ticks = 0;
     for process in processes {
         let text = fs::read_to_string(format!("/proc/{process}/stat"))?;
@@ -128,9 +132,9 @@ mod tests {
 
     #[test]
     fn proc_files_are_read() {
-        let meter = Meter::start(vec![std::process::id()]).unwrap();
-        let begun = std::time::Instant::now();
-        while begun.elapsed() < Duration::from_millis(60) {
+        let meter = CpuMeter::start(vec![std::process::id()]).unwrap();
+        let started = std::time::Instant::now();
+        while started.elapsed() < Duration::from_millis(60) {
             std::hint::black_box(0);
         }
         assert!(meter.read().unwrap() >= Duration::from_millis(10));

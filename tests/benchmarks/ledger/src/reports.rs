@@ -32,16 +32,16 @@ pub(crate) struct Report {
     /// JSON.
     pub(crate) plain: Vec<u8>,
     /// The JSON, compressed with zstd.
-    pub(crate) packed: Vec<u8>,
+    pub(crate) compressed: Vec<u8>,
 }
 
 /// This many ordinary reports.
-pub(crate) fn usual(seed: u64, count: usize) -> std::io::Result<Vec<Report>> {
+pub(crate) fn typical(seed: u64, count: usize) -> std::io::Result<Vec<Report>> {
     let mut rng = Rng::with_seed(seed);
     let make = |_| {
         let plain = report(&mut rng).to_string().into_bytes();
-        let packed = zstd::bulk::compress(&plain, COMPRESSION)?;
-        Ok(Report { plain, packed })
+        let compressed = zstd::bulk::compress(&plain, COMPRESSION)?;
+        Ok(Report { plain, compressed })
     };
     (0..count).map(make).collect()
 }
@@ -63,7 +63,7 @@ fn report(rng: &mut Rng) -> Value {
     let name = format!("{leaf} number {number} [Conformance]");
     let namespace = format!("{}-{}", word(rng, 8), rng.u32(1_000..10_000));
     let mut clock = Clock { seconds: rng.u32(..80_000), millis: rng.u32(..1_000) };
-    let (begun, began) = (clock.iso(), clock.clone());
+    let (start_time, start_clock) = (clock.iso(), clock.clone());
     let output = output(rng, &mut clock, &namespace, &name);
     let location =
         |line: u32| json!({"FileName": format!("k8s.io/kubernetes/{file}"), "LineNumber": line});
@@ -86,9 +86,9 @@ fn report(rng: &mut Rng) -> Value {
         "LeafNodeLabels": ["Conformance"],
         "LeafNodeText": name,
         "State": "passed",
-        "StartTime": begun,
+        "StartTime": start_time,
         "EndTime": clock.iso(),
-        "RunTime": u64::from(clock.seconds - began.seconds) * 1_000_000_000 + rng.u64(..1_000_000_000),
+        "RunTime": u64::from(clock.seconds - start_clock.seconds) * 1_000_000_000 + rng.u64(..1_000_000_000),
         "ParallelProcess": rng.u32(1..9),
         "RunningInParallel": true,
         "NumAttempts": 1,
@@ -96,10 +96,10 @@ fn report(rng: &mut Rng) -> Value {
         "MaxMustPassRepeatedly": 0,
         "CapturedGinkgoWriterOutput": output,
         "SpecEvents": [
-            event("Node", &format!("{area} {name}"), &began, 0),
-            event("By", "Creating a kubernetes client", &began, 97),
-            event("By", "Building a namespace api object, basename", &began, 194),
-            event("By", "Waiting for a default service account to be provisioned", &began, 291),
+            event("Node", &format!("{area} {name}"), &start_clock, 0),
+            event("By", "Creating a kubernetes client", &start_clock, 97),
+            event("By", "Building a namespace api object, basename", &start_clock, 194),
+            event("By", "Waiting for a default service account to be provisioned", &start_clock, 291),
             event("NodeEnd", &format!("{area} {name}"), &clock, 7_000),
         ],
     })
@@ -116,17 +116,17 @@ fn output(rng: &mut Rng, clock: &mut Clock, namespace: &str, name: &str) -> Stri
         clock.klog()
     );
     text += &format!("  STEP: creating {pod} for {name} @ {}\n", clock.klog());
-    let (begun, made) = (clock.seconds, clock.iso());
+    let (start_seconds, created_at) = (clock.seconds, clock.iso());
     while text.len() < OUTPUT_BYTES {
-        clock.pass(rng);
-        let elapsed = clock.seconds - begun;
+        clock.advance(rng);
+        let elapsed = clock.seconds - start_seconds;
         text += &match rng.u32(..3) {
             0 => format!(
                 "  {}: INFO: At {elapsed}s - event for {pod}: {{kubelet node-{node}}} Pulled: Container image \"registry.k8s.io/e2e-test-images/agnhost:2.{image}\" already present on machine\n",
                 clock.klog(),
             ),
             1 => format!(
-                "  {}: INFO: {pod} node-{node} Running {elapsed}s [{{Initialized True 0001-01-01 00:00:00 +0000 UTC {made}}} {{Ready False 0001-01-01 00:00:00 +0000 UTC {made} ContainersNotReady containers with unready status: [{container}]}} {{ContainersReady False 0001-01-01 00:00:00 +0000 UTC {made} ContainersNotReady containers with unready status: [{container}]}} {{PodScheduled True 0001-01-01 00:00:00 +0000 UTC {made}}}]\n",
+                "  {}: INFO: {pod} node-{node} Running {elapsed}s [{{Initialized True 0001-01-01 00:00:00 +0000 UTC {created_at}}} {{Ready False 0001-01-01 00:00:00 +0000 UTC {created_at} ContainersNotReady containers with unready status: [{container}]}} {{ContainersReady False 0001-01-01 00:00:00 +0000 UTC {created_at} ContainersNotReady containers with unready status: [{container}]}} {{PodScheduled True 0001-01-01 00:00:00 +0000 UTC {created_at}}}]\n",
                 clock.klog(),
             ),
             _ => format!(
@@ -155,7 +155,7 @@ struct Clock {
 
 impl Clock {
     /// Kubernetes polls every two seconds, and each request takes about two milliseconds.
-    fn pass(&mut self, rng: &mut Rng) {
+    fn advance(&mut self, rng: &mut Rng) {
         // A poll every two seconds, and a few milliseconds more each time.
         let millis = self.millis + rng.u32(..8);
         self.seconds += 2 + millis / 1_000;
@@ -184,12 +184,15 @@ mod tests {
 
     #[test]
     fn reports_have_realistic_sizes() {
-        let reports = usual(7, 200).unwrap();
+        let reports = typical(7, 200).unwrap();
         let plain = reports.iter().map(|report| report.plain.len()).sum::<usize>() / 200;
-        let packed = reports.iter().map(|report| report.packed.len()).sum::<usize>() / 200;
+        let compressed = reports.iter().map(|report| report.compressed.len()).sum::<usize>() / 200;
         assert!((9_500..11_000).contains(&plain), "{plain} bytes");
-        assert!((7.0..9.0).contains(&(plain as f64 / packed as f64)), "{plain} to {packed} bytes");
-        assert_eq!(usual(7, 3).unwrap()[2].plain, reports[2].plain, "the seed decides");
-        assert_ne!(usual(8, 3).unwrap()[2].plain, reports[2].plain);
+        assert!(
+            (7.0..9.0).contains(&(plain as f64 / compressed as f64)),
+            "{plain} to {compressed} bytes"
+        );
+        assert_eq!(typical(7, 3).unwrap()[2].plain, reports[2].plain, "the seed decides");
+        assert_ne!(typical(8, 3).unwrap()[2].plain, reports[2].plain);
     }
 }

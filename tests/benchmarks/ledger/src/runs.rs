@@ -33,7 +33,7 @@ const SESSION: SessionId = SessionId(0);
 pub(crate) struct Coordinator {
     client: LedgerClient<Endpoints>,
     epoch: Epoch,
-    made: u32,
+    runs_created: u32,
     /// Attempts that are assigned and not used yet.
     free: Vec<OpenAttempt>,
 }
@@ -49,7 +49,7 @@ pub(crate) struct OpenAttempt {
 
 impl Coordinator {
     pub(crate) async fn become_active(client: LedgerClient<Endpoints>) -> Outcome<Self> {
-        let mut this = Self { client, epoch: Epoch(0), made: 0, free: Vec::new() };
+        let mut this = Self { client, epoch: Epoch(0), runs_created: 0, free: Vec::new() };
         let (coordinator, at) = ("bench".to_owned(), Timestamp(wall_ns()));
         let claim = Command::Claim { coordinator, at, take_over: true };
         match this.propose(vec![claim]).await?[..] {
@@ -62,14 +62,14 @@ impl Coordinator {
     /// Attempts that wait for their reports. Creates as many runs as necessary.
     pub(crate) async fn hand_out(&mut self, count: usize) -> Outcome<Vec<OpenAttempt>> {
         while self.free.len() < count {
-            self.begin_run().await?;
+            self.create_run().await?;
         }
         Ok(self.free.drain(..count).collect())
     }
 
-    async fn begin_run(&mut self) -> Outcome<()> {
-        self.made += 1;
-        let run = run_id(self.made);
+    async fn create_run(&mut self) -> Outcome<()> {
+        self.runs_created += 1;
+        let run = run_id(self.runs_created);
         let spec = serde_json::to_vec(&run_spec(vec![CLUSTER.to_owned()], PROCESSES))?;
         let at = Timestamp(wall_ns());
         let decide = |decision| Command::Run {
@@ -108,7 +108,7 @@ impl Coordinator {
     /// How many reports are sealed in all runs, according to the member behind this client.
     pub(crate) async fn sealed(&self, client: &LedgerClient<Endpoints>) -> Outcome<usize> {
         let mut sealed = 0;
-        for run in (1..=self.made).map(run_id) {
+        for run in (1..=self.runs_created).map(run_id) {
             let answer = retry(Backoff::SERVICE, random, || {
                 let (mut client, run) = (client.clone(), run.0.clone());
                 async move { client.read_run(ReadRunRequest { run, ..Default::default() }).await }
@@ -176,7 +176,7 @@ pub(crate) fn run_spec(clusters: Vec<String>, processes: u32) -> RunSpec {
         flake_attempts: 1,
         images: ImageSource::default(),
     };
-    let serves = (0..).zip(&clusters).map(|(place, _)| place).collect();
+    let cluster_indexes = (0..).zip(&clusters).map(|(index, _)| index).collect();
     let cluster =
         |name| ClusterSpec { name, kubeconfig: None, context: None, workers: 1, processes };
     let target = TargetSpec {
@@ -185,7 +185,7 @@ pub(crate) fn run_spec(clusters: Vec<String>, processes: u32) -> RunSpec {
         labels: BTreeMap::new(),
         suite,
         suite_digest: None,
-        clusters: serves,
+        clusters: cluster_indexes,
     };
     RunSpec {
         mode: None,

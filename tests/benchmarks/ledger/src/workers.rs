@@ -21,9 +21,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use crate::group::{BenchmarkCa, Group, security};
-use crate::processes::Meter;
+use crate::processes::CpuMeter;
 use crate::table::{Table, goal, mb, ms};
-use crate::{Outcome, note, reports};
+use crate::{Outcome, log_progress, reports};
 use active::ActiveCoordinator;
 pub(crate) use process::RequestTiming;
 use suite::Suite;
@@ -57,14 +57,14 @@ pub(crate) struct Plan {
     /// Assignments per second.
     pub(crate) rates: Vec<f64>,
     pub(crate) seconds: Duration,
-    pub(crate) asks: RequestTiming,
+    pub(crate) request_timing: RequestTiming,
     pub(crate) seed: u64,
 }
 
 /// Measures each rate and prints a table.
 pub(crate) async fn measure(plan: &Plan) -> Outcome<()> {
     let pki = BenchmarkCa::new(plan.dir.join("pki"))?;
-    note(&format!("starting {} aggregators and a coordinator", plan.members));
+    log_progress(&format!("starting {} aggregators and a coordinator", plan.members));
     let group = Group::start(&plan.program, &plan.dir.join("group"), &pki, plan.members).await?;
     let active = ActiveCoordinator::start(plan, &pki, &group).await?;
     let processes = plan.workers as f64 * f64::from(plan.slots);
@@ -73,23 +73,23 @@ pub(crate) async fn measure(plan: &Plan) -> Outcome<()> {
     let slowest = plan.rates.iter().copied().fold(GOAL_RATE, f64::min);
     let shared = Arc::new(SharedWorkload {
         suite: Suite::new(plan.specs)?,
-        reports: reports::usual(plan.seed, REPORTS)?
+        reports: reports::typical(plan.seed, REPORTS)?
             .into_iter()
-            .map(|report| report.packed.into())
+            .map(|report| report.compressed.into())
             .collect(),
         times: Times::default(),
         pace: watch::Sender::new(pace(slowest)),
-        asks: plan.asks,
+        request_timing: plan.request_timing,
     });
-    let when = match plan.asks {
+    let when = match plan.request_timing {
         RequestTiming::Ahead => "for one group in advance, like real workers",
         RequestTiming::Late => "only when they have nothing left",
     };
     let mut workers = connect(plan, &pki, &group, &active, &shared).await?;
     let run = active.submit(plan).await?;
-    note(&format!("run {run} begins: {processes} processes start"));
+    log_progress(&format!("run {run} begins: {processes} processes start"));
     tokio::select! {
-        failed = any_end(&mut workers) => return failed,
+        failed = fail_on_worker_exit(&mut workers) => return failed,
         measured = measure_all(plan, &group, &active, &shared, pace) => measured?.print(&format!(
             "{} workers with {} processes each, which ask {}, on {} clusters; {} specs; {} \
              aggregator(s) and one coordinator, everything synced, mutual TLS, all on this machine \
@@ -123,23 +123,23 @@ async fn measure_all(
             "goal",
         ],
     );
-    active.all_busy(plan.workers * plan.slots as usize).await?;
+    active.wait_until_all_busy(plan.workers * plan.slots as usize).await?;
     for &rate in &plan.rates {
-        note(&format!("{rate} assignments and reports per second"));
+        log_progress(&format!("{rate} assignments and reports per second"));
         shared.pace.send_replace(pace(rate));
         sleep(SETTLE).await;
-        let meter = |ids| Meter::start(ids);
-        let (coordinator, aggregators, here) = (
+        let meter = |ids| CpuMeter::start(ids);
+        let (coordinator, aggregators, benchmark) = (
             meter(vec![active.process.id()])?,
-            meter(group.ids())?,
+            meter(group.pids())?,
             meter(vec![std::process::id()])?,
         );
-        let begun = Instant::now();
-        shared.times.begin();
+        let started = Instant::now();
+        shared.times.start();
         sleep(plan.seconds).await;
-        let elapsed = begun.elapsed();
+        let elapsed = started.elapsed();
         let (hand_outs, reports) = shared.times.end(elapsed);
-        let share = |meter: &Meter| -> Outcome<String> {
+        let cpu_usage = |meter: &CpuMeter| -> Outcome<String> {
             Ok(format!("{:.2}", meter.read()?.as_secs_f64() / elapsed.as_secs_f64()))
         };
         let p99 = hand_outs.quantile(0.99);
@@ -150,9 +150,9 @@ async fn measure_all(
             ms(p99),
             ms(reports.quantile(0.5)),
             ms(reports.quantile(0.99)),
-            share(&coordinator)?,
-            share(&aggregators)?,
-            share(&here)?,
+            cpu_usage(&coordinator)?,
+            cpu_usage(&aggregators)?,
+            cpu_usage(&benchmark)?,
             mb(active.process.peak_bytes()?),
             goal(&format!("≤ {}", ms(GOAL)), p99 <= GOAL),
         ]);
@@ -168,27 +168,27 @@ async fn connect(
     active: &ActiveCoordinator,
     shared: &Arc<SharedWorkload>,
 ) -> Outcome<JoinSet<Outcome<()>>> {
-    note(&format!("connecting {} workers", plan.workers));
+    log_progress(&format!("connecting {} workers", plan.workers));
     let mut workers = JoinSet::new();
     let identities = (0..plan.clusters).map(|n| security(&pki.issue(Role::Worker, &cluster(n))?));
     let identities = identities.collect::<Outcome<Vec<_>>>()?;
     for number in 0..plan.workers {
-        let place = number % plan.clusters;
-        let hello = hello(number, &cluster(place), plan.slots);
-        let coordinator = active.endpoints(&identities[place])?;
-        let ledger = group.ledger(&identities[place])?;
+        let cluster_index = number % plan.clusters;
+        let hello = hello(number, &cluster(cluster_index), plan.slots);
+        let coordinator = active.endpoints(&identities[cluster_index])?;
+        let ledger = group.ledger(&identities[cluster_index])?;
         let seed = plan.seed + number as u64;
         workers.spawn(Worker::run(Arc::clone(shared), hello, coordinator, ledger, seed));
         if number % CONNECTING == CONNECTING - 1 {
-            active.connected(number + 1).await?;
+            active.wait_until_connected(number + 1).await?;
         }
     }
-    active.connected(plan.workers).await?;
+    active.wait_until_connected(plan.workers).await?;
     Ok(workers)
 }
 
 /// Returns an error if any worker ends, because that ends the measurement.
-async fn any_end(workers: &mut JoinSet<Outcome<()>>) -> Outcome<()> {
+async fn fail_on_worker_exit(workers: &mut JoinSet<Outcome<()>>) -> Outcome<()> {
     match workers.join_next().await {
         Some(ended) => ended?.and(Err("a worker has ended".into())),
         None => Err("there are no workers".into()),

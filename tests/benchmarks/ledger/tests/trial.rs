@@ -13,11 +13,11 @@ fn no_acknowledged_report_is_lost() {
     let mut trial = Command::new(bench);
     trial.arg("--multibeam").arg(multibeam).args(["--etcd", ""]);
     trial.args(["--dir", env!("CARGO_TARGET_TMPDIR")]).arg("trial");
-    let ended = trial.output().unwrap();
-    let (told, errors) =
-        (String::from_utf8_lossy(&ended.stdout), String::from_utf8_lossy(&ended.stderr));
-    assert!(ended.status.success(), "{}\n{told}\n{errors}", ended.status);
+    let output = trial.output().unwrap();
+    let (stdout, stderr) =
+        (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    assert!(output.status.success(), "{}\n{stdout}\n{stderr}", output.status);
     // There are four thousand reports in each of five steps, and all must be on every member.
-    assert!(told.contains("All 20000 reports were answered"), "{told}");
-    println!("{told}");
+    assert!(stdout.contains("All 20000 reports were answered"), "{stdout}");
+    println!("{stdout}");
 }

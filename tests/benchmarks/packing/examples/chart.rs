@@ -42,10 +42,10 @@ fn main() -> Result<(), Box<dyn Error>> {
         .x_label_area_size(44)
         .y_label_area_size(52)
         .build_cartesian_2d(0.7..8.7, 0.0..38.0)?;
-    let whole = |value: &f64| format!("{value:.0}");
+    let format_integer = |value: &f64| format!("{value:.0}");
     let mut mesh = chart.configure_mesh();
     mesh.x_desc("clusters").y_desc("minutes").x_labels(8).y_labels(8).label_style(font.clone());
-    mesh.x_label_formatter(&whole).y_label_formatter(&whole);
+    mesh.x_label_formatter(&format_integer).y_label_formatter(&format_integer);
     mesh.max_light_lines(0).disable_x_mesh().draw()?;
     for ((heading, kind, name, scale), color) in SERIES.into_iter().zip(COLOURS) {
         let minutes = |runner: &str| {
@@ -55,9 +55,9 @@ fn main() -> Result<(), Box<dyn Error>> {
         let (_, baseline) = *minutes("ginkgo --procs=16").first().ok_or("no row of ginkgo")?;
         let (line, text) = (color.stroke_width(2), font.color(&color));
         chart.draw_series(DashedLineSeries::new([(0.7, baseline), (8.7, baseline)], 6, 5, line))?;
-        let words = format!("ginkgo --procs=16 on one cluster, {kind}: {baseline:.1} min");
+        let label = format!("ginkgo --procs=16 on one cluster, {kind}: {baseline:.1} min");
         let at_baseline = EmptyElement::at((4.4, baseline));
-        chart.draw_series([at_baseline + Text::new(words, (0, -17), text.clone())])?;
+        chart.draw_series([at_baseline + Text::new(label, (0, -17), text.clone())])?;
         let points = minutes("multibeam run");
         chart
             .draw_series(LineSeries::new(points.clone(), line))?

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use multibeam_forecast::{ActualDurations, Environment, Scenario, remaining_times};
-use multibeam_history::Durations;
+use multibeam_history::DurationEstimator;
 use multibeam_model::load::{Capacity, HostId, Load, MAX_PROCESSES};
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::{ClusterId, GroupId, Moment, TargetId};
@@ -21,7 +21,7 @@ pub const TARGET: TargetId = TargetId(0);
 /// A spec that waits twice as long in the build of that run as in Kubernetes' own. It counts with the usual time.
 const OTHER_BUILD: &str = "conflict between pods with same hostPort";
 
-/// A run that is about to begin, and what will really happen.
+/// The plan of a recorded run, and the actual durations of its specs.
 #[derive(Clone, Debug)]
 pub struct RealRun {
     /// The run as it is planned.
@@ -29,18 +29,18 @@ pub struct RealRun {
     /// Weights, and what workers measure.
     pub environment: Environment,
     /// How long its specs took.
-    pub takes: ActualDurations,
+    pub actual_durations: ActualDurations,
 }
 
 impl RealRun {
-    /// On so many clusters with so many processes each, or `auto` on [`Load::ASSUMED`].
+    /// The run on `clusters` clusters with `processes` processes each. `None` means `auto` with [`Load::ASSUMED`].
     ///
     /// # Panics
     /// If the table of the run is damaged.
     #[must_use]
     pub fn new(clusters: u32, processes: Option<u32>) -> Self {
-        let durations = Durations::built_in();
-        let (mut groups, mut hints, mut takes) =
+        let durations = DurationEstimator::built_in();
+        let (mut groups, mut hints, mut actual_durations) =
             (Vec::new(), Hints::default(), ActualDurations::new());
         for (id, line) in (0..).zip(RUN.lines().skip(1)) {
             let [seconds, serial, text] = line.rsplitn(3, ',').collect::<Vec<_>>()[..] else {
@@ -52,7 +52,7 @@ impl RealRun {
             let took = Duration::from_secs_f64(seconds.parse().expect("seconds"));
             let took = if text.contains(OTHER_BUILD) { estimate.expected } else { took };
             groups.push(group(id, serial == "1", estimate.expected));
-            takes.insert((TARGET, GroupId(id)), took);
+            actual_durations.insert((TARGET, GroupId(id)), took);
             hints.weights.insert(GroupId(id), durations.weight(&text));
             hints.guessed.extend(estimate.basis.is_guess().then_some(GroupId(id)));
         }
@@ -67,16 +67,16 @@ impl RealRun {
                 hints: [(TARGET, hints)].into(),
                 ..Environment::default()
             },
-            takes,
+            actual_durations,
         }
     }
 
-    /// On so many clusters that share one host with so many CPUs.
+    /// The run on `clusters` clusters that share one host with `cpus` CPUs.
     #[must_use]
     pub fn on_one_host(clusters: u32, cpus: u32) -> Self {
         let mut run = Self::new(clusters, None);
         for (id, load) in &mut run.environment.loads {
-            load.room = load.room.map(|room| Capacity { millicores: cpus * 1000, ..room });
+            load.room = load.room.map(|capacity| Capacity { millicores: cpus * 1000, ..capacity });
             run.environment.hosts.insert(*id, HostId("host".to_owned()));
         }
         run
@@ -88,21 +88,26 @@ impl RealRun {
         &self.scenario.targets[0].plan
     }
 
-    /// The time left that is shown, divided by the true one, at each twentieth from 10 % to 90 % of the run. After
-    /// that, a few seconds of a single spec are a large part of it.
+    /// The estimated remaining time divided by the actual one, in steps of 5 % from 10 % to 90 % of the run. Later, a
+    /// few seconds of a single spec would dominate the ratio.
     ///
     /// # Panics
     /// If the run never ends.
     #[must_use]
     pub fn times_left(&self) -> Vec<f64> {
-        let end = self.environment.simulate(&self.scenario, &self.takes).expect("it ends").end();
+        let end = self
+            .environment
+            .simulate(&self.scenario, &self.actual_durations)
+            .expect("it ends")
+            .end();
         let start = Moment::default();
         let times: Vec<Moment> = (2..=18).map(|part| start + end * part / 20).collect();
-        let states = self.environment.replay(&self.scenario, &self.takes, &times);
+        let states =
+            self.environment.scheduler_snapshots(&self.scenario, &self.actual_durations, &times);
         let ratios = states.iter().zip(times).map(|(scheduler, now)| {
-            let said = remaining_times(scheduler, &self.scenario, now).expect("it is in progress")
-                [&TARGET];
-            said.div_duration_f64(end - now.since(start))
+            let estimate = remaining_times(scheduler, &self.scenario, now)
+                .expect("it is in progress")[&TARGET];
+            estimate.div_duration_f64(end - now.since(start))
         });
         ratios.collect()
     }

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::time::Duration;
 
-use multibeam_forecast::{ActualDurations, Costs};
+use multibeam_forecast::{ActualDurations, ProcessOverheads};
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 
 /// The order in which groups run.
@@ -22,13 +22,13 @@ pub enum Order {
 #[must_use]
 pub fn makespan(
     plan: &TargetPlan,
-    takes: &ActualDurations,
+    durations: &ActualDurations,
     clusters: usize,
     slots: usize,
     order: Order,
-    costs: Costs,
+    costs: ProcessOverheads,
 ) -> Duration {
-    let took = |group: &GroupPlan| takes[&(plan.target, group.id)];
+    let took = |group: &GroupPlan| durations[&(plan.target, group.id)];
     let in_order = |serial: bool| {
         let mut groups: Vec<_> = plan.groups.iter().filter(|g| g.serial == serial).collect();
         if order == Order::LongestFirst {
@@ -55,6 +55,6 @@ pub fn makespan(
         expected[cluster] += group.expected;
         ends[cluster] += took(group);
     }
-    let around = costs.boot + costs.before_suite + costs.after_suite * 2;
-    ends.into_iter().max().unwrap_or_default() + around
+    let overhead = costs.boot + costs.before_suite + costs.after_suite * 2;
+    ends.into_iter().max().unwrap_or_default() + overhead
 }

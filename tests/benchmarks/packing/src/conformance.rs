@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{ActualDurations, ClusterScenario, Costs, Scenario, TargetScenario};
+use multibeam_forecast::{
+    ActualDurations, ClusterScenario, ProcessOverheads, Scenario, TargetScenario,
+};
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 use multibeam_model::{ClusterId, GroupId, TargetId};
 
 const TABLE: &str = include_str!("../../../suites/shaped/durations.csv");
 
-/// The number of clusters, the number of processes on each, and how long the schedule may take, as a multiple
-/// of the limit.
+/// The number of clusters, the number of processes on each, and how long the schedule may take, as a multiple of the
+/// lower bound.
 pub const GOALS: [(u32, u32, f64); 6] =
     [(1, 8, 1.02), (2, 8, 1.03), (3, 8, 1.03), (4, 8, 1.05), (3, 16, 1.11), (4, 16, 1.16)];
 
@@ -41,7 +43,7 @@ pub fn plan() -> TargetPlan {
     };
     let mut rows: Vec<_> = TABLE.lines().skip(1).map(row).collect();
     rows.sort_by_key(|(serial, _)| *serial);
-    let groups = (0..).zip(rows).map(|(id, (serial, takes))| group(id, serial, takes));
+    let groups = (0..).zip(rows).map(|(id, (serial, duration))| group(id, serial, duration));
     TargetPlan { target: TargetId(0), groups: groups.collect() }
 }
 
@@ -57,13 +59,13 @@ pub fn scenario(plan: TargetPlan, clusters: u32, slots: u32) -> Scenario {
             spread: Default::default(),
         }],
         clusters: (0..clusters).map(|c| ClusterScenario::new(&format!("c{c}"), slots)).collect(),
-        costs: Costs::default(),
+        costs: ProcessOverheads::default(),
         concurrency: Default::default(),
     }
 }
 
 /// How long the groups of a plan take if all expected durations are right.
 #[must_use]
-pub fn exactly(plan: &TargetPlan) -> ActualDurations {
+pub fn expected_durations(plan: &TargetPlan) -> ActualDurations {
     plan.groups.iter().map(|group| ((plan.target, group.id), group.expected)).collect()
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{ActualDurations, Scenario, record};
+use multibeam_forecast::{ActualDurations, Scenario, record_scheduler_inputs};
 use multibeam_model::Moment;
 use multibeam_model::TargetId;
 use multibeam_model::plan::TargetPlan;
@@ -36,7 +36,8 @@ pub fn instance(clusters: u32, slots: u32, groups: u32) -> Scenario {
 /// If the run does not end.
 #[must_use]
 pub fn inputs(clusters: u32, slots: u32, groups: u32) -> Inputs {
-    record(&instance(clusters, slots, groups), &ActualDurations::new()).expect("every run ends")
+    record_scheduler_inputs(&instance(clusters, slots, groups), &ActualDurations::new())
+        .expect("every run ends")
 }
 
 /// Replays the inputs to a new scheduler. Returns how many of them led to a full pass.
@@ -44,7 +45,7 @@ pub fn inputs(clusters: u32, slots: u32, groups: u32) -> Inputs {
 /// # Panics
 /// If the run is not over after the last input.
 pub fn replay(clusters: u32, slots: u32, groups: u32, inputs: &Inputs) -> usize {
-    let mut sched = Scheduler::new(instance(clusters, slots, groups).shape(), None);
+    let mut sched = Scheduler::new(instance(clusters, slots, groups).scheduler_config(), None);
     let mut out: Vec<Output> = Vec::new();
     let mut full_passes = 0;
     for (at, input) in inputs {

@@ -6,11 +6,11 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use multibeam_forecast::{ActualDurations, Costs, limit, simulate};
+use multibeam_forecast::{ActualDurations, ProcessOverheads, simulate, uniform_lower_bound};
 use multibeam_model::plan::TargetPlan;
 use multibeam_packing::auto::RealRun;
 use multibeam_packing::baseline::{Order, makespan};
-use multibeam_packing::conformance::{self, GOALS, exactly, scenario};
+use multibeam_packing::conformance::{self, GOALS, expected_durations, scenario};
 use multibeam_packing::optimum::SmallInstance;
 use multibeam_packing::overload::{WORLDS, World};
 use multibeam_packing::plot::{self, Line, Words};
@@ -31,18 +31,20 @@ fn main() -> Result<(), Box<dyn Error>> {
     goals(&plan);
     optimum();
     robustness(&plan, pictures)?;
-    wrong(&plan);
+    wrong_estimates(&plan);
     allocations();
-    large();
+    large_run();
     inputs(pictures)
 }
 
-/// The duration of the schedule, and the limit.
-fn measure(believed: &TargetPlan, truth: &TargetPlan, clusters: u32, slots: u32) -> (f64, f64) {
-    let course = simulate(&scenario(believed.clone(), clusters, slots), &exactly(truth));
-    let took = course.map_or(f64::NAN, |course| course.end().as_secs_f64());
-    let least = limit(truth, clusters, slots).map_or(f64::NAN, |least| least.as_secs_f64());
-    (took, least)
+/// The duration of the schedule and its lower bound, in seconds.
+fn measure(estimated: &TargetPlan, truth: &TargetPlan, clusters: u32, slots: u32) -> (f64, f64) {
+    let simulated =
+        simulate(&scenario(estimated.clone(), clusters, slots), &expected_durations(truth));
+    let took = simulated.map_or(f64::NAN, |simulated| simulated.end().as_secs_f64());
+    let lower_bound = uniform_lower_bound(truth, clusters, slots)
+        .map_or(f64::NAN, |lower_bound| lower_bound.as_secs_f64());
+    (took, lower_bound)
 }
 
 /// A first run of v1.36: its plan, the time left in a replay, and clusters that slow down.
@@ -53,11 +55,14 @@ fn auto() {
     for (clusters, processes) in [(1, None), (1, Some(4)), (1, Some(16)), (2, None), (2, Some(8))] {
         let run = RealRun::new(clusters, processes);
         let plan = run.environment.expected_run(&run.scenario).unwrap_or_default().end().as_secs();
-        let least = limit(run.plan(), clusters, 1000).unwrap_or_default().as_secs();
+        let lower_bound =
+            uniform_lower_bound(run.plan(), clusters, 1000).unwrap_or_default().as_secs();
         let ratios = sorted(run.times_left());
-        let (low, high) = (at(&ratios, 0), at(&ratios, 100));
+        let (low, high) = (percentile(&ratios, 0), percentile(&ratios, 100));
         let processes = processes.map_or("auto".to_owned(), |count| count.to_string());
-        println!("| {clusters} × {processes} | {plan} s | {least} s | {low:.2} to {high:.2} |");
+        println!(
+            "| {clusters} × {processes} | {plan} s | {lower_bound} s | {low:.2} to {high:.2} |"
+        );
     }
     println!("\n| the cluster | auto | 4 processes | 25 processes |\n|---|---|---|---|");
     for (name, world) in WORLDS {
@@ -74,14 +79,16 @@ fn goals(plan: &TargetPlan) {
     println!("| K × N | limit | schedule | ratio | bound | longest first | first in, first out |");
     println!("|---|---|---|---|---|---|---|");
     for (clusters, slots, goal) in GOALS {
-        let (took, least) = measure(plan, plan, clusters, slots);
+        let (took, lower_bound) = measure(plan, plan, clusters, slots);
         let simple = |order| {
             let (k, n) = (clusters as usize, slots as usize);
-            makespan(plan, &exactly(plan), k, n, order, Costs::default()).as_secs_f64() / least
+            makespan(plan, &expected_durations(plan), k, n, order, ProcessOverheads::default())
+                .as_secs_f64()
+                / lower_bound
         };
         println!(
-            "| {clusters} × {slots} | {least:.1} s | {took:.1} s | {:.3} | {goal:.2} | {:.3} | {:.3} |",
-            took / least,
+            "| {clusters} × {slots} | {lower_bound:.1} s | {took:.1} s | {:.3} | {goal:.2} | {:.3} | {:.3} |",
+            took / lower_bound,
             simple(Order::LongestFirst),
             simple(Order::FirstInFirstOut),
         );
@@ -98,9 +105,9 @@ fn optimum() {
     println!("\n| instances | optimal | median | 95 % | worst |\n|---|---|---|---|---|");
     println!(
         "| {SAMPLES} | {exact} | {:.3} | {:.3} | {:.3} |",
-        at(&ratios, 50),
-        at(&ratios, 95),
-        at(&ratios, 100)
+        percentile(&ratios, 50),
+        percentile(&ratios, 95),
+        percentile(&ratios, 100)
     );
 }
 
@@ -110,29 +117,32 @@ fn robustness(plan: &TargetPlan, pictures: Option<&Path>) -> Result<(), Box<dyn 
     println!("\n| K × N | schedule | median | 90 % | worst |\n|---|---|---|---|---|");
     let mut lines: Vec<Line> = Vec::new();
     for (clusters, slots) in [(1, 8), (3, 8), (4, 16)] {
-        let (mut own, mut longest, mut first) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut multibeam, mut longest, mut fifo) = (Vec::new(), Vec::new(), Vec::new());
         for seed in 0..SAMPLES {
-            let takes = perturb::noisy(plan, seed);
-            let (took, least) = measure(plan, &perturb::in_truth(plan, &takes), clusters, slots);
+            let durations = perturb::noisy(plan, seed);
+            let (took, lower_bound) =
+                measure(plan, &perturb::with_actual_durations(plan, &durations), clusters, slots);
             let simple = |order| {
                 let (k, n) = (clusters as usize, slots as usize);
-                makespan(plan, &takes, k, n, order, Costs::default()).as_secs_f64() / least
+                makespan(plan, &durations, k, n, order, ProcessOverheads::default()).as_secs_f64()
+                    / lower_bound
             };
-            own.push(took / least);
+            multibeam.push(took / lower_bound);
             longest.push(simple(Order::LongestFirst));
-            first.push(simple(Order::FirstInFirstOut));
+            fifo.push(simple(Order::FirstInFirstOut));
         }
-        let rows = [("Multibeam", own), ("longest first", longest), ("first in, first out", first)];
+        let rows =
+            [("Multibeam", multibeam), ("longest first", longest), ("first in, first out", fifo)];
         for (name, ratios) in rows {
             let ratios = sorted(ratios);
             println!(
                 "| {clusters} × {slots} | {name} | {:.3} | {:.3} | {:.3} |",
-                at(&ratios, 50),
-                at(&ratios, 90),
-                at(&ratios, 100)
+                percentile(&ratios, 50),
+                percentile(&ratios, 90),
+                percentile(&ratios, 100)
             );
             if (clusters, slots) == DRAWN {
-                let part = |place: usize| (place + 1) as f64 / ratios.len() as f64;
+                let part = |index: usize| (index + 1) as f64 / ratios.len() as f64;
                 lines.push((
                     name,
                     ratios.iter().enumerate().map(|(n, ratio)| (*ratio, part(n))).collect(),
@@ -140,31 +150,31 @@ fn robustness(plan: &TargetPlan, pictures: Option<&Path>) -> Result<(), Box<dyn 
             }
         }
     }
-    let words = Words {
+    let labels = Words {
         title: "Durations that differ from the expected ones, 3 × 8 processes",
         x: "makespan ÷ limit",
         y: "share of 200 runs that are finished",
     };
     match pictures {
-        Some(dir) => plot::linear(&dir.join("robustness.svg"), words, &lines),
+        Some(dir) => plot::linear(&dir.join("robustness.svg"), labels, &lines),
         None => Ok(()),
     }
 }
 
-fn wrong(plan: &TargetPlan) {
+fn wrong_estimates(plan: &TargetPlan) {
     println!(
         "\n| K × N | all × 3 | each off by up to 3, median of 50 | nothing known |\n|---|---|---|---|"
     );
     for (clusters, slots, _) in GOALS {
-        let ratio = |believed: &TargetPlan| {
-            let (took, least) = measure(believed, plan, clusters, slots);
-            took / least
+        let ratio = |estimated: &TargetPlan| {
+            let (took, lower_bound) = measure(estimated, plan, clusters, slots);
+            took / lower_bound
         };
         let each = (0..50).map(|seed| ratio(&perturb::misjudged(plan, 3.0, seed))).collect();
         println!(
             "| {clusters} × {slots} | {:.3} | {:.3} | {:.3} |",
             ratio(&perturb::scaled(plan, 3.0)),
-            at(&sorted(each), 50),
+            percentile(&sorted(each), 50),
             ratio(&perturb::unknown(plan, Duration::from_secs(6))),
         );
     }
@@ -189,21 +199,21 @@ fn allocations() {
 }
 
 /// 1,000 workers with eight processes each on ten clusters, and 100,000 specs of 1 to 20 s.
-fn large() {
+fn large_run() {
     let (clusters, slots, groups) = (10, 800, 100_000);
     let scenario = cost::instance(clusters, slots, groups);
-    let begun = Instant::now();
-    let course = simulate(&scenario, &ActualDurations::new());
-    let took = begun.elapsed();
-    let end = course.map_or(f64::NAN, |course| course.end().as_secs_f64());
-    let least = limit(&scenario.targets[0].plan, clusters, slots);
-    let least = least.map_or(f64::NAN, |least| least.as_secs_f64());
+    let started = Instant::now();
+    let simulated = simulate(&scenario, &ActualDurations::new());
+    let took = started.elapsed();
+    let end = simulated.map_or(f64::NAN, |simulated| simulated.end().as_secs_f64());
+    let lower_bound = uniform_lower_bound(&scenario.targets[0].plan, clusters, slots);
+    let lower_bound = lower_bound.map_or(f64::NAN, |lower_bound| lower_bound.as_secs_f64());
     println!(
         "\n| K × N | specs | limit | schedule | ratio | simulated in |\n|---|---|---|---|---|---|"
     );
     println!(
-        "| {clusters} × {slots} | {groups} | {least:.1} s | {end:.1} s | {:.3} | {:.1} s |",
-        end / least,
+        "| {clusters} × {slots} | {groups} | {lower_bound:.1} s | {end:.1} s | {:.3} | {:.1} s |",
+        end / lower_bound,
         took.as_secs_f64()
     );
 }
@@ -216,21 +226,23 @@ fn inputs(pictures: Option<&Path>) -> Result<(), Box<dyn Error>> {
         let cost = |clusters: u32| {
             let slots = processes.div_ceil(clusters);
             let inputs = cost::inputs(clusters, slots, groups);
-            let begun = Instant::now();
+            let started = Instant::now();
             cost::replay(clusters, slots, groups, &inputs);
-            begun.elapsed().as_secs_f64() * 1e6 / inputs.len() as f64
+            started.elapsed().as_secs_f64() * 1e6 / inputs.len() as f64
         };
         let (alone, shared) = (cost(1), cost(10));
         println!("| {processes} | {groups} | {alone:.1} | {shared:.1} |");
         one.push((f64::from(processes), alone));
         ten.push((f64::from(processes), shared));
     }
-    let words =
+    let labels =
         Words { title: "Cost of an input of the scheduler", x: "processes", y: "microseconds" };
     match pictures {
-        Some(dir) => {
-            plot::log_log(&dir.join("cost.svg"), words, &[("1 cluster", one), ("10 clusters", ten)])
-        }
+        Some(dir) => plot::log_log(
+            &dir.join("cost.svg"),
+            labels,
+            &[("1 cluster", one), ("10 clusters", ten)],
+        ),
         None => Ok(()),
     }
 }
@@ -241,7 +253,7 @@ fn sorted(mut ratios: Vec<f64>) -> Vec<f64> {
 }
 
 /// The percentile of sorted values.
-fn at(sorted: &[f64], percent: usize) -> f64 {
-    let place = (sorted.len() * percent).div_ceil(100).saturating_sub(1);
-    sorted.get(place).copied().unwrap_or(f64::NAN)
+fn percentile(sorted: &[f64], percent: usize) -> f64 {
+    let index = (sorted.len() * percent).div_ceil(100).saturating_sub(1);
+    sorted.get(index).copied().unwrap_or(f64::NAN)
 }

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{Costs, Scenario, SeededRng, simulate};
+use multibeam_forecast::{ProcessOverheads, Scenario, SeededRng, simulate};
 use multibeam_model::TargetId;
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 
-use crate::conformance::{exactly, group, scenario};
+use crate::conformance::{expected_durations, group, scenario};
 
 /// A small instance: at most 8 groups on at most 3 clusters with at most 3 processes each.
 #[derive(Clone, Debug)]
@@ -25,15 +25,15 @@ impl SmallInstance {
     /// The instance of a seed. A third of the groups is serial, and a fifth is long.
     #[must_use]
     pub fn draw(seed: u64) -> Self {
-        let mut draw = SeededRng(seed);
-        let groups = draw.range(2, 8);
+        let mut rng = SeededRng(seed);
+        let groups = rng.range(2, 8);
         let groups = (0..groups).map(|id| {
-            let serial = draw.range(0, 2) == 0;
-            let longest = if draw.range(0, 4) == 0 { 300 } else { 60 };
-            group(id, serial, Duration::from_secs(draw.range(1, longest).into()))
+            let serial = rng.range(0, 2) == 0;
+            let longest = if rng.range(0, 4) == 0 { 300 } else { 60 };
+            group(id, serial, Duration::from_secs(rng.range(1, longest).into()))
         });
         let plan = TargetPlan { target: TargetId(0), groups: groups.collect() };
-        Self { plan, clusters: draw.range(1, 3), slots: draw.range(1, 3) }
+        Self { plan, clusters: rng.range(1, 3), slots: rng.range(1, 3) }
     }
 
     /// How long the scheduler's run takes if only groups take time.
@@ -43,8 +43,8 @@ impl SmallInstance {
     #[must_use]
     pub fn scheduled(&self) -> Duration {
         let scenario = scenario(self.plan.clone(), self.clusters, self.slots);
-        let scenario = Scenario { costs: Costs::NOTHING, ..scenario };
-        simulate(&scenario, &exactly(&self.plan)).expect("every run ends").end()
+        let scenario = Scenario { costs: ProcessOverheads::NOTHING, ..scenario };
+        simulate(&scenario, &expected_durations(&self.plan)).expect("every run ends").end()
     }
 
     /// The shortest possible time. This tries every assignment of parallel groups to processes and of serial
@@ -88,18 +88,18 @@ impl Search<'_> {
         let (serial, time) = (group.serial, group.expected);
         let mut seen: Vec<Vec<Duration>> = Vec::new();
         for cluster in 0..self.loads.len() {
-            let places = if serial { 0..1 } else { 1..self.loads[cluster].len() };
-            for place in places {
-                self.loads[cluster][place] += time;
+            let slots = if serial { 0..1 } else { 1..self.loads[cluster].len() };
+            for slot in slots {
+                self.loads[cluster][slot] += time;
                 let mut shape = self.loads[cluster].clone();
                 shape[1..].sort_unstable();
                 // The earlier loads are included, because they can differ for equal results.
-                shape.push(self.loads[cluster][place] - time);
+                shape.push(self.loads[cluster][slot] - time);
                 if !seen.contains(&shape) {
                     seen.push(shape);
                     self.place(next + 1);
                 }
-                self.loads[cluster][place] -= time;
+                self.loads[cluster][slot] -= time;
             }
         }
     }

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use multibeam_forecast::{Next, Orders, SeededRng};
+use multibeam_forecast::{PendingOrders, ProcessAction, SeededRng};
 use multibeam_model::link::{ProcessEvent, ProcessOrder};
 use multibeam_model::load::{Load, MAX_PROCESSES};
 use multibeam_model::outcome::ProcessEnd;
@@ -34,7 +34,7 @@ const BOOT: f64 = 3.0;
 #[derive(Clone, Copy, Debug)]
 pub struct World {
     /// The weight that the cluster can handle, by the second of the run.
-    pub bears: fn(u64) -> f64,
+    pub capacity: fn(u64) -> f64,
     /// The processes that the host has memory for, by the second of the run.
     pub memory: fn(u64) -> u32,
     /// The number of processes; `None` for `auto`.
@@ -52,7 +52,7 @@ pub struct Outcome {
 
 #[derive(Default)]
 struct Process {
-    orders: Orders,
+    orders: PendingOrders,
     age: f64,
     spec: Option<Spec>,
 }
@@ -96,15 +96,15 @@ impl World {
             let second = (STEP * step).as_secs();
             let specs = sim.processes.values().filter_map(|process| process.spec.as_ref());
             let weight: f64 = specs.map(|spec| spec.weight).sum();
-            let slowdown = (weight / (self.bears)(second)).max(1.0).powf(1.3);
+            let slowdown = (weight / (self.capacity)(second)).max(1.0).powf(1.3);
             if step % 4 == 0 {
                 sim.outcome.seconds.push((sim.processes.len() as u32, weight));
             }
             if self.processes.is_none() && step % STEPS_PER_READING == 0 {
                 let mut out = Vec::new();
-                sim.scheduler.observe(sim.now, worker.clone(), reading, &mut out);
+                sim.scheduler.handle_load_sample(sim.now, worker.clone(), reading, &mut out);
                 sim.perform(out);
-                // Those that are starting have half of their time behind them.
+                // On average, starting pods are halfway through their startup time.
                 reading.pod_wait = Duration::from_secs_f64(1.5 * slowdown);
                 reading.processes = (self.memory)(second);
             }
@@ -119,11 +119,11 @@ impl World {
 
 impl Sim {
     fn new(seed: u64) -> Self {
-        let (run, mut draw) = (RealRun::new(1, None), SeededRng(seed));
+        let (run, mut rng) = (RealRun::new(1, None), SeededRng(seed));
         let hints = run.environment.hints[&TARGET].clone();
         let weights =
-            hints.weights.iter().map(|(id, weight)| (*id, weight * draw.off_by(2.0))).collect();
-        let mut scheduler = Scheduler::new(run.scenario.shape(), None);
+            hints.weights.iter().map(|(id, weight)| (*id, weight * rng.off_by(2.0))).collect();
+        let mut scheduler = Scheduler::new(run.scenario.scheduler_config(), None);
         scheduler.set_hints(TARGET, hints);
         let (now, processes, inputs, outcome) = Default::default();
         Self { run, weights, scheduler, now, processes, inputs, outcome }
@@ -140,8 +140,8 @@ impl Sim {
         }
         self.now = self.now + STEP;
         for id in self.processes.keys().copied().collect::<Vec<_>>() {
-            let news = self.advance(id, slowdown).into_iter();
-            self.inputs.extend(news.map(|news| Input::Process { process: id, news }));
+            let event = self.advance(id, slowdown).into_iter();
+            self.inputs.extend(event.map(|event| Input::Process { process: id, news: event }));
         }
     }
 
@@ -154,65 +154,65 @@ impl Sim {
         for Order { process, order, .. } in orders {
             if matches!(order, ProcessOrder::Start(_)) {
                 self.processes.insert(process, Process::default());
-            } else if let Some(news) =
-                self.processes.get_mut(&process).and_then(|state| state.orders.take(order))
+            } else if let Some(event) =
+                self.processes.get_mut(&process).and_then(|state| state.orders.apply(order))
             {
-                self.inputs.push_back(Input::Process { process, news });
+                self.inputs.push_back(Input::Process { process, news: event });
             }
         }
     }
 
     fn advance(&mut self, id: ProcessId, slowdown: f64) -> Vec<ProcessEvent> {
-        let (step, mut news) = (STEP.as_secs_f64(), Vec::new());
-        let Some(process) = self.processes.get_mut(&id) else { return news };
+        let (step, mut events) = (STEP.as_secs_f64(), Vec::new());
+        let Some(process) = self.processes.get_mut(&id) else { return events };
         process.age += step;
         if let Some(spec) = &mut process.spec {
-            let works = spec.weight.min(1.0);
-            spec.left -= step / (1.0 - works + works * slowdown);
+            let work_fraction = spec.weight.min(1.0);
+            spec.left -= step / (1.0 - work_fraction + work_fraction * slowdown);
             spec.took += step;
             spec.slowdowns += step * slowdown;
         }
         if let Some(spec) = process.spec.take_if(|spec| spec.left <= 0.0) {
             let failed = spec.slowdowns / spec.took >= FATAL;
             self.outcome.failed += u32::from(failed);
-            news.push(ProcessEvent::Sealed { attempt: spec.attempt, failed });
+            events.push(ProcessEvent::Sealed { attempt: spec.attempt, failed });
         }
         if process.age < BOOT || process.spec.is_some() {
-            return news;
+            return events;
         }
         match process.orders.next(id.number.is_first()) {
-            Next::Begin { attempt, asks } => {
+            ProcessAction::Begin { attempt, asks } => {
                 let left = self.run.plan().groups[attempt.group.0 as usize].expected.as_secs_f64();
                 let weight = self.weights[&attempt.group];
                 process.spec = Some(Spec { attempt, weight, left, took: 0.0, slowdowns: 0.0 });
-                news.push(ProcessEvent::Started { attempt });
-                news.extend(asks.then_some(ProcessEvent::WantsGroup));
+                events.push(ProcessEvent::Started { attempt });
+                events.extend(asks.then_some(ProcessEvent::WantsGroup));
             }
-            Next::Ask => news.push(ProcessEvent::WantsGroup),
-            Next::Skip { .. } | Next::Wait => {}
-            Next::Finish => {
+            ProcessAction::Ask => events.push(ProcessEvent::WantsGroup),
+            ProcessAction::Skip { .. } | ProcessAction::Wait => {}
+            ProcessAction::Finish => {
                 self.processes.remove(&id);
                 let (end, last_output) = (ProcessEnd::Exit(0), String::new());
-                news.push(ProcessEvent::Ended { end, complete: true, last_output });
+                events.push(ProcessEvent::Ended { end, complete: true, last_output });
             }
         }
-        news
+        events
     }
 }
 
 /// The worlds of the benchmark.
 pub const WORLDS: [(&str, World); 5] = {
-    let strong = World { bears: |_| 16.0, memory: |_| MAX_PROCESSES, processes: None };
+    let strong = World { capacity: |_| 16.0, memory: |_| MAX_PROCESSES, processes: None };
     [
         ("handles 16 specs", strong),
-        ("handles 2", World { bears: |_| 2.0, ..strong }),
+        ("handles 2", World { capacity: |_| 2.0, ..strong }),
         (
             "handles 4, and 2 from 150 s on",
-            World { bears: |at| if at < 150 { 4.0 } else { 2.0 }, ..strong },
+            World { capacity: |at| if at < 150 { 4.0 } else { 2.0 }, ..strong },
         ),
         (
             "handles 16, but 2 from 40 to 160 s",
-            World { bears: |at| if (40..160).contains(&at) { 2.0 } else { 16.0 }, ..strong },
+            World { capacity: |at| if (40..160).contains(&at) { 2.0 } else { 16.0 }, ..strong },
         ),
         (
             "handles 16; memory for 8 processes from 60 s on",

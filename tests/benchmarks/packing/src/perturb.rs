@@ -5,28 +5,28 @@ use std::time::Duration;
 use multibeam_forecast::{ActualDurations, SeededRng};
 use multibeam_model::plan::TargetPlan;
 
-use crate::conformance::exactly;
+use crate::conformance::expected_durations;
 
 /// Adds log-normal noise to every group, with a standard deviation of 0.3, so that two of three groups are
 /// within a third of the expected duration. A tenth of the groups takes five times as long.
 #[must_use]
 pub fn noisy(plan: &TargetPlan, seed: u64) -> ActualDurations {
-    let mut draw = SeededRng(seed);
-    let mut takes = exactly(plan);
-    for time in takes.values_mut() {
-        let factor = draw.log_normal(0.3) * if draw.unit() < 0.1 { 5.0 } else { 1.0 };
+    let mut rng = SeededRng(seed);
+    let mut durations = expected_durations(plan);
+    for time in durations.values_mut() {
+        let factor = rng.log_normal(0.3) * if rng.unit() < 0.1 { 5.0 } else { 1.0 };
         *time = time.mul_f64(factor);
     }
-    takes
+    durations
 }
 
 /// The plan with every expected duration wrong by its own random factor, up to `factor` in either direction.
 #[must_use]
 pub fn misjudged(plan: &TargetPlan, factor: f64, seed: u64) -> TargetPlan {
-    let mut draw = SeededRng(seed);
+    let mut rng = SeededRng(seed);
     let mut plan = plan.clone();
     for group in &mut plan.groups {
-        group.expected = group.expected.mul_f64(draw.off_by(factor));
+        group.expected = group.expected.mul_f64(rng.off_by(factor));
     }
     plan
 }
@@ -41,12 +41,12 @@ pub fn unknown(plan: &TargetPlan, expected: Duration) -> TargetPlan {
     plan
 }
 
-/// The plan with the real durations, which determine its limit.
+/// The plan with the actual durations, which determine its lower bound.
 #[must_use]
-pub fn in_truth(plan: &TargetPlan, takes: &ActualDurations) -> TargetPlan {
+pub fn with_actual_durations(plan: &TargetPlan, durations: &ActualDurations) -> TargetPlan {
     let mut plan = plan.clone();
     for group in &mut plan.groups {
-        group.expected = takes[&(plan.target, group.id)];
+        group.expected = durations[&(plan.target, group.id)];
     }
     plan
 }

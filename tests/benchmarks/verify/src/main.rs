@@ -68,18 +68,18 @@ fn main() {
     });
 }
 
-fn measure(what: &str, work: impl Fn()) {
+fn measure(label: &str, work: impl Fn()) {
     let mut times: Vec<Duration> = (0..ROUNDS)
         .map(|_| {
-            let begun = Instant::now();
+            let started = Instant::now();
             work();
-            begun.elapsed()
+            started.elapsed()
         })
         .collect();
     times.sort_unstable();
     let milliseconds = |time: Duration| time.as_secs_f64() * 1e3;
     println!(
-        "{what:<45} best {:>6.1} ms, median {:>6.1} ms",
+        "{label:<45} best {:>6.1} ms, median {:>6.1} ms",
         milliseconds(times[0]),
         milliseconds(times[ROUNDS / 2])
     );

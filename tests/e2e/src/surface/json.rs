@@ -18,7 +18,7 @@ impl Surface {
             Value::Array(_) => "array",
             Value::Object(_) => "object",
         };
-        self.gives(name, [kind]);
+        self.returns(name, [kind]);
         match value {
             Value::Array(values) => {
                 values.iter().for_each(|value| self.document(&format!("{name}[]"), value));

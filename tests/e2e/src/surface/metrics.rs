@@ -9,7 +9,7 @@ impl Surface {
             if let Some((name, kind)) =
                 line.strip_prefix("# TYPE ").and_then(|rest| rest.split_once(' '))
             {
-                self.same(name, kind);
+                self.fixed(name, kind);
             }
             // The values of labels may contain anything, but the text before `="` is always the name of a
             // label.
@@ -19,7 +19,7 @@ impl Surface {
             };
             let labels = labels.split("=\"").filter_map(|part| part.rsplit([',', '"']).next());
             for label in labels.filter(|label| !label.contains(['}', ' '])) {
-                self.same(format!("{name}{{{label}}}"), "label");
+                self.fixed(format!("{name}{{{label}}}"), "label");
             }
         }
     }

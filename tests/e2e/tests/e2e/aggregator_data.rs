@@ -3,7 +3,7 @@
 use multibeam_e2e::{ProgramOutput, Results, RunFile, Scratch, suites, wait_for, zoo};
 use serde_json::{Value, json};
 
-use crate::support::trio::{CLUSTERS, System, certificate, words};
+use crate::support::aggregator_group::{CLUSTERS, System, certificate_args, strings};
 
 /// Some specs of the zoo, including failures.
 fn file() -> RunFile {
@@ -15,7 +15,7 @@ const FILES: [&str; 3] = ["report.json", "junit_01.xml", "e2e.log"];
 
 fn assert_same(before: &Results, after: &Results) {
     for name in FILES {
-        let read = |of: &Results| std::fs::read(of.target_dir("t").join(name)).unwrap();
+        let read = |results: &Results| std::fs::read(results.target_dir("t").join(name)).unwrap();
         assert!(read(before) == read(after), "{name} has changed");
     }
     assert_eq!(before.summary()["targets"], after.summary()["targets"]);
@@ -28,12 +28,12 @@ fn fetch(system: &System, run: &str, to: &str) -> Results {
     Results::at(to)
 }
 
-fn directory(scratch: &Scratch, args: &[&str]) -> ProgramOutput {
+fn run_aggregator_command(scratch: &Scratch, args: &[&str]) -> ProgramOutput {
     scratch.run([&["aggregator"], args].concat())
 }
 
 /// Runs the zoo to its end.
-fn finished(system: &System) -> Results {
+fn run_to_end(system: &System) -> Results {
     let _ = system.start_run(file()).wait().expect(1);
     // Two members are enough to end a run.
     wait_for("all members to have the run", || {
@@ -46,11 +46,11 @@ fn finished(system: &System) -> Results {
 /// Checks the list of members without a leader: it shows what one member knows, and says so.
 fn assert_leaderless(system: &System) {
     let list = |more: &[&str]| {
-        let mut args = words(&["aggregator", "list"]);
+        let mut args = strings(&["aggregator", "list"]);
         // The first aggregator is dead.
-        args.extend(system.at_aggregators());
-        args.extend(words(more));
-        args.extend(certificate("user-me"));
+        args.extend(system.aggregator_flags());
+        args.extend(strings(more));
+        args.extend(certificate_args("user-me"));
         system.scratch.run(args)
     };
     // If this member was the leader, it takes a moment until it notices that it has no majority.
@@ -78,41 +78,44 @@ fn assert_leaderless(system: &System) {
 #[test]
 fn slow_a_backup_restores_the_whole_group_elsewhere() {
     let mut system = System::start();
-    let results = finished(&system);
+    let results = run_to_end(&system);
     let at = |name: &str| system.scratch.path().join(name);
     let backup = at("ledger.backup");
 
-    // While the aggregator runs, nobody else can use its directory.
+    // A running aggregator locks its directory.
     for args in [&["check", "ledger-2"][..], &["backup", "ledger-2", "ledger.backup"]] {
-        let refused = directory(&system.scratch, args).expect(4);
+        let refused = run_aggregator_command(&system.scratch, args).expect(4);
         assert!(refused.stderr.contains("has the ledger in ledger-2 open"), "{}", refused.stderr);
     }
     assert!(!backup.exists(), "a backup that failed leaves no file");
 
     // The others continue without it.
     system.stop(2);
-    let checked = directory(&system.scratch, &["check", "--json", "ledger-2"]).expect(0);
+    let checked =
+        run_aggregator_command(&system.scratch, &["check", "--json", "ledger-2"]).expect(0);
     let checked: Value = serde_json::from_str(&checked.stdout).unwrap();
     assert_eq!(checked["sound"], true, "{checked}");
     assert_eq!(checked["summary"]["node"], 2);
-    let made = directory(&system.scratch, &["backup", "ledger-2", "ledger.backup"]).expect(0);
-    assert!(made.stdout.contains("written to ledger.backup"), "{}", made.stdout);
-    let again = directory(&system.scratch, &["backup", "ledger-2", "ledger.backup"]).expect(4);
+    let backed_up =
+        run_aggregator_command(&system.scratch, &["backup", "ledger-2", "ledger.backup"]).expect(0);
+    assert!(backed_up.stdout.contains("written to ledger.backup"), "{}", backed_up.stdout);
+    let again =
+        run_aggregator_command(&system.scratch, &["backup", "ledger-2", "ledger.backup"]).expect(4);
     assert!(again.stderr.contains("ledger.backup"), "{}", again.stderr);
 
     system.kill(1);
     system.kill(3);
     let over = ["restore", "ledger-3", "--from", "ledger.backup"];
-    let over = directory(&system.scratch, &over).expect(4);
+    let over = run_aggregator_command(&system.scratch, &over).expect(4);
     assert!(over.stderr.contains("ledger-3 is not empty"), "{}", over.stderr);
     for node in ["1", "2", "3"] {
         let to = format!("elsewhere-{node}");
         let args = ["restore", &to, "--from", "ledger.backup", "--node", node];
-        let restored = directory(&system.scratch, &args).expect(0);
-        let said = format!("member {node} of group \"multibeam\"");
-        assert!(restored.stdout.contains(&said), "{}", restored.stdout);
-        let checked = directory(&system.scratch, &["check", &to]).expect(0);
-        assert!(checked.stdout.contains(&said), "{}", checked.stdout);
+        let restored = run_aggregator_command(&system.scratch, &args).expect(0);
+        let expected = format!("member {node} of group \"multibeam\"");
+        assert!(restored.stdout.contains(&expected), "{}", restored.stdout);
+        let checked = run_aggregator_command(&system.scratch, &["check", &to]).expect(0);
+        assert!(checked.stdout.contains(&expected), "{}", checked.stdout);
     }
     for node in 1..=3 {
         system.start_aggregator_on(node, &format!("elsewhere-{node}"));
@@ -124,45 +127,48 @@ fn slow_a_backup_restores_the_whole_group_elsewhere() {
 #[test]
 fn slow_a_single_survivor_continues_and_says_what_may_be_missing() {
     let mut system = System::start();
-    let results = finished(&system);
+    let results = run_to_end(&system);
     system.kill(1);
     system.kill(3);
     assert_leaderless(&system);
     system.kill(2);
-    for gone in [1, 3] {
-        std::fs::remove_dir_all(system.directory(gone)).unwrap();
+    for lost_node in [1, 3] {
+        std::fs::remove_dir_all(system.directory(lost_node)).unwrap();
     }
-    let old = directory(&system.scratch, &["restore", "ledger-2", "--alone", "multibeam"]);
+    let old =
+        run_aggregator_command(&system.scratch, &["restore", "ledger-2", "--alone", "multibeam"]);
     let old = old.expect(4);
     assert!(old.stderr.contains("already called \"multibeam\""), "{}", old.stderr);
 
-    let alone = directory(&system.scratch, &["restore", "ledger-2", "--alone", "after"]).expect(0);
-    for said in [
+    let alone =
+        run_aggregator_command(&system.scratch, &["restore", "ledger-2", "--alone", "after"])
+            .expect(0);
+    for expected in [
         "member 2 is now the only member of group \"after\"",
         "no entry up to ",
         "entries after ",
         "that only the others had are lost; some may have been acknowledged",
         "start it with --group after and --node 2",
     ] {
-        assert!(alone.stdout.contains(said), "{said}:\n{}", alone.stdout);
+        assert!(alone.stdout.contains(expected), "{expected}:\n{}", alone.stdout);
     }
 
     // Under its old name, it does not accept the directory.
     system.start_aggregator(2);
     let other = system.aggregators[1].take().unwrap().wait().expect(4);
-    let says = other.stderr.contains("belongs to member 2 of group \"after\"");
-    assert!(says, "{}", other.stderr);
+    let names_group = other.stderr.contains("belongs to member 2 of group \"after\"");
+    assert!(names_group, "{}", other.stderr);
 
-    let mut args = system.aggregator(2);
-    args.extend(words(&["--group", "after"]));
+    let mut args = system.aggregator_args(2);
+    args.extend(strings(&["--group", "after"]));
     system.aggregators[1] = Some(system.scratch.start(args));
     assert_eq!(system.leader(), 2);
     assert_eq!(system.members().unwrap().len(), 1);
     // Nothing was in flight, so all data is there, and new runs are possible.
     assert_same(&results, &fetch(&system, &results.run(), "fetched"));
     let run = wait_for("an active coordinator", || {
-        let ended = system.start_run(file()).wait();
-        (ended.code() == 1).then_some(ended)
+        let output = system.start_run(file()).wait();
+        (output.code() == 1).then_some(output)
     });
     assert!(run.stdout.contains("failed"), "{}", run.stdout);
 }
@@ -178,7 +184,7 @@ fn a_directory_without_a_ledger_is_a_user_error() {
         &["backup", "notes", "ledger.backup"],
         &["restore", "notes", "--alone", "new"],
     ] {
-        let refused = directory(&scratch, args).expect(3);
+        let refused = run_aggregator_command(&scratch, args).expect(3);
         assert!(refused.stderr.contains("contains no ledger"), "{args:?}: {}", refused.stderr);
     }
     assert!(!scratch.path().join("ledger.backup").exists());

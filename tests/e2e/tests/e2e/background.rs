@@ -25,10 +25,14 @@ fn a_detached_run_is_found_stopped_and_resumed() {
     let scratch = Scratch::new();
     let _background = DetachedRunGuard(&scratch);
     let file = scratch.run_file("run.yaml", scratch.gated(shaped(1000)));
-    let begun = scratch.run(["run", "--detach", "-f", file.to_str().unwrap()]).expect(0);
+    let detached = scratch.run(["run", "--detach", "-f", file.to_str().unwrap()]).expect(0);
     let run = scratch.results().run();
-    assert_eq!(begun.stdout, format!("{run}\n"));
-    assert!(begun.stderr.contains(&format!("  multibeam attach {run}\n")), "{}", begun.stderr);
+    assert_eq!(detached.stdout, format!("{run}\n"));
+    assert!(
+        detached.stderr.contains(&format!("  multibeam attach {run}\n")),
+        "{}",
+        detached.stderr
+    );
     assert_eq!(state(&scratch), "running");
 
     let process = processes::background(scratch.path()).expect("a process in the background");
@@ -40,7 +44,7 @@ fn a_detached_run_is_found_stopped_and_resumed() {
     scratch.wait_for_a_spec("a");
     let attached = scratch.start(["attach", "--plain"]);
     attached.wait_for_output("following run");
-    // Saying it twice changes nothing.
+    // `stop` is idempotent.
     for _ in 0..2 {
         let stopped = scratch.run(["stop"]);
         assert!(stopped.code() == 0 || stopped.stderr.contains("not running"), "{stopped:?}");
@@ -83,7 +87,7 @@ fn mistakes_of_a_detached_run_are_shown_at_once() {
     let _ = scratch.run(["cancel"]).expect(0);
     wait_for("the end of the program", || (state(&scratch) == "ended").then_some(()));
     wait_for("its socket", || processes::background(scratch.path()).is_none().then_some(()));
-    // What the process in the background finds wrong is shown, too.
+    // Errors of the background process are shown too.
     let refused = scratch.run(["run", "--detach", "--resume", &scratch.results().run()]).expect(3);
     assert!(refused.stderr.contains("was cancelled"), "{}", refused.stderr);
 }

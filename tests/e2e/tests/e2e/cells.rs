@@ -3,7 +3,7 @@
 use multibeam_e2e::Scratch;
 use serde_json::{Value, json};
 
-use crate::nights::assert_has;
+use crate::nightly_runs::assert_has;
 use crate::support::generated::{GeneratedSuite, it};
 use crate::support::lab::{Lab, shaped};
 
@@ -39,14 +39,14 @@ fn each_cell_is_a_job_with_its_own_skips_and_the_file_says_which_are_missing() {
     let selected =
         ["v4", "v6"].map(|name| suite.results().target(name)["specs"]["selected"].clone());
     assert_eq!(selected, [1, 2]);
-    let shown = suite.output("grid --gate --strict", 0);
-    assert_has(&shown, &["v4 also skips\n  IPv6|dual: only v4", "v6 also skips\n  dual: only v6"]);
-    assert_has(&shown, &["1 spec is selected, but runs in no target", "    is dual\n"]);
+    let output = suite.output("grid --gate --strict", 0);
+    assert_has(&output, &["v4 also skips\n  IPv6|dual: only v4", "v6 also skips\n  dual: only v6"]);
+    assert_has(&output, &["1 spec is selected, but runs in no target", "    is dual\n"]);
 
     write("dual|routes");
     suite.output("run -f run.yaml --target v6", 0);
-    let said = ["1 spec has stopped running in v6", "filtered out: only v6 (skip dual|routes)"];
-    assert_has(&suite.output("grid --gate --strict", 1), &said);
+    let expected = ["1 spec has stopped running in v6", "filtered out: only v6 (skip dual|routes)"];
+    assert_has(&suite.output("grid --gate --strict", 1), &expected);
 }
 
 #[test]

@@ -7,8 +7,8 @@ use crate::support::lab::Lab;
 use crate::support::system::System;
 use crate::support::vendor::{Build, Vendor, tests_of};
 
-const YES: &str = "the results can be used for certification";
-const NO: &str = "the results cannot be used for certification";
+const CERTIFIABLE: &str = "the results can be used for certification";
+const NOT_CERTIFIABLE: &str = "the results cannot be used for certification";
 
 #[track_caller]
 fn assert_has(text: &str, part: &str) {
@@ -22,19 +22,19 @@ fn certify(vendor: &Vendor, build: &Build) -> (ProgramOutput, Results) {
 #[test]
 fn a_fork_that_lacks_a_test_is_reported_before_the_run_and_refused_everywhere() {
     let (vendor, mut fork) = (Vendor::new(), Build::new(37, 1, "+acme.1"));
-    let lost = fork.tests.remove(0);
-    let (ended, results) = certify(&vendor, &fork);
-    let ended = ended.expect(0);
+    let removed_test = fork.tests.remove(0);
+    let (output, results) = certify(&vendor, &fork);
+    let output = output.expect(0);
     assert_has(
-        &ended.stderr,
-        &format!("lacks 1 of the 462 tests in the built-in list of v1.37: {lost}"),
+        &output.stderr,
+        &format!("lacks 1 of the 462 tests in the built-in list of v1.37: {removed_test}"),
     );
-    assert_has(&ended.stdout, &format!("metal: {NO}"));
-    let page = results.read("index.html");
-    assert_has(&page, "461 of 462");
-    assert_has(&page, "The required tests are from the built-in list of v1.37.");
+    assert_has(&output.stdout, &format!("metal: {NOT_CERTIFIABLE}"));
+    let html = results.read("index.html");
+    assert_has(&html, "461 of 462");
+    assert_has(&html, "The required tests are from the built-in list of v1.37.");
     let _ = vendor.0.run(["verify".as_ref(), results.path().as_os_str()]).expect(1);
-    assert_has(&vendor.bundle(&[]).expect(1).stdout, &format!("missing: {lost}"));
+    assert_has(&vendor.bundle(&[]).expect(1).stdout, &format!("missing: {removed_test}"));
     let overruled = vendor.bundle(&["--suite", "build-0-0/e2e.test"]).expect(1);
     assert_has(&overruled.stderr, "--suite is ignored");
     let _ = vendor.bundle(&["--force"]).expect(0);
@@ -45,9 +45,12 @@ fn a_fork_that_lacks_a_test_is_reported_before_the_run_and_refused_everywhere() 
 fn a_backport_may_drop_the_tests_that_its_branch_has_dropped() {
     let vendor = Vendor::new();
     let fork = Build { tests: tests_of(36, 5), ..Build::new(36, 4, "+acme.1") };
-    let (ended, results) = certify(&vendor, &fork);
-    assert!(!ended.stderr.contains("cannot be used"), "{}", ended.stderr);
-    assert_has(&ended.stdout, &format!("metal: {YES}\n  443 of 443 required tests passed"));
+    let (output, results) = certify(&vendor, &fork);
+    assert!(!output.stderr.contains("cannot be used"), "{}", output.stderr);
+    assert_has(
+        &output.stdout,
+        &format!("metal: {CERTIFIABLE}\n  443 of 443 required tests passed"),
+    );
     assert_eq!(vendor.status(&results)["certified"], true);
     let _ = vendor.bundle(&[]).expect(0);
     assert_has(&vendor.verify_elsewhere(&["bundle"]).expect(0).stdout, "warning[tests-dropped]");
@@ -57,7 +60,7 @@ fn a_backport_may_drop_the_tests_that_its_branch_has_dropped() {
 fn the_list_of_a_fork_is_not_kept_as_that_of_its_release() {
     let (vendor, lab, official) = (Vendor::new(), Lab::new(), Build::new(38, 1, ""));
     let mut fork = official.clone();
-    let lost = fork.tests.remove(0);
+    let removed_test = fork.tests.remove(0);
     let cluster = lab.cluster("a");
     cluster.server.objects(|objects| objects.git_version = "v1.38.1+acme.1".to_owned());
     let (suite, kubeconfig) = (vendor.install("fork", &fork), cluster.kubeconfig.to_str().unwrap());
@@ -71,35 +74,38 @@ fn the_list_of_a_fork_is_not_kept_as_that_of_its_release() {
         "--kubeconfig",
         kubeconfig,
     ];
-    let own = "according to the suite's own list, because that of v1.38 is not known";
-    assert_has(&vendor.0.run(run).expect(0).stdout, own);
-    assert_has(&vendor.bundle(&[]).expect(0).stdout, own);
-    assert_has(&vendor.readme(38), own);
+    let own_list_note = "according to the suite's own list, because that of v1.38 is not known";
+    assert_has(&vendor.0.run(run).expect(0).stdout, own_list_note);
+    assert_has(&vendor.bundle(&[]).expect(0).stdout, own_list_note);
+    assert_has(&vendor.readme(38), own_list_note);
     let _ = vendor.0.run(["verify", "bundle"]).expect(2);
 
     // A fork can also be fetched as the release, before or after the real one.
     let _ = vendor.fetch("fork", &fork);
     let _ = vendor.fetch("official", &official);
     assert_has(&vendor.fetch("fork", &fork).stderr, "this suite of v1.38.1 lacks 1 test");
-    assert_has(&vendor.0.run(["verify", "bundle"]).expect(1).stdout, &format!("missing: {lost}"));
+    assert_has(
+        &vendor.0.run(["verify", "bundle"]).expect(1).stdout,
+        &format!("missing: {removed_test}"),
+    );
     assert_eq!(vendor.status(&vendor.0.results())["certified"], false);
     // A copy of the run has no ledger, and its run.json is out of date.
     std::fs::remove_dir_all(vendor.0.results().path().join(".multibeam")).unwrap();
     assert_eq!(vendor.status(&vendor.0.results())["certified"], false);
 }
 
-fn skipping() -> Build {
+fn build_with_a_skipping_test() -> Build {
     let build = Build::new(37, 1, "");
     Build { skips: Some(build.tests[7].clone()), ..build }
 }
 
 #[test]
 fn a_required_test_that_skips_itself_prevents_certification() {
-    let (vendor, build) = (Vendor::new(), skipping());
-    let (ended, results) = certify(&vendor, &build);
+    let (vendor, build) = (Vendor::new(), build_with_a_skipping_test());
+    let (output, results) = certify(&vendor, &build);
     let reason = format!("skipped: {}", build.tests[7]);
-    let stdout = ended.expect(0).stdout;
-    assert_has(&stdout, NO);
+    let stdout = output.expect(0).stdout;
+    assert_has(&stdout, NOT_CERTIFIABLE);
     assert_has(&stdout, &reason);
     assert_has(results.summary()["notCertifiable"][0].as_str().unwrap(), &reason);
     assert_eq!(vendor.status(&results)["certified"], false);
@@ -109,10 +115,12 @@ fn a_required_test_that_skips_itself_prevents_certification() {
 }
 
 #[test]
-fn services_give_the_same_answer() {
+fn a_required_test_that_skips_itself_prevents_certification_on_services() {
     let vendor = Vendor::new();
     let system = System::start(&vendor.0);
-    for (build, is_certified) in [(Build::new(37, 1, ""), true), (skipping(), false)] {
+    for (build, is_certified) in
+        [(Build::new(37, 1, ""), true), (build_with_a_skipping_test(), false)]
+    {
         let file =
             multibeam_e2e::RunFile::new(vendor.install(&is_certified.to_string(), &build).as_ref());
         let run = system.submit(file.set(&["certified"], true).processes(1).target("t", &["a"]));
@@ -127,8 +135,8 @@ fn a_readme_is_only_about_its_own_target() {
     let (vendor, good) = (Vendor::new(), Build::new(37, 1, ""));
     let bad = Build::new(36, 2, "");
     let bad = Build { fails: Some(bad.tests[0].clone()), ..bad };
-    let (ended, _) = vendor.run(&vendor.file(&[("old", &bad), ("new", &good)]), &[]);
-    assert_has(&ended.expect(1).stdout, &format!("new: {YES}"));
+    let (output, _) = vendor.run(&vendor.file(&[("old", &bad), ("new", &good)]), &[]);
+    assert_has(&output.expect(1).stdout, &format!("new: {CERTIFIABLE}"));
     let bundled = vendor.bundle(&["--target", "new"]).expect(0);
     let readme = vendor.readme(37);
     assert_has(&readme, "certified: true\n");
@@ -187,8 +195,8 @@ fn complete_results_count_although_the_run_did_not_ask_for_certification() {
     let _ =
         vendor.run(&vendor.file(&[("metal", &failing)]).set(&["failFast"], true), &[]).0.expect(2);
     let file = vendor.file(&[("metal", &build)]).set(&["certified"], false);
-    let (ended, results) = vendor.run(&file, &[]);
-    assert_has(&ended.stdout, YES);
+    let (output, results) = vendor.run(&file, &[]);
+    assert_has(&output.stdout, CERTIFIABLE);
     assert_eq!(results.summary()["notCertifiable"], json!([]));
     let _ = vendor.bundle(&[]).expect(0);
     assert!(!vendor.readme(37).contains("cannot be used"));

@@ -35,10 +35,10 @@ fn notes(scratch: &Scratch) -> Vec<String> {
     notes
 }
 
-fn says(ended: &ProgramOutput, words: &str) {
-    let said = format!("{}{}", ended.stdout, ended.stderr);
-    let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(said.contains(words), "expected {words:?} in: {said}");
+fn assert_output_contains(output: &ProgramOutput, expected: &str) {
+    let text = format!("{}{}", output.stdout, output.stderr);
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(text.contains(expected), "expected {expected:?} in: {text}");
 }
 
 #[test]
@@ -57,23 +57,23 @@ fn specs_generated_from_files_are_not_cached() {
     let good = scratch.write("good.txt", "");
     let _ = run(&scratch, "files", &[]).expect(0);
     std::fs::rename(good, scratch.path().join("bad.txt")).unwrap();
-    says(&run(&scratch, "files", &[]).expect(1), "bad file");
+    assert_output_contains(&run(&scratch, "files", &[]).expect(1), "bad file");
     scratch.write("more.txt", "");
-    says(&run(&scratch, "files", &[]).expect(1), "9 of 9 specs selected");
+    assert_output_contains(&run(&scratch, "files", &[]).expect(1), "9 of 9 specs selected");
 }
 
 #[test]
 fn a_single_process_that_selects_more_than_the_discovery_does_not_pass() {
-    let ended = run(&Scratch::new(), "other-in-run", &["--processes=1"]).expect(2);
-    says(&ended, "selects 8 specs instead of 7");
+    let output = run(&Scratch::new(), "other-in-run", &["--processes=1"]).expect(2);
+    assert_output_contains(&output, "selects 8 specs instead of 7");
 }
 
 #[test]
 fn names_that_change_at_each_start_are_no_error() {
     for (version, processes) in VERSIONS.into_iter().zip(["--processes=1", "--processes=3"]) {
         let scratch = Scratch::new();
-        let ended = Program::start(command(&scratch, version, "start-times", &[processes])).wait();
-        let _ = ended.expect(0);
+        let output = Program::start(command(&scratch, version, "start-times", &[processes])).wait();
+        let _ = output.expect(0);
         assert_eq!(
             notes(&scratch),
             ["plain 1", "plain 2", "plain 3", "plain 4", "step 1", "step 2"]
@@ -100,13 +100,13 @@ fn a_rare_crash_fails_its_spec_with_the_panic_and_its_stack() {
     multibeam_e2e::copy_program(&suites::quirks(suites::NEWEST), &scratch.path().join("q.test"));
     command.arg("q.test").env("MULTIBEAM_RESULTS", "results").env("QUIRK", "goroutine");
     command.env("QUIRK_ONCE", "once").env("QUIRK_NOTES", "notes");
-    let ended = Program::start(command).wait().expect(1);
+    let output = Program::start(command).wait().expect(1);
     assert_eq!(notes(&scratch), ["worker"]);
-    says(&ended, &format!("{SPECS} Passed | 1 Failed"));
+    assert_output_contains(&output, &format!("{SPECS} Passed | 1 Failed"));
     let junit = std::fs::read_to_string(scratch.path().join("junit.xml")).unwrap();
-    for words in ["panic: assignment to entry in nil map", "changing_test.go:", "[crash]"] {
-        says(&ended, words);
-        assert!(junit.contains(words), "{words}: {junit}");
+    for expected in ["panic: assignment to entry in nil map", "changing_test.go:", "[crash]"] {
+        assert_output_contains(&output, expected);
+        assert!(junit.contains(expected), "{expected}: {junit}");
     }
 }
 
@@ -138,8 +138,8 @@ fn a_replaced_http_transport_matters_only_if_the_suite_has_to_use_it() {
         let _ = run(&scratch, quirk, &["--processes=2"]).expect(0);
         let mut by_http = command(&scratch, suites::KUBERNETES, quirk, &["--processes=1"]);
         by_http.env("GINKGO_PARALLEL_PROTOCOL", "HTTP");
-        let ended = Program::start(by_http).wait().expect(status);
-        says(&ended, "the suite has replaced Go's http.DefaultTransport");
+        let output = Program::start(by_http).wait().expect(status);
+        assert_output_contains(&output, "the suite has replaced Go's http.DefaultTransport");
     }
 }
 
@@ -161,8 +161,8 @@ fn a_pause_counts_against_no_time_limit() {
     // The pause itself, which is longer than the limit.
     std::thread::sleep(std::time::Duration::from_secs(13));
     program.signal(Signal::SIGCONT);
-    let ended = program.wait().expect(0);
-    assert!(!ended.stdout.contains("ran longer than"), "{}", ended.stdout);
+    let output = program.wait().expect(0);
+    assert!(!output.stdout.contains("ran longer than"), "{}", output.stdout);
     assert_eq!(notes(&scratch).len(), 4);
     assert_eq!(scratch.results().report("t").count("passed"), SPECS + 4);
 }

@@ -8,7 +8,7 @@ use multibeam_e2e::RunFile;
 use multibeam_e2e::{Scratch, program_path, suites};
 use serde_json::{Value, json};
 
-use crate::support::github::{GitHub, NamedValues, names, prepare, root, yaml};
+use crate::support::github::{GitHub, NamedValues, named_values, prepare, root, yaml};
 use crate::support::lab::{Cluster, Lab};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -44,7 +44,7 @@ fn set_up<'a>(scratch: &'a Scratch, cluster: &Cluster<'_>) -> GitHub<'a> {
         &scratch.path().join(format!("releases/v{VERSION}")),
         "echo ours >LICENSE; sha256sum LICENSE multibeam-* >SHA256SUMS",
     );
-    let env = names([
+    let env = named_values([
         ("PATH", &format!("{home}/bin:{}", std::env::var("PATH").unwrap())),
         ("TEST_RELEASES", &format!("file://{home}/releases")),
         ("RELEASE", &format!("file://{home}/releases/v{VERSION}")),
@@ -67,10 +67,10 @@ fn slow_conformance_in_four_jobs_is_merged_verified_and_bundled() {
         (set_up(&scratch, &cluster), yaml("examples/ci/github-conformance.yaml"));
     // The suite has the tests of v1.30, so only a release without a built-in list can be certified with it.
     cluster.server.objects(|objects| objects.git_version = "v1.38.0".to_owned());
-    github.env.extend(names([("SHAPED_VERSION", "v1.38.0")]));
+    github.env.extend(named_values([("SHAPED_VERSION", "v1.38.0")]));
     let (test, merge) = (&workflow["jobs"]["test"], &workflow["jobs"]["merge"]);
     for shard in ["1", "2", "3"] {
-        assert!(github.job(test, names([("matrix.shard", shard)])), "{}", github.log);
+        assert!(github.job(test, named_values([("matrix.shard", shard)])), "{}", github.log);
         assert!(summary(&github).starts_with(&format!("## Shard {shard}/4 passed\n")));
     }
     assert!(!github.shell("multibeam verify ../artifacts/*", &NamedValues::new()));
@@ -82,8 +82,8 @@ fn slow_conformance_in_four_jobs_is_merged_verified_and_bundled() {
         github.log
     );
 
-    // The merge has saved new durations, but the job that comes late divides as the others did.
-    assert!(github.job(test, names([("matrix.shard", "4")])), "{}", github.log);
+    // The merge has saved new durations, but the late job must split the specs as the others did.
+    assert!(github.job(test, named_values([("matrix.shard", "4")])), "{}", github.log);
     assert!(github.job(merge, NamedValues::new()), "{}", github.log);
     assert!(summary(&github).starts_with("## The run passed\n"));
     let bundle = "multibeam init --example product >product.yaml; multibeam bundle --product product.yaml temp/multibeam-*/results/*/
@@ -99,7 +99,7 @@ fn slow_conformance_in_four_jobs_is_merged_verified_and_bundled() {
         scratch.path(),
         "for program in releases/*/multibeam-*; do echo '# changed' >>$program; done",
     );
-    assert!(!github.job(test, names([("matrix.shard", "1")])));
+    assert!(!github.job(test, named_values([("matrix.shard", "1")])));
     assert!(
         github.log.contains("did NOT match") && !github.workspace().join("temp/path").exists(),
         "{}",
@@ -108,7 +108,7 @@ fn slow_conformance_in_four_jobs_is_merged_verified_and_bundled() {
 }
 
 #[test]
-fn the_action_confirms_failures_and_takes_notes() {
+fn the_action_confirms_failures_and_accepts_a_notes_file() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");
     let mut github = set_up(&scratch, &cluster);
@@ -119,9 +119,9 @@ fn the_action_confirms_failures_and_takes_notes() {
         "--kubeconfig=kubeconfig\n--focus=mount an API token\n--env=SHAPED_FAIL=.".into();
     inputs["notes"] = scratch.write("notes", "known API token").to_str().into();
     assert!(github.job(&job, NamedValues::new()), "{}", github.log);
-    let shown = summary(&github);
-    assert!(shown.starts_with("## Shard 1/1 failed, but only with known failures"), "{shown}");
-    assert!(shown.contains("fails alone, 3 of 3"), "{shown}");
+    let text = summary(&github);
+    assert!(text.starts_with("## Shard 1/1 failed, but only with known failures"), "{text}");
+    assert!(text.contains("fails alone, 3 of 3"), "{text}");
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn slow_a_nightly_run_passes_the_gate_only_with_all_its_cells_and_specs() {
                 let value = key.split('.').fold(cell, |value, key| &value[key]);
                 (format!("matrix.cell.{key}"), value.as_str().unwrap().to_owned())
             });
-            let mut context = names([("matrix.shard", shard)]);
+            let mut context = named_values([("matrix.shard", shard)]);
             context.extend(keys);
             assert!(github.job(&jobs["test"], context), "{}", github.log);
         }
@@ -188,7 +188,7 @@ fn the_jobs_of_gitlab_merge_a_few_specs_which_do_not_verify() {
     let (mut runner, pipeline) = (set_up(&scratch, &cluster), yaml("examples/ci/gitlab.yaml"));
     let program = pipeline["variables"]["PROGRAM"].as_str().unwrap();
     // Later jobs get the artifacts of earlier ones, so they can share a directory here.
-    runner.begin_job();
+    runner.start_job();
     prepare(&runner.workspace(), "echo theirs >LICENSE");
     for (job, index) in [("durations", ""), ("test", "1"), ("test", "2"), ("merge", "")] {
         let lines = [&pipeline["default"]["before_script"], &pipeline[job]["script"]];
@@ -198,7 +198,8 @@ fn the_jobs_of_gitlab_merge_a_few_specs_which_do_not_verify() {
                 .flat_map(|script| script.as_array().unwrap())
                 .filter_map(Value::as_str),
         );
-        let env = names([("PROGRAM", program), ("CI_NODE_INDEX", index), ("CI_NODE_TOTAL", "2")]);
+        let env =
+            named_values([("PROGRAM", program), ("CI_NODE_INDEX", index), ("CI_NODE_TOTAL", "2")]);
         let script = lines.join("\n").replace("multibeam run", "multibeam run --focus FlowSchema");
         assert_eq!(runner.shell(&script, &env), job != "merge", "{}", runner.log);
     }
@@ -210,14 +211,14 @@ fn the_jobs_of_gitlab_merge_a_few_specs_which_do_not_verify() {
     let install = Vec::from_iter(install.filter_map(Value::as_str)).join("\n");
     for change in [format!("echo >>{program}"), "sha256sum LICENSE >SHA256SUMS".to_owned()] {
         prepare(&scratch.path().join(format!("releases/v{VERSION}")), &change);
-        runner.begin_job();
-        assert!(!runner.shell(&install, &names([("PROGRAM", program)])), "{change}");
+        runner.start_job();
+        assert!(!runner.shell(&install, &named_values([("PROGRAM", program)])), "{change}");
         assert!(!runner.workspace().join("multibeam").exists());
     }
 }
 
 #[test]
-fn slow_shards_agree_whatever_the_cache_answers_and_no_file_name_loses_an_artifact() {
+fn slow_shards_agree_despite_cache_misses_and_artifact_names_are_sanitized() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");
     let mut github = set_up(&scratch, &cluster);
@@ -238,11 +239,11 @@ exec {} "$@""#,
         let job = json!({"steps": [{"uses": "OWNER/multibeam@v", "with": with}]});
         assert!(github.job(&job, NamedValues::new()), "{}", github.log);
     };
-    // Only the last night has the job that hands on the durations.
-    for (night, is_handed_on) in [("1", false), ("2", false), ("3", true)] {
+    // Only the last night has the job that passes the durations to the shards.
+    for (night, shares_durations) in [("1", false), ("2", false), ("3", true)] {
         prepare(scratch.path(), "rm -rf artifacts");
         github.env.insert("GITHUB_RUN_ID".to_owned(), night.to_owned());
-        if is_handed_on {
+        if shares_durations {
             job(&mut github, json!({"command": "durations"}));
         }
         job(&mut github, json!({"shard": "1/2", "arguments": arguments}));
@@ -251,7 +252,7 @@ exec {} "$@""#,
         github.caches = caches;
         job(&mut github, json!({"command": "merge"}));
         let check = format!(
-            "jq -es 'length == 2 and all((.durations != null) == {is_handed_on})' ../artifacts/multibeam-run-*/shard.json
+            "jq -es 'length == 2 and all((.durations != null) == {shares_durations})' ../artifacts/multibeam-run-*/shard.json
             find temp/multibeam-*/results | grep a_b/23_00_.json"
         );
         assert!(github.shell(&check, &NamedValues::new()), "{}", github.log);
@@ -269,7 +270,7 @@ fn the_prow_job_puts_the_binary_on_the_path_and_keeps_no_hidden_files() {
     };
     let mut env: NamedValues = container["env"].as_array().unwrap().iter().map(variable).collect();
     env.remove("RELEASE");
-    env.extend(names([
+    env.extend(named_values([
         ("KUBERNETES_RELEASES", &runner.env["TEST_RELEASES"]),
         ("ARTIFACTS", "temp"),
     ]));
@@ -279,7 +280,7 @@ fn the_prow_job_puts_the_binary_on_the_path_and_keeps_no_hidden_files() {
         scratch.path(),
         &format!("mkdir -p {release} {suite}; cp bin/helm {suite}/e2e.test; {pack}"),
     );
-    runner.begin_job();
+    runner.start_job();
     prepare(&runner.workspace(), "echo theirs >LICENSE");
     assert!(runner.shell(container["args"][0].as_str().unwrap(), &env), "{}", runner.log);
     assert!(
@@ -338,7 +339,7 @@ fn slow_results_carry_the_required_tests_of_an_unknown_release_to_another_machin
     let _ = other.run(["bundle"]).expect(0);
     // A submission must not contain the list.
     for format in ["text", "json", "junit", "sarif", "github"] {
-        let shown = other.run(["verify", "bundle", "--format", format]).expect(2).stdout;
-        assert!(shown.contains("--required"), "{shown}");
+        let text = other.run(["verify", "bundle", "--format", format]).expect(2).stdout;
+        assert!(text.contains("--required"), "{text}");
     }
 }

@@ -14,9 +14,9 @@ fn on_two_clusters(nodes: &[Value]) -> GeneratedSuite {
 }
 
 /// Specs that wait until both clusters have one.
-fn specs(text: &str, count: usize, does: &str) -> Vec<Value> {
-    let does = format!("meet=a,b+{does}");
-    (0..count).map(|number| it(&format!("{text} {number}"), &[&does])).collect()
+fn specs(text: &str, count: usize, behavior: &str) -> Vec<Value> {
+    let behavior = format!("meet=a,b+{behavior}");
+    (0..count).map(|number| it(&format!("{text} {number}"), &[&behavior])).collect()
 }
 
 /// Ginkgo keeps the order of the specs within a container.
@@ -52,7 +52,7 @@ fn a_cluster_that_is_set_aside_runs_what_all_others_skip() {
 }
 
 /// On the first cluster that gets the container, one step fails, and the next one is lost.
-fn a_failed_step_outlives_its_attempt(loss: &str) {
+fn assert_failure_survives_lost_attempt(loss: &str) {
     let steps = [it("keeps its data", &["fail", "pass"]), it("can be detached", &[loss, "pass"])];
     let mut container = ordered("volume", &steps);
     container["marks"] = json!(["Ordered", "ContinueOnFailure"]);
@@ -72,19 +72,20 @@ fn a_failed_step_outlives_its_attempt(loss: &str) {
 
 #[test]
 fn slow_a_failed_step_counts_although_the_next_one_hangs() {
-    a_failed_step_outlives_its_attempt("stall");
+    assert_failure_survives_lost_attempt("stall");
 }
 
 #[test]
 fn a_failed_step_counts_although_the_next_one_is_killed() {
-    a_failed_step_outlives_its_attempt("kill");
+    assert_failure_survives_lost_attempt("kill");
 }
 
 /// On the first cluster that gets the spec, its clean-up hangs and ignores the interrupt.
 #[test]
 fn slow_a_spec_whose_clean_up_hangs_is_tried_again_only_if_it_has_not_failed() {
-    for (does, status, state, runs) in [("fail", 1, "failed", 1), ("pass", 0, "passed", 2)] {
-        let nodes = [it("keeps its data", &[does, "pass"]), node("AfterEach", &["stall", "pass"])];
+    for (behavior, status, state, runs) in [("fail", 1, "failed", 1), ("pass", 0, "passed", 2)] {
+        let nodes =
+            [it("keeps its data", &[behavior, "pass"]), node("AfterEach", &["stall", "pass"])];
         let suite = GeneratedSuite::new(&[in_order(&[nodes.into()])]);
         suite.run_file(|file| {
             let file = file.target("t", &["a", "b"]).set(&["specTimeout", "default"], "3s");
@@ -93,12 +94,15 @@ fn slow_a_spec_whose_clean_up_hangs_is_tried_again_only_if_it_has_not_failed() {
         let output = suite.output("run -f run.yaml", status);
         assert_eq!(states(&suite), json!({state: 1}), "{output}");
         assert_eq!(suite.runs_of("It").len(), runs, "{output}");
-        assert_eq!(suite.results().read("t/junit_01.xml").contains("node 2 fails"), does == "fail");
+        assert_eq!(
+            suite.results().read("t/junit_01.xml").contains("node 2 fails"),
+            behavior == "fail"
+        );
     }
 }
 
 #[test]
-fn slow_a_stalled_before_suite_is_undone() {
+fn slow_a_stalled_before_suite_is_torn_down() {
     let before = marked("Cleans", node("BeforeSuite", &["meet=a,b+on=b:hang"]));
     let nodes = [vec![before, node("AfterSuite", &["tidy"])], specs("case", 6, "pass")];
     let suite = on_two_clusters(&nodes.concat());
@@ -114,7 +118,7 @@ fn slow_a_stalled_before_suite_is_undone() {
 const LATE_SKIP: &str = "meet=a,b+pause+skip";
 
 /// A spec skips itself everywhere, and a suite node works only once on each cluster.
-fn a_skip_needs_no_second_suite([set_up, teardown]: [&str; 2], skipping: Value) {
+fn assert_skip_needs_no_second_session([set_up, teardown]: [&str; 2], skipping: Value) {
     let nodes = vec![
         synchronized("SynchronizedBeforeSuite", &[set_up], &["pass"]),
         node("AfterSuite", &[teardown]),
@@ -122,14 +126,14 @@ fn a_skip_needs_no_second_suite([set_up, teardown]: [&str; 2], skipping: Value) 
     ];
     let suite = on_two_clusters(&[nodes, specs("case", 6, "slow")].concat());
     let mut program = suite.start("run -f run.yaml");
-    if suite.pauses(&mut program) {
+    if suite.wait_for_pause(&mut program) {
         // The other cluster may finish now, or wait for the skip. The result has to be the same.
         let start = Instant::now();
         wait_for("the other cluster", || {
             (!suite.runs_of("AfterSuite").is_empty() || start.elapsed() > Duration::from_secs(3))
                 .then_some(())
         });
-        suite.go_on();
+        suite.unpause();
     }
     let output = program.wait().expect(0).stdout;
     assert_eq!(states(&suite), json!({"passed": 6, "skipped": 1}));
@@ -142,7 +146,7 @@ fn a_skip_needs_no_second_suite([set_up, teardown]: [&str; 2], skipping: Value) 
 
 #[test]
 fn a_serial_skip_needs_no_second_set_up() {
-    a_skip_needs_no_second_suite(
+    assert_skip_needs_no_second_session(
         ["again=fail", "pass"],
         marked("Serial", it("has dual stack", &["skip"])),
     );
@@ -150,12 +154,12 @@ fn a_serial_skip_needs_no_second_set_up() {
 
 #[test]
 fn slow_a_late_skip_needs_no_second_set_up() {
-    a_skip_needs_no_second_suite(["again=fail", "pass"], it("has dual stack", &[LATE_SKIP]));
+    assert_skip_needs_no_second_session(["again=fail", "pass"], it("has dual stack", &[LATE_SKIP]));
 }
 
 #[test]
 fn slow_a_late_skip_needs_no_second_teardown() {
-    a_skip_needs_no_second_suite(["pass", "again=fail"], it("has dual stack", &[LATE_SKIP]));
+    assert_skip_needs_no_second_session(["pass", "again=fail"], it("has dual stack", &[LATE_SKIP]));
 }
 
 #[test]

@@ -21,13 +21,18 @@ fn small(scale: u32) -> RunFile {
 
 /// Starts a run that checks a silent API server every second.
 fn start(scratch: &Scratch, args: &[&str], file: Option<&Path>) -> Program {
-    start_looking(scratch, "1000", args, file)
+    start_with_probe_interval(scratch, "1000", args, file)
 }
 
 /// Starts a run that checks a silent API server at this interval in milliseconds.
-fn start_looking(scratch: &Scratch, spacing: &str, args: &[&str], file: Option<&Path>) -> Program {
+fn start_with_probe_interval(
+    scratch: &Scratch,
+    interval_ms: &str,
+    args: &[&str],
+    file: Option<&Path>,
+) -> Program {
     let mut command = scratch.multibeam(["run", "--plain"]);
-    command.args(args).env("MULTIBEAM_PROBE_SPACING_MS", spacing);
+    command.args(args).env("MULTIBEAM_PROBE_SPACING_MS", interval_ms);
     if let Some(file) = file {
         command.arg("-f").arg(file);
     }
@@ -36,21 +41,21 @@ fn start_looking(scratch: &Scratch, spacing: &str, args: &[&str], file: Option<&
 
 fn run(scratch: &Scratch, file: RunFile) -> (ProgramOutput, Results) {
     let path = scratch.run_file("run.yaml", file);
-    let ended = start(scratch, &[], Some(&path)).wait();
-    (ended, scratch.results())
+    let output = start(scratch, &[], Some(&path)).wait();
+    (output, scratch.results())
 }
 
 /// Standard output and error.
-fn said(ended: &ProgramOutput) -> String {
-    format!("{}\n{}", ended.stdout, ended.stderr)
+fn combined_output(output: &ProgramOutput) -> String {
+    format!("{}\n{}", output.stdout, output.stderr)
 }
 
-fn assert_says(ended: &ProgramOutput, texts: &[&str]) {
-    let said = said(ended);
+fn assert_output_contains(output: &ProgramOutput, texts: &[&str]) {
+    let combined = combined_output(output);
     for text in texts {
-        assert!(said.contains(text), "expected {text:?} in:\n{said}");
+        assert!(combined.contains(text), "expected {text:?} in:\n{combined}");
     }
-    assert!(!said.contains("sesame"), "a secret is in the output:\n{said}");
+    assert!(!combined.contains("sesame"), "a secret is in the output:\n{combined}");
 }
 
 /// Each case's state, by name.
@@ -61,7 +66,7 @@ fn states(results: &Results, target: &str) -> BTreeMap<String, String> {
 }
 
 /// How many specs have ended so far.
-fn ended(scratch: &Scratch, clusters: &[&Cluster<'_>]) -> usize {
+fn finished_specs(scratch: &Scratch, clusters: &[&Cluster<'_>]) -> usize {
     let lines = clusters.iter().flat_map(|cluster| scratch.trace(cluster.name));
     lines.filter(|line| line.event == "end").count()
 }
@@ -77,8 +82,8 @@ fn slow_the_api_server_of_one_of_three_clusters_dies_halfway() {
     };
 
     let undisturbed = Scratch::new();
-    let (done, expected) = run(&undisturbed, file(1000, &clusters));
-    let _ = done.expect(0);
+    let (output, expected) = run(&undisturbed, file(1000, &clusters));
+    let _ = output.expect(0);
     assert_eq!(expected.report("certified").count("passed"), 402);
 
     let scratch = Scratch::new();
@@ -86,11 +91,11 @@ fn slow_the_api_server_of_one_of_three_clusters_dies_halfway() {
     let program = start(&scratch, &[], Some(&path));
     // Long specs come first, so these take half of the time.
     wait_for("a part of the specs", || {
-        (ended(&scratch, &[&clusters[0], &clusters[1], &clusters[2]]) >= 100).then_some(())
+        (finished_specs(&scratch, &[&clusters[0], &clusters[1], &clusters[2]]) >= 100).then_some(())
     });
     clusters[1].die();
-    let done = program.wait().expect(0);
-    assert_says(&done, &["lab-b"]);
+    let output = program.wait().expect(0);
+    assert_output_contains(&output, &["lab-b"]);
 
     let results = scratch.results();
     assert_eq!(states(&results, "certified"), states(&expected, "certified"));
@@ -106,12 +111,12 @@ fn slow_the_api_server_of_one_of_three_clusters_dies_halfway() {
             "the API server of cluster lab-b did not answer, or refused the login"
         );
     }
-    let page = results.read("index.html");
-    assert!(page.contains("the API server was not ready"), "the page lacks the outage");
-    assert!(page.contains("class=l />"), "the page lacks the bars of lost attempts");
+    let html = results.read("index.html");
+    assert!(html.contains("the API server was not ready"), "the page lacks the outage");
+    assert!(html.contains("class=l />"), "the page lacks the bars of lost attempts");
     // A busy machine may not get to the forecast.
     assert!(
-        summary["planned"].is_null() || page.contains(" in the plan"),
+        summary["planned"].is_null() || html.contains(" in the plan"),
         "the page lacks the plan"
     );
     // According to the suites, everything passed exactly once, and failed at most once, on lab-b.
@@ -130,7 +135,7 @@ fn slow_the_api_server_of_one_of_three_clusters_dies_halfway() {
     assert_eq!(passed.len(), 402);
     assert!(passed.values().all(|times| *times == 1), "{passed:?}");
     for alive in [&clusters[0], &clusters[2]] {
-        assert_eq!(alive.holder(), None, "{} is still held", alive.name);
+        assert_eq!(alive.lock_holder(), None, "{} is still held", alive.name);
     }
 }
 
@@ -150,13 +155,15 @@ fn slow_the_api_server_dies_in_the_serial_phase() {
     let scratch = Scratch::new();
     let path = scratch.run_file("run.yaml", file(&clusters));
     let program = start(&scratch, &[], Some(&path));
-    wait_for("two serial specs on lab-b", || (ended(&scratch, &[&clusters[1]]) >= 2).then_some(()));
+    wait_for("two serial specs on lab-b", || {
+        (finished_specs(&scratch, &[&clusters[1]]) >= 2).then_some(())
+    });
     clusters[1].die();
     let _ = program.wait().expect(0);
     let results = scratch.results();
     let report = results.report("serial");
     assert_eq!(report.count("passed"), results.target("serial")["specs"]["selected"]);
-    // The first failure shows that the server is gone, so nothing more is run there.
+    // The first failure shows that the API server is down, so nothing more is run there.
     let executions = trace::executions(&scratch.trace("lab-b"));
     let ends = executions.iter().filter_map(|execution| execution.end.as_ref());
     let failed = ends.filter(|end| end.state != "passed").count();
@@ -177,8 +184,8 @@ fn a_kill_does_not_wait_for_checks_of_a_silent_api_server() {
     let scratch = Scratch::new();
     let path = scratch.run_file("run.yaml", file);
     // The second check would come too late for this test.
-    let program = start_looking(&scratch, "3600000", &[], Some(&path));
-    wait_for("specs to end", || (ended(&scratch, &[&cluster]) >= 4).then_some(()));
+    let program = start_with_probe_interval(&scratch, "3600000", &[], Some(&path));
+    wait_for("specs to end", || (finished_specs(&scratch, &[&cluster]) >= 4).then_some(()));
     cluster.die();
     wait_for("a failed spec", || {
         let ends = scratch.trace("lab-a").into_iter().filter(|line| line.event == "end");
@@ -199,11 +206,11 @@ fn a_cluster_is_held_while_the_run_lasts_and_suites_get_a_private_kubeconfig() {
     let path = scratch.run_file("run.yaml", file);
     let program = start(&scratch, &[], Some(&path));
     for cluster in [&a, &b] {
-        let holder = wait_for("the lock", || cluster.holder());
+        let holder = wait_for("the lock", || cluster.lock_holder());
         assert!(holder.starts_with("multibeam run "), "{holder}");
         assert!(holder.contains(&scratch.results().run()), "{holder}");
     }
-    let mut given = Vec::new();
+    let mut copies = Vec::new();
     for cluster in [&a, &b] {
         let note = wait_for("two processes", || {
             let lines = scratch.trace(cluster.name).into_iter();
@@ -215,14 +222,14 @@ fn a_cluster_is_held_while_the_run_lasts_and_suites_get_a_private_kubeconfig() {
         assert_ne!(copy, cluster.kubeconfig);
         assert!(!copy.starts_with(scratch.path()), "{note}");
         assert_eq!(mode(copy), 0o600, "{note}");
-        given.push(note);
+        copies.push(note);
     }
-    assert_ne!(given[0], given[1]);
+    assert_ne!(copies[0], copies[1]);
     scratch.open_gate();
     let _ = program.wait().expect(0);
-    assert!(!given.iter().any(|copy| Path::new(copy).exists()), "{given:?}");
+    assert!(!copies.iter().any(|copy| Path::new(copy).exists()), "{copies:?}");
     for cluster in [&a, &b] {
-        assert_eq!(cluster.holder(), None);
+        assert_eq!(cluster.lock_holder(), None);
         let notes = scratch.trace(cluster.name).into_iter();
         let notes = notes.filter(|line| line.text.starts_with("KUBECONFIG="));
         assert_eq!(notes.count(), 2, "one for each process");
@@ -239,9 +246,9 @@ fn an_unreachable_cluster_is_named_and_other_targets_continue() {
         .set(&["limits", "clusterUnreadyGiveUp"], "4s")
         .target_json(target("good", &[&a]))
         .target_json(target("bad", &[&b]));
-    let (done, results) = run(&scratch, file);
-    let done = done.expect(4);
-    assert_says(&done, &["lab-b", &b.server.address.to_string()]);
+    let (output, results) = run(&scratch, file);
+    let output = output.expect(4);
+    assert_output_contains(&output, &["lab-b", &b.server.address.to_string()]);
     assert_eq!(results.target("good")["verdict"], "passed");
     assert!(results.report("good").suite_succeeded);
     assert_eq!(results.target("bad")["verdict"], "environment");
@@ -249,7 +256,7 @@ fn an_unreachable_cluster_is_named_and_other_targets_continue() {
     assert!(cause.contains("lab-b"), "{cause}");
     // run.json says why there are no results. An empty directory would explain nothing.
     assert!(!results.target_dir("bad").exists());
-    assert_eq!(a.holder(), None);
+    assert_eq!(a.lock_holder(), None);
 }
 
 #[test]
@@ -259,9 +266,9 @@ fn a_target_continues_without_its_unreachable_cluster() {
     b.die();
     let scratch = Scratch::new();
     let file = small(1000).set(&["limits", "clusterUnreadyGiveUp"], "4s");
-    let (done, results) = run(&scratch, file.target_json(target("both", &[&a, &b])));
-    let done = done.expect(0);
-    assert_says(&done, &["lab-b"]);
+    let (output, results) = run(&scratch, file.target_json(target("both", &[&a, &b])));
+    let output = output.expect(0);
+    assert_output_contains(&output, &["lab-b"]);
     assert_eq!(results.target("both")["verdict"], "passed");
     assert!(scratch.trace("lab-b").is_empty());
 }
@@ -270,17 +277,18 @@ fn a_target_continues_without_its_unreachable_cluster() {
 fn without_clean_up_nothing_has_to_be_listed() {
     let lab = Lab::new();
     let a = lab.cluster("lab-a");
-    // Only what has a name may be read, and the lock may be made.
-    a.server.on(|asked, _| {
+    // List requests are forbidden. Getting objects by name and creating the lock are allowed.
+    a.server.on(|request, _| {
         let lists = ["/namespaces", "/nodes", "/apis", "configurations", "definitions", "services"];
-        let is_list = asked.method == "GET" && lists.iter().any(|end| asked.path.ends_with(end));
+        let is_list =
+            request.method == "GET" && lists.iter().any(|end| request.path.ends_with(end));
         is_list.then(|| Reply::failure(403, "Forbidden", "no lists"))
     });
     let file = || small(1000).target_json(target("one", &[&a]));
-    let (done, _) = run(&Scratch::new(), file());
-    assert_says(&done.expect(0), &["are not deleted", "no lists"]);
-    let (done, _) = run(&Scratch::new(), file().set(&["cleanup"], "off"));
-    assert!(!done.expect(0).stdout.contains("are not deleted"));
+    let (output, _) = run(&Scratch::new(), file());
+    assert_output_contains(&output.expect(0), &["are not deleted", "no lists"]);
+    let (output, _) = run(&Scratch::new(), file().set(&["cleanup"], "off"));
+    assert!(!output.expect(0).stdout.contains("are not deleted"));
 }
 
 #[test]
@@ -288,17 +296,18 @@ fn a_run_continues_without_the_lock_if_that_is_forbidden() {
     for (status, may_read) in [(403, false), (422, true)] {
         let lab = Lab::new();
         let a = lab.cluster("lab-a");
-        a.server.on(move |asked, _| {
-            let is_closed = asked.path.contains("/leases") || asked.path.contains("/kube-system");
-            (is_closed && !(may_read && asked.method == "GET"))
+        a.server.on(move |request, _| {
+            let is_restricted =
+                request.path.contains("/leases") || request.path.contains("/kube-system");
+            (is_restricted && !(may_read && request.method == "GET"))
                 .then(|| Reply::failure(status, "", "managed"))
         });
-        let (done, _) = run(&Scratch::new(), small(1000).target_json(target("one", &[&a])));
-        assert_says(&done.expect(0), &["other runs are not locked out"]);
+        let (output, _) = run(&Scratch::new(), small(1000).target_json(target("one", &[&a])));
+        assert_output_contains(&output.expect(0), &["other runs are not locked out"]);
     }
 }
 
-/// An answer for which no single request waits.
+/// A 429 response whose `Retry-After` is too long for a request to wait for.
 fn busy() -> Reply {
     Reply::failure(429, "TooManyRequests", "come back later").retry_after("3600")
 }
@@ -316,16 +325,17 @@ fn an_api_server_that_is_busy_at_first_keeps_its_cluster_in_the_run() {
     ];
     let refused = Arc::new(AtomicUsize::new(0));
     let count = Arc::clone(&refused);
-    a.server.on(move |asked, _| {
-        let is_meant =
-            |(method, path): &(&str, &str)| asked.method == *method && asked.path.ends_with(path);
-        refuse.remove(refuse.iter().position(is_meant)?);
+    a.server.on(move |request, _| {
+        let is_match = |(method, path): &(&str, &str)| {
+            request.method == *method && request.path.ends_with(path)
+        };
+        refuse.remove(refuse.iter().position(is_match)?);
         count.fetch_add(1, Ordering::Relaxed);
         Some(busy())
     });
     let scratch = Scratch::new();
-    let (done, results) = run(&scratch, small(1000).target_json(target("one", &[&a])));
-    let _ = done.expect(0);
+    let (output, results) = run(&scratch, small(1000).target_json(target("one", &[&a])));
+    let _ = output.expect(0);
     assert_eq!(refused.load(Ordering::Relaxed), 4);
     assert!(results.report("one").suite_succeeded);
 }
@@ -335,17 +345,17 @@ fn a_clean_up_continues_when_the_api_server_is_back() {
     let lab = Lab::new();
     let a = lab.cluster("lab-a");
     let mut is_refused = false;
-    a.server.on(move |asked, _| {
-        let is_first = asked.method == "DELETE" && asked.path.ends_with("/left-behind");
+    a.server.on(move |request, _| {
+        let is_first = request.method == "DELETE" && request.path.ends_with("/left-behind");
         (is_first && !std::mem::replace(&mut is_refused, true)).then(busy)
     });
     let scratch = Scratch::new();
     let once = scratch.path().join("once");
     let file = small(200).env("SHAPED_CRASH_ONCE", once.to_str().unwrap());
-    let (done, results) = run(&scratch, file.target_json(target("one", &[&a])));
-    // The spec has failed, and what it has left is removed all the same.
-    let _ = done.expect(1);
-    assert!(!a.has("left-behind"));
+    let (output, results) = run(&scratch, file.target_json(target("one", &[&a])));
+    // The spec has failed, and its leftovers are still removed.
+    let _ = output.expect(1);
+    assert!(!a.has_namespace("left-behind"));
     let cleaned = results.summary()["cleaned"].to_string();
     assert!(cleaned.contains("removed namespace left-behind"), "{cleaned}");
     assert!(!cleaned.contains("could not"), "{cleaned}");
@@ -362,10 +372,10 @@ fn bad_credentials_say_what_is_wrong() {
     let file = small(1000)
         .target_json(target("expired", &[&expired]))
         .target_json(target("refused", &[&refused]));
-    let (done, results) = run(&scratch, file);
-    let done = done.expect(4);
-    assert_says(
-        &done,
+    let (output, results) = run(&scratch, file);
+    let output = output.expect(4);
+    assert_output_contains(
+        &output,
         &["lab-expired", "expired at 2020-06-07", "lab-refused", "does not accept the credentials"],
     );
     for name in ["expired", "refused"] {
@@ -388,11 +398,11 @@ fn one_cluster_under_two_names_is_refused() {
         {"name": "lab-twin", "kubeconfig": twin}
     ]);
     let file = small(1000).target_json(json!({"name": "twins", "clusters": both}));
-    let (done, results) = run(&scratch, file);
-    let done = done.expect(4);
-    assert_says(&done, &["lab-a", "lab-twin", "uid-of-lab-a", "name it once"]);
+    let (output, results) = run(&scratch, file);
+    let output = output.expect(4);
+    assert_output_contains(&output, &["lab-a", "lab-twin", "uid-of-lab-a", "name it once"]);
     assert_eq!(results.target("twins")["verdict"], "environment");
-    assert_eq!(a.holder(), None);
+    assert_eq!(a.lock_holder(), None);
 }
 
 #[test]
@@ -401,9 +411,9 @@ fn clusters_of_one_target_have_one_version() {
     let (a, b) = (lab.cluster("lab-a"), lab.cluster("lab-b"));
     b.server.objects(|objects| objects.git_version = "v1.36.1".to_owned());
     let scratch = Scratch::new();
-    let (done, results) = run(&scratch, small(1000).target_json(target("mixed", &[&a, &b])));
-    let done = done.expect(4);
-    assert_says(&done, &["lab-a", "v1.36.2", "lab-b", "v1.36.1"]);
+    let (output, results) = run(&scratch, small(1000).target_json(target("mixed", &[&a, &b])));
+    let output = output.expect(4);
+    assert_output_contains(&output, &["lab-a", "v1.36.2", "lab-b", "v1.36.1"]);
     assert_eq!(results.target("mixed")["verdict"], "environment");
 }
 
@@ -416,14 +426,14 @@ fn a_certified_run_needs_a_suite_of_the_clusters_version() {
     let texts = ["v1.36.0", "v1.35.4"];
 
     let certified = Scratch::new();
-    let (done, results) = run(&certified, file().set(&["certified"], true));
-    assert_says(&done.expect(4), &texts);
+    let (output, results) = run(&certified, file().set(&["certified"], true));
+    assert_output_contains(&output.expect(4), &texts);
     assert_eq!(results.target("one")["verdict"], "environment");
     assert!(certified.trace("lab-a").is_empty(), "a spec has run");
 
     let other = Scratch::new();
-    let (done, _) = run(&other, file());
-    assert_says(&done.expect(0), &texts);
+    let (output, _) = run(&other, file());
+    assert_output_contains(&output.expect(0), &texts);
 }
 
 #[test]
@@ -433,49 +443,49 @@ fn a_second_run_on_a_cluster_is_refused_with_the_holders_name() {
     let (first, second) = (Scratch::new(), Scratch::new());
     let path = first.run_file("run.yaml", small(5).target_json(target("one", &[&a])));
     let program = start(&first, &[], Some(&path));
-    wait_for("the lock", || a.holder());
-    let (done, results) = run(&second, small(5).target_json(target("one", &[&a])));
-    let done = done.expect(4);
-    assert_says(&done, &["lab-a", &first.results().run(), "in use by"]);
+    wait_for("the lock", || a.lock_holder());
+    let (output, results) = run(&second, small(5).target_json(target("one", &[&a])));
+    let output = output.expect(4);
+    assert_output_contains(&output, &["lab-a", &first.results().run(), "in use by"]);
     assert_eq!(
-        format!("{}{}", done.stdout, done.stderr).matches("in use by").count(),
+        format!("{}{}", output.stdout, output.stderr).matches("in use by").count(),
         1,
-        "{done:?}"
+        "{output:?}"
     );
     assert_eq!(results.read("index.html").matches("in use by").count(), 1);
     assert_eq!(results.target("one")["verdict"], "environment");
     assert!(second.trace("lab-a").is_empty(), "a spec has run");
-    assert!(a.holder().unwrap().contains(&first.results().run()), "the first lost its lock");
+    assert!(a.lock_holder().unwrap().contains(&first.results().run()), "the first lost its lock");
     program.signal(Signal::SIGINT);
     let _ = program.wait().expect(2);
-    assert_eq!(a.holder(), None);
+    assert_eq!(a.lock_holder(), None);
 }
 
 #[test]
 fn a_killed_run_keeps_its_cluster_and_its_resume_cleans_up_first() {
     let lab = Lab::new();
     let a = lab.cluster("lab-a");
-    a.leave("of-somebody-else", "kubectl-create");
+    a.add_namespace("of-somebody-else", "kubectl-create");
     let scratch = Scratch::new();
     let path = scratch.run_file("run.yaml", small(60).target_json(target("one", &[&a])));
     let program = start(&scratch, &[], Some(&path));
-    a.leave_as_a_running_spec("left-behind", &scratch);
+    a.add_namespace_of_running_spec("left-behind", &scratch);
     program.signal(Signal::SIGKILL);
     let _ = program.wait().expect(128 + 9);
     let run_id = scratch.results().run();
-    a.leave("made-meanwhile", "kubectl-create");
-    assert!(a.holder().unwrap().contains(&run_id), "the lock was released with the run");
+    a.add_namespace("made-meanwhile", "kubectl-create");
+    assert!(a.lock_holder().unwrap().contains(&run_id), "the lock was released with the run");
 
     let other = Scratch::new();
-    let (done, _) = run(&other, small(1000).target_json(target("one", &[&a])));
-    assert_says(&done.expect(4), &[&run_id]);
+    let (output, _) = run(&other, small(1000).target_json(target("one", &[&a])));
+    assert_output_contains(&output.expect(4), &[&run_id]);
 
     let resumed = start(&scratch, &["--resume", &run_id], None).wait().expect(0);
     let _ = resumed;
-    assert_eq!(a.holder(), None);
-    assert!(!a.has("left-behind"), "a killed process's namespace is still there");
-    assert!(a.has("of-somebody-else"), "an object from before the run is gone");
-    assert!(a.has("made-meanwhile"), "an object from before the resume is gone");
+    assert_eq!(a.lock_holder(), None);
+    assert!(!a.has_namespace("left-behind"), "a killed process's namespace is still there");
+    assert!(a.has_namespace("of-somebody-else"), "an object from before the run is gone");
+    assert!(a.has_namespace("made-meanwhile"), "an object from before the resume is gone");
     let results = scratch.results();
     assert!(results.report("one").suite_succeeded);
     let cleaned = results.summary()["cleaned"].to_string();
@@ -486,15 +496,15 @@ fn a_killed_run_keeps_its_cluster_and_its_resume_cleans_up_first() {
 fn leftovers_of_a_dead_process_are_removed_before_its_group_is_retried() {
     let lab = Lab::new();
     let a = lab.cluster("lab-a");
-    let deleted = a.note_deletion("/left-behind");
+    let deleted = a.record_deletion("/left-behind");
     let scratch = Scratch::new();
     let once = scratch.path().join("once");
     let file =
         small(200).env("SHAPED_CRASH_ONCE", once.to_str().unwrap()).env("CRASH_BY_KILL", "1");
-    let (done, results) = run(&scratch, file.target_json(target("one", &[&a])));
-    let _ = done.expect(0);
+    let (output, results) = run(&scratch, file.target_json(target("one", &[&a])));
+    let _ = output.expect(0);
     let deleted = deleted.lock().unwrap().expect("the namespace was not deleted");
-    assert!(!a.has("left-behind"));
+    assert!(!a.has_namespace("left-behind"));
     let cleaned = results.summary()["cleaned"].to_string();
     assert!(cleaned.contains("removed namespace left-behind"), "{cleaned}");
     let executions = trace::executions(&scratch.trace("lab-a"));

@@ -1,4 +1,4 @@
-//! All commands, used like users do, from several terminals.
+//! Runs the commands as users do, from several terminals.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,14 +15,14 @@ use nix::unistd::Pid;
 use serde_json::Value;
 
 const VERSION: &str = suites::KUBERNETES;
-const POLITE: &str = "[sig-zoo] Dangerous hangs and listens [Disruptive]";
-const STUBBORN: &str = "[sig-zoo] Dangerous hangs and does not listen [Disruptive]";
+const INTERRUPTIBLE_HANG: &str = "[sig-zoo] Dangerous hangs and listens [Disruptive]";
+const UNINTERRUPTIBLE_HANG: &str = "[sig-zoo] Dangerous hangs and does not listen [Disruptive]";
 
 /// The status of the only run; `None` while there is none.
 fn status(scratch: &Scratch) -> Option<Value> {
-    let ended = scratch.run(["status", "--json"]);
+    let output = scratch.run(["status", "--json"]);
     let status: Option<Value> =
-        (ended.code() == 0).then(|| serde_json::from_str(&ended.stdout).unwrap());
+        (output.code() == 0).then(|| serde_json::from_str(&output.stdout).unwrap());
     assert!(status.as_ref().is_none_or(|status| status["format"] == 1), "{status:?}");
     status
 }
@@ -98,7 +98,7 @@ fn assert_partial(results: &Results, executions: &[trace::Execution]) {
     let _ = results.junit("zoo");
 }
 
-fn is_gone(pid: i32) -> bool {
+fn has_exited(pid: i32) -> bool {
     kill(Pid::from_raw(pid), None) == Err(Errno::ESRCH)
 }
 
@@ -108,27 +108,27 @@ fn a_run_is_watched_and_cancelled_from_other_terminals() {
     let file = zoo(VERSION).env("ZOO_HANG_POLITE", "1").processes(2).target("zoo", &["a"]);
     let file = scratch.run_file("run.yaml", file);
     let run = scratch.start(["run", "--json", "-f", file.to_str().unwrap()]);
-    let seen = wait_until_only(&scratch, POLITE);
-    let name = seen["run"].as_str().unwrap();
+    let live_status = wait_until_only(&scratch, INTERRUPTIBLE_HANG);
+    let name = live_status["run"].as_str().unwrap();
 
     let rows: Value =
         serde_json::from_str(&scratch.run(["runs", "--json"]).expect(0).stdout).unwrap();
     assert_eq!((rows[0]["run"].as_str(), rows[0]["state"].as_str()), (Some(name), Some("running")));
     assert_ne!(rows[0]["name"], "");
     let text = scratch.run(["status", name]).expect(0).stdout;
-    assert!(text.contains("zoo") && text.contains(POLITE), "{text}");
+    assert!(text.contains("zoo") && text.contains(INTERRUPTIBLE_HANG), "{text}");
 
     let attached = scratch.start(["attach", "--json"]);
     let watched = scratch.start(["status", "--watch", "--json"]);
-    let left = scratch.start(["attach", "--plain"]);
+    let interrupted_view = scratch.start(["attach", "--plain"]);
     let logged = scratch.start(["logs", "-f", "--target", "zoo", "--spec", "hangs and listens"]);
     for program in [&attached, &watched] {
         program.wait_for_output("\"status\":");
     }
-    left.wait_for_output("following run");
+    interrupted_view.wait_for_output("following run");
     // Ctrl-C only ends the attached view.
-    left.signal(Signal::SIGINT);
-    let _ = left.wait();
+    interrupted_view.signal(Signal::SIGINT);
+    let _ = interrupted_view.wait();
     logged.wait_for_output("running [sig-zoo] Dangerous hangs and listens");
     assert!(!logged.stdout().contains("interrupted"), "the spec has not ended");
 
@@ -141,7 +141,8 @@ fn a_run_is_watched_and_cancelled_from_other_terminals() {
     assert_partial(&partial, &executions);
 
     let cancelled = scratch.run(["cancel", name]).expect(0);
-    let at = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().as_nanos();
+    let cancelled_at =
+        std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().as_nanos();
     assert!(cancelled.stderr.contains(name), "{}", cancelled.stderr);
     let run = run.wait().expect(2);
     let attached = attached.wait().expect(2);
@@ -163,13 +164,15 @@ fn a_run_is_watched_and_cancelled_from_other_terminals() {
     let lines = scratch.trace("a");
     let notes = lines.iter().filter(|line| line.event == "note").map(|line| line.note.as_str());
     assert_eq!(notes.collect::<Vec<_>>(), ["hanging", "context ended", "cleanup ran"]);
-    let late = lines.iter().find(|l| l.event == "start" && i128::from(l.time) > at.cast_signed());
+    let late = lines
+        .iter()
+        .find(|l| l.event == "start" && i128::from(l.time) > cancelled_at.cast_signed());
     assert!(late.is_none(), "this began after the cancellation: {late:?}");
     let executions = trace::executions(&lines);
     trace::assert_serial_alone("a", &executions);
     assert!(trace::times_run(&executions).values().all(|times| *times <= 3));
     assert_partial(&results, &executions);
-    assert_eq!(results.report("zoo").spec(POLITE).state, "interrupted");
+    assert_eq!(results.report("zoo").spec(INTERRUPTIBLE_HANG).state, "interrupted");
     let summary = results.summary();
     assert_eq!(summary["verdict"], "incomplete");
     assert!(summary["cancelledBy"].is_string(), "{summary:#}");
@@ -182,9 +185,9 @@ fn a_run_is_watched_and_cancelled_from_other_terminals() {
     let again: Value =
         serde_json::from_str(&scratch.run(["results", "--json"]).expect(0).stdout).unwrap();
     assert_eq!(again, summary);
-    let shown = status(&scratch).unwrap();
+    let final_status = status(&scratch).unwrap();
     assert_eq!(
-        states(&shown["targets"][0]["states"]),
+        states(&final_status["targets"][0]["states"]),
         states(&summary["targets"][0]["specs"]["states"])
     );
     let log = scratch.run(["logs", name]).expect(0).stdout;
@@ -202,7 +205,7 @@ fn ctrl_c_stops_then_cancels_and_then_kills() {
     let file = file.set(&["limits"], serde_json::json!({"grace": "20m"}));
     let file = scratch.run_file("run.yaml", file);
     let run = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
-    wait_until_only(&scratch, STUBBORN);
+    wait_until_only(&scratch, UNINTERRUPTIBLE_HANG);
     run.signal(Signal::SIGINT);
     run.wait_for_output("stopping; resume with `multibeam run --resume ");
     assert_eq!(status(&scratch).unwrap()["cancelling"], false);
@@ -210,16 +213,16 @@ fn ctrl_c_stops_then_cancels_and_then_kills() {
     run.wait_for_output("cancelling");
     wait_for("the cancel", || status(&scratch)?["cancelling"].as_bool()?.then_some(()));
     run.signal_again(Signal::SIGINT);
-    let ended = run.wait().expect(2);
-    assert!(ended.stdout.contains("stopped by force"), "{}", ended.stdout);
+    let output = run.wait().expect(2);
+    assert!(output.stdout.contains("stopped by force"), "{}", output.stdout);
 
     let lines = scratch.trace("a");
     let executions = trace::executions(&lines);
     for execution in executions.iter().filter(|execution| execution.end.is_none()) {
-        assert_eq!(execution.start.text, STUBBORN);
+        assert_eq!(execution.start.text, UNINTERRUPTIBLE_HANG);
     }
     for line in &lines {
-        wait_for("the suite processes' end", || is_gone(line.pid).then_some(()));
+        wait_for("the suite processes' end", || has_exited(line.pid).then_some(()));
     }
     let results = scratch.results();
     assert_partial(&results, &executions);
@@ -235,20 +238,20 @@ fn one_ctrl_c_lets_specs_clean_up_and_leaves_no_mark_on_the_run() {
     let focus = serde_json::json!(["hangs and listens", "passes \\[Conformance\\]"]);
     let file = scratch.run_file("run.yaml", file.set(&["suite", "focus"], focus));
     let run = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
-    wait_until_only(&scratch, POLITE);
+    wait_until_only(&scratch, INTERRUPTIBLE_HANG);
     wait_for("the other spec", || (status(&scratch)?["targets"][0]["done"] == 1).then_some(()));
     run.signal(Signal::SIGINT);
-    let ended = run.wait().expect(2);
+    let output = run.wait().expect(2);
     let lines = scratch.trace("a");
     let notes = lines.iter().filter(|line| line.event == "note").map(|line| line.note.as_str());
     assert_eq!(notes.collect::<Vec<_>>(), ["hanging", "context ended", "cleanup ran"]);
 
     let results = scratch.results();
     let hint = format!("continue with `multibeam run --resume {}`", results.run());
-    assert!(ended.stderr.contains(&hint), "{}", ended.stderr);
+    assert!(output.stderr.contains(&hint), "{}", output.stderr);
     // Not "left" alone: a slow run says how much time is left.
     for mark in ["lost", " left: ", "ended early"] {
-        assert!(!ended.stdout.contains(mark), "{}", ended.stdout);
+        assert!(!output.stdout.contains(mark), "{}", output.stdout);
     }
     let summary = results.summary();
     assert_eq!((&summary["ended"], &summary["cancelledBy"]), (&Value::Null, &Value::Null));
@@ -263,15 +266,15 @@ fn one_failed_spec_is_read_and_run_again() {
     let scratch = Scratch::new();
     let focus = serde_json::json!(["States fails$", "States panics$", "States passes"]);
     let file = zoo(VERSION).set(&["suite", "focus"], focus).target("zoo", &["a"]);
-    let (ended, first) = scratch.run_to_end(file);
-    let ended = ended.expect(1);
+    let (output, first) = scratch.run_to_end(file);
+    let output = output.expect(1);
     let spec = "[sig-zoo] States fails";
     let again = format!("multibeam run --rerun-failed {} --spec 'States fails'", first.run());
     for expected in ["this one fails on purpose\n", "states.go:15\n", &again] {
-        assert!(ended.stdout.contains(expected), "{expected:?} in\n{}", ended.stdout);
+        assert!(output.stdout.contains(expected), "{expected:?} in\n{}", output.stdout);
     }
-    let shown = scratch.run(["results"]).expect(0).stdout;
-    assert!(shown.contains("this one fails on purpose\n") && shown.contains(&again), "{shown}");
+    let stdout = scratch.run(["results"]).expect(0).stdout;
+    assert!(stdout.contains("this one fails on purpose\n") && stdout.contains(&again), "{stdout}");
 
     let logs = scratch.run(["logs", "--failed"]).expect(0).stdout;
     assert!(logs.contains("this one fails on purpose"), "{logs}");
@@ -299,13 +302,13 @@ fn list_shows_the_specs_that_run() {
     let file = file.to_str().unwrap();
     let good = scratch.run(["check", "-f", file]).expect(0).stdout;
     assert!(good.contains("valid, 1 target on 2 clusters"), "{good}");
-    let ended = scratch.run(["list", "-f", file, "--json", "--seed", "7"]).expect(0);
-    let listed: Value = serde_json::from_str(&ended.stdout).unwrap();
+    let output = scratch.run(["list", "-f", file, "--json", "--seed", "7"]).expect(0);
+    let listed: Value = serde_json::from_str(&output.stdout).unwrap();
     let suite = &listed["suites"][0];
     // Without a terminal, discovery is reported before and after, because it takes time.
     let selected = format!("{} of {} specs selected", suite["selected"], suite["total"]);
-    let said: Vec<&str> = ended.stderr.lines().collect();
-    let [before, after] = said[..] else { panic!("{ended:?}") };
+    let stderr: Vec<&str> = output.stderr.lines().collect();
+    let [before, after] = stderr[..] else { panic!("{output:?}") };
     assert!(before.starts_with("reading ") && before.ends_with("zoo.test"), "{before}");
     assert!(after.contains("zoo.test in ") && after.ends_with(&selected), "{after}");
     let again = scratch.run(["list", "-f", file, "--seed", "7"]).expect(0);
@@ -322,7 +325,7 @@ fn list_shows_the_specs_that_run() {
     for key in ["total", "selected"] {
         assert_eq!(target["specs"][key], suite[key], "{key}");
     }
-    let executions = trace::of_target(&scratch, &["a", "b"]);
+    let executions = trace::target_executions(&scratch, &["a", "b"]);
     let serial = executions.iter().filter(|execution| execution.start.serial).count();
     assert_eq!(Value::from(serial), suite["serial"]);
 
@@ -339,8 +342,8 @@ fn failures_are_rerun_in_a_separate_run() {
         .set(&["suite", "focus"], serde_json::json!(["States", "Names"]))
         .processes(2)
         .target("zoo", &["a"]);
-    let (ended, first) = scratch.run_to_end(file);
-    let _ = ended.expect(1);
+    let (output, first) = scratch.run_to_end(file);
+    let _ = output.expect(1);
     let report = first.read("zoo/report.json");
     let before = trace::executions(&scratch.trace("a")).len();
 
@@ -376,8 +379,8 @@ fn example_run_files() {
         scratch.write("run.yaml", &text);
         let _ = scratch.run(["check", "--file-only", "-f", "run.yaml"]).expect(0);
         // Users have to edit this example, because its kubeconfig does not exist.
-        let said = scratch.run(["check", "-f", "run.yaml"]).expect(3).stderr;
-        assert!(said.contains("run.yaml:") && said.contains("kubeconfig"), "{said}");
+        let stderr = scratch.run(["check", "-f", "run.yaml"]).expect(3).stderr;
+        assert!(stderr.contains("run.yaml:") && stderr.contains("kubeconfig"), "{stderr}");
     }
     let help = scratch.run(["run", "--help"]).expect(0).stdout;
     assert!(help.contains("--rerun-failed"), "{help}");
@@ -389,15 +392,15 @@ fn example_run_files() {
 fn install_copies_the_binary_for_other_containers() {
     let scratch = Scratch::new();
     for _ in 0..2 {
-        let ended = scratch.run(["install", "volume/bin"]).expect(0);
-        assert_eq!(ended.stdout, "volume/bin/multibeam\n");
+        let output = scratch.run(["install", "volume/bin"]).expect(0);
+        assert_eq!(output.stdout, "volume/bin/multibeam\n");
     }
     let copy = scratch.path().join("volume/bin/multibeam");
     let version = |program: &Path| Command::new(program).arg("--version").output().unwrap().stdout;
     assert_eq!(version(&copy), version(&multibeam_e2e::program_path()));
     std::fs::write(scratch.path().join("file"), "").unwrap();
-    let ended = scratch.run(["install", "file"]).expect(3);
-    assert!(ended.stderr.contains("file:\nerror: "), "{}", ended.stderr);
+    let output = scratch.run(["install", "file"]).expect(3);
+    assert!(output.stderr.contains("file:\nerror: "), "{}", output.stderr);
 }
 
 #[test]
@@ -406,11 +409,11 @@ fn a_wrong_command_line_shows_what_to_type() {
     assert!(scratch.run(["rnu"]).expect(3).stderr.contains("exists: 'run'"));
     for has_file in [false, true] {
         for command in ["run", "check", "plan", "list"] {
-            let said = scratch.run([command]).expect(3).stderr;
+            let stderr = scratch.run([command]).expect(3).stderr;
             assert_eq!(
-                said.contains(&format!("multibeam {command} -f run.yaml")),
+                stderr.contains(&format!("multibeam {command} -f run.yaml")),
                 has_file,
-                "{said}"
+                "{stderr}"
             );
         }
         scratch.write("run.yaml", "");

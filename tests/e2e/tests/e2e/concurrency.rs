@@ -21,19 +21,19 @@ fn concurrency_on_a_cluster_stays_within_the_limit_of_the_run_file() {
         .set(&["defaults", "workers"], 2)
         .processes(4)
         .target("t", &["a"]);
-    let (ended, results) = scratch.run_to_end(file);
-    let _ = ended.expect(0);
+    let (output, results) = scratch.run_to_end(file);
+    let _ = output.expect(0);
     assert!(results.report("t").suite_succeeded);
 
     let executions = trace::executions(&scratch.trace("a"));
     trace::assert_serial_alone("a", &executions);
-    // One that starts late may get no spec, but it runs the nodes of the suite.
+    // A process that starts late may get no spec, but it still runs the suite nodes.
     let processes: BTreeSet<u32> = scratch.trace("a").iter().map(|line| line.process).collect();
     assert_eq!(processes, BTreeSet::from([1, 2, 3]));
-    assert!(trace::most_at_once(executions.iter()) <= 3);
+    assert!(trace::peak_concurrency(executions.iter()) <= 3);
     let tagged = executions.iter().filter(|execution| execution.start.text.contains("[sig-node]"));
     assert!(tagged.clone().count() > 20);
-    assert_eq!(trace::most_at_once(tagged), 1);
+    assert_eq!(trace::peak_concurrency(tagged), 1);
 }
 
 #[test]
@@ -44,9 +44,9 @@ fn auto_reports_its_initial_concurrency_and_runs_everything() {
         .set(&["defaults", "processes"], "auto")
         .env("SHAPED_SCALE", "5000")
         .target("t", &["a"]);
-    let (ended, results) = scratch.run_to_end(file);
-    let ended = ended.expect(0);
-    assert!(ended.stderr.contains("a: starting with 4 concurrent specs"), "{}", ended.stderr);
+    let (output, results) = scratch.run_to_end(file);
+    let output = output.expect(0);
+    assert!(output.stderr.contains("a: starting with 4 concurrent specs"), "{}", output.stderr);
     assert!(results.report("t").suite_succeeded);
     let executions = trace::executions(&scratch.trace("a"));
     trace::assert_serial_alone("a", &executions);
@@ -74,8 +74,9 @@ fn on_a_shared_host_one_cluster_runs_serial_specs_while_the_other_has_the_parall
     }
     let plan = |clusters: usize| {
         let kubeconfigs = &args[args.len() - clusters..];
-        let words = ["plan", &args[1]].into_iter().chain(kubeconfigs.iter().map(String::as_str));
-        scratch.run(words).expect(0).stdout
+        let plan_args =
+            ["plan", &args[1]].into_iter().chain(kubeconfigs.iter().map(String::as_str));
+        scratch.run(plan_args).expect(0).stdout
     };
     assert!(plan(2).contains(" (no upper limit on a shared host)\n"));
     assert!(!plan(1).contains("no upper limit"));
@@ -83,6 +84,6 @@ fn on_a_shared_host_one_cluster_runs_serial_specs_while_the_other_has_the_parall
     let run = scratch.start(args);
     run.wait_for_output("serial specs, one at a time");
     scratch.open_gate();
-    let ended = run.wait().expect(0);
-    assert!(ended.stderr.contains("lab and lab-2 share a host: "), "{}", ended.stderr);
+    let output = run.wait().expect(0);
+    assert!(output.stderr.contains("lab and lab-2 share a host: "), "{}", output.stderr);
 }

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::support::lab::{Lab, target};
 use crate::support::processes::{self, DetachedRunGuard};
 
-/// An item of a list, as API servers send it.
+/// An audit event, as API servers send it.
 fn event(agent: &str, uri: &str, nanos: i64) -> Value {
     json!({
         "level": "Request", "auditID": format!("{agent}{}", uri.len()), "verb": "list", "userAgent": agent,
@@ -26,7 +26,7 @@ fn list(events: &[Value]) -> String {
     json!({"kind": "EventList", "apiVersion": "audit.k8s.io/v1", "items": events}).to_string()
 }
 
-/// The status of the answer, if there is one.
+/// Sends a POST request. Returns the status code, if there is a response.
 fn post(address: &str, path: &str, headers: &str, body: &str) -> Option<u16> {
     let mut stream = TcpStream::connect(address).ok()?;
     let length = body.len();
@@ -63,16 +63,16 @@ fn file(audit: &str, clusters: &[&str]) -> RunFile {
 fn a_webhook_adds_and_watches() {
     let scratch = Scratch::new();
     let adding = scratch.start(["coverage", "add", "--listen", "0"]);
-    let at = address(&adding);
+    let webhook = address(&adding);
     let old = list(&[event("e2e.test/v1.35.1 -- old", "/api/v1/pods", 1)]);
-    assert_eq!(post(&at, "/", "", &list(&[event("curl", "/api", 0)])), Some(200));
-    assert_eq!(post(&at, "/", "Origin: null\r\n", &old), Some(403));
-    assert_eq!(post(&at, "/", "", &old[..50]), Some(400));
+    assert_eq!(post(&webhook, "/", "", &list(&[event("curl", "/api", 0)])), Some(200));
+    assert_eq!(post(&webhook, "/", "Origin: null\r\n", &old), Some(403));
+    assert_eq!(post(&webhook, "/", "", &old[..50]), Some(400));
     for _ in 0..2 {
-        assert_eq!(post(&at, "/events", "", &old), Some(200));
+        assert_eq!(post(&webhook, "/events", "", &old), Some(200));
     }
 
-    // What was answered is stored.
+    // Acknowledged events are already stored.
     let watching = scratch.start(["coverage", "watch", "--user-agent", "live", "--listen", "0"]);
     let new = list(&["/api/v1/pods", "/api/v1/nodes"].map(|uri| event("live", uri, 2)));
     assert_eq!(post(&address(&watching), "/", "", &new), Some(200));
@@ -91,8 +91,11 @@ fn a_webhook_adds_and_watches() {
 #[test]
 fn a_run_credits_requests_to_the_specs_of_its_processes() {
     let scratch = Scratch::new();
-    let (ended, results) = scratch.run_to_end(file("${cluster.name}.log", &["a", "b"]));
-    assert!(ended.expect(0).stderr.contains("no API coverage of cluster"), "the logs come later");
+    let (run_output, results) = scratch.run_to_end(file("${cluster.name}.log", &["a", "b"]));
+    assert!(
+        run_output.expect(0).stderr.contains("no API coverage of cluster"),
+        "the logs come later"
+    );
     let run = results.run();
     let letters = run.replace('-', "");
     let mut expected = Vec::new();
@@ -106,8 +109,8 @@ fn a_run_credits_requests_to_the_specs_of_its_processes() {
         }
         scratch.write(&format!("{cluster}.log"), &list(&events));
     }
-    let shown = scratch.run(["results"]).expect(0);
-    assert!(shown.stderr.contains("API coverage of v1.36: 1 of 664"), "{shown:?}");
+    let output = scratch.run(["results"]).expect(0);
+    assert!(output.stderr.contains("API coverage of v1.36: 1 of 664"), "{output:?}");
     expected.sort();
     assert_eq!(credited(&scratch, &run), expected);
 }
@@ -116,19 +119,19 @@ fn a_run_credits_requests_to_the_specs_of_its_processes() {
 fn a_run_listens_also_in_the_background_and_after_a_resume() {
     let scratch = Scratch::new();
     let _background = DetachedRunGuard(&scratch);
-    let at = format!("{}:7490", loopback());
+    let webhook = format!("{}:7490", loopback());
     // Its specs take hours, so the test decides when it ends.
-    let file = file(&format!("http://{at}"), &["a"]).env("SHAPED_SCALE", "0.00001");
+    let file = file(&format!("http://{webhook}"), &["a"]).env("SHAPED_SCALE", "0.00001");
     let file = scratch.run_file("run.yaml", file);
     let _ = scratch.run(["run", "--detach", "-f", file.to_str().unwrap()]).expect(0);
     // A request under the name that the worker has given a process.
     let send = |uri: &str| {
         let (name, time) = wait_for("a running spec", || {
             let line = scratch.trace("a").into_iter().rfind(|line| line.event == "start")?;
-            let words = fs::read_to_string(format!("/proc/{}/cmdline", line.pid)).ok()?;
-            Some((words.split_once('\0')?.0.to_owned(), line.time))
+            let cmdline = fs::read_to_string(format!("/proc/{}/cmdline", line.pid)).ok()?;
+            Some((cmdline.split_once('\0')?.0.to_owned(), line.time))
         });
-        assert_eq!(post(&at, "/", "", &list(&[event(&name, uri, time)])), Some(200));
+        assert_eq!(post(&webhook, "/", "", &list(&[event(&name, uri, time)])), Some(200));
     };
     send("/api/v1/pods");
     let _ = scratch.run(["stop"]).expect(0);
@@ -140,11 +143,11 @@ fn a_run_listens_also_in_the_background_and_after_a_resume() {
     send("/api/v1/nodes");
     let _ = scratch.run(["cancel"]).expect(0);
     wait_for("the end of the run", || {
-        post(&at, "/", "", &list(&[event("kubelet", "/healthz", 1)]));
+        post(&webhook, "/", "", &list(&[event("kubelet", "/healthz", 1)]));
         resumed.has_ended().then_some(())
     });
-    let ended = resumed.wait();
-    assert!(ended.stderr.contains("API coverage of v1.36: 2 of 664"), "{ended:?}");
+    let run_output = resumed.wait();
+    assert!(run_output.stderr.contains("API coverage of v1.36: 2 of 664"), "{run_output:?}");
     assert!(!scratch.results().read(".coverage/a.jsonl").contains("hunter2"));
 }
 
@@ -154,9 +157,12 @@ fn a_release_that_is_not_built_in_is_described_by_its_cluster() {
     let cluster = lab.cluster("a");
     cluster.server.objects(|objects| objects.git_version = "v1.99.1-eks-1".to_owned());
     let description = json!({"paths": {"/api/v1/things": {"get": {"operationId": "listThing"}}}});
-    let asked = format!("get --raw /openapi/v2 --kubeconfig={}", cluster.kubeconfig.display());
-    let kubectl = scratch
-        .write("kubectl", &format!("#!/bin/sh\n[ \"$*\" = '{asked}' ] && echo '{description}'"));
+    let expected_args =
+        format!("get --raw /openapi/v2 --kubeconfig={}", cluster.kubeconfig.display());
+    let kubectl = scratch.write(
+        "kubectl",
+        &format!("#!/bin/sh\n[ \"$*\" = '{expected_args}' ] && echo '{description}'"),
+    );
     fs::set_permissions(&kubectl, fs::Permissions::from_mode(0o755)).unwrap();
     let file = RunFile::new(&suites::shaped(suites::KUBERNETES))
         .set(&["suite", "focus"], json!(["Secrets"]))
@@ -164,10 +170,10 @@ fn a_release_that_is_not_built_in_is_described_by_its_cluster() {
         .set(&["coverage"], json!({"audit": "a.log"}))
         .target_json(target("t", &[&cluster]));
     let _ = scratch.run_to_end(file).0.expect(0);
-    // The log comes when the cluster is gone.
+    // The audit log arrives after the cluster was deleted.
     let time = scratch.trace("a")[0].time;
     drop(cluster);
     scratch.write("a.log", &list(&[event("e2e.test/v1.99.1 -- a", "/api/v1/things", time)]));
-    let shown = scratch.run(["results"]).expect(0);
-    assert!(shown.stderr.contains("API coverage of v1.99: 1 of 1 "), "{shown:?}");
+    let output = scratch.run(["results"]).expect(0);
+    assert!(output.stderr.contains("API coverage of v1.99: 1 of 1 "), "{output:?}");
 }

@@ -13,8 +13,8 @@ use serde_json::json;
 use crate::support::lab::{Cluster, Lab, shaped};
 use crate::support::units::{InstalledUnit, Service, Site};
 
-const LEDGER: [&str; 3] = ["ledger-1", "ledger-2", "ledger-3"];
-const RUNS: [&str; 2] = ["runs-1", "runs-2"];
+const AGGREGATOR_HOSTS: [&str; 3] = ["ledger-1", "ledger-2", "ledger-3"];
+const COORDINATOR_HOSTS: [&str; 2] = ["runs-1", "runs-2"];
 const CLUSTERS: [&str; 2] = ["east", "west"];
 /// One target for both clusters, and one that only the second can run, so that both have something to do.
 const TARGETS: [(&str, &[&str]); 2] = [("both", &CLUSTERS), ("west", &["west"])];
@@ -34,13 +34,13 @@ struct System<'a> {
 
 impl<'a> System<'a> {
     fn install(lab: &'a Lab) -> Self {
-        let mut site = Site::new(&[&LEDGER[..], &RUNS].concat());
+        let mut site = Site::new(&[&AGGREGATOR_HOSTS[..], &COORDINATOR_HOSTS].concat());
         let _ = site.scratch.run(["pki", "issue", "user", "--name", "me"]).expect(0);
-        let aggregators = (1..).zip(LEDGER);
+        let aggregators = (1..).zip(AGGREGATOR_HOSTS);
         let aggregators = aggregators
             .map(|(node, host)| site.install(Some(host), &Service::aggregator(node)))
             .collect();
-        let coordinators = ["coordinator-1", "coordinator-2"].into_iter().zip(RUNS);
+        let coordinators = ["coordinator-1", "coordinator-2"].into_iter().zip(COORDINATOR_HOSTS);
         let coordinators = coordinators
             .map(|(name, host)| site.install(Some(host), &Service::coordinator(name)))
             .collect();
@@ -64,7 +64,8 @@ impl<'a> System<'a> {
 
     /// Runs a user's command with the coordinators.
     fn user(&self, args: &[&str]) -> Program {
-        let endpoints = RUNS.map(|host| format!("https://{}:7400", self.site.address(host)));
+        let endpoints =
+            COORDINATOR_HOSTS.map(|host| format!("https://{}:7400", self.site.address(host)));
         let certificate = ["--ca", "pki/ca.pem", "--cert", "pki/user-me.pem"];
         let mut args = args.to_vec();
         let endpoints = endpoints.join(",");
@@ -89,14 +90,14 @@ impl<'a> System<'a> {
         let hosts = std::fs::read_dir(self.site.scratch.path()).unwrap().flatten();
         let hosts = hosts.filter(|entry| entry.file_name().to_string_lossy().starts_with("host-"));
         let entries = hosts.flat_map(|host| std::fs::read_dir(host.path()).unwrap().flatten());
-        let known = ["etc", "opt", "usr", "var"];
+        let expected_dirs = ["etc", "opt", "usr", "var"];
         let paths = entries.map(|entry| entry.path());
-        paths.filter(|path| !known.iter().any(|name| path.ends_with(name))).collect()
+        paths.filter(|path| !expected_dirs.iter().any(|name| path.ends_with(name))).collect()
     }
 }
 
 /// Checks that everything has passed once in each target, also according to the suites' traces.
-fn assert_whole(scratch: &Scratch, results: &Results) {
+fn assert_all_passed_once(scratch: &Scratch, results: &Results) {
     for (target, _) in TARGETS {
         let report = results.report(target);
         assert!(report.suite_succeeded);
@@ -121,37 +122,37 @@ fn assert_metrics(system: &System<'_>) {
     let page = page.unwrap();
     let rows = page.lines().filter(|line| line.starts_with("| `"));
     let names = rows.flat_map(|line| line.split('|').nth(1).unwrap().split('`').skip(1).step_by(2));
-    let promised: BTreeSet<&str> = names
+    let documented: BTreeSet<&str> = names
         .filter(|name| name.starts_with("multibeam_") || name.starts_with("process_"))
         .collect();
     let mut sums: BTreeMap<String, f64> = BTreeMap::new();
     let mut surface = Surface::default();
     for unit in system.aggregators.iter().chain(&system.coordinators).chain(&system.workers) {
-        let page = unit.page("/metrics").unwrap();
+        let page = unit.admin_get("/metrics").unwrap();
         surface.metrics(&page);
         for line in page.lines().filter(|line| !line.starts_with('#')) {
             let (name, value) = line.split_once(['{', ' ']).unwrap();
             let value = value.rsplit(' ').next().unwrap();
             let family =
                 ["_bucket", "_sum", "_count"].iter().find_map(|end| name.strip_suffix(end));
-            let family = family.filter(|name| promised.contains(name)).unwrap_or(name);
+            let family = family.filter(|name| documented.contains(name)).unwrap_or(name);
             *sums.entry(family.to_owned()).or_default() += value.parse::<f64>().unwrap();
         }
     }
-    let told: BTreeSet<&str> = sums.keys().map(String::as_str).collect();
-    assert_eq!(told, promised, "the metrics in /metrics, and those in docs/operations.md");
-    surface.hold("metrics");
-    let of = |name: &str| sums[name];
-    assert!(of("multibeam_coordinator_epoch") == 1.0, "one coordinator is active");
-    assert!(of("multibeam_coordinator_workers") == CLUSTERS.len() as f64);
-    assert!(of("multibeam_coordinator_hand_outs_total") >= 2.0);
-    assert!(of("multibeam_coordinator_attempts_lost_total") == 0.0);
-    let [given, taken] =
-        ["multibeam_coordinator_hand_outs_total", "multibeam_worker_hand_outs_total"].map(of);
-    assert!(given == taken, "{given} groups were assigned, but {taken} arrived");
-    assert!(of("multibeam_worker_reports_total") >= (SPECS * TARGETS.len()) as f64);
-    assert!(of("multibeam_worker_reports_waiting") == 0.0);
-    assert!(of("multibeam_worker_lease_left_seconds") > 0.0);
+    let exposed: BTreeSet<&str> = sums.keys().map(String::as_str).collect();
+    assert_eq!(exposed, documented, "the metrics in /metrics, and those in docs/operations.md");
+    surface.assert_compatible("metrics");
+    let total = |name: &str| sums[name];
+    assert!(total("multibeam_coordinator_epoch") == 1.0, "one coordinator is active");
+    assert!(total("multibeam_coordinator_workers") == CLUSTERS.len() as f64);
+    assert!(total("multibeam_coordinator_hand_outs_total") >= 2.0);
+    assert!(total("multibeam_coordinator_attempts_lost_total") == 0.0);
+    let [assigned, received] =
+        ["multibeam_coordinator_hand_outs_total", "multibeam_worker_hand_outs_total"].map(total);
+    assert!(assigned == received, "{assigned} groups were assigned, but {received} arrived");
+    assert!(total("multibeam_worker_reports_total") >= (SPECS * TARGETS.len()) as f64);
+    assert!(total("multibeam_worker_reports_waiting") == 0.0);
+    assert!(total("multibeam_worker_lease_left_seconds") > 0.0);
 }
 
 #[test]
@@ -170,7 +171,7 @@ fn slow_the_units_start_a_system_that_runs_suites() {
     let path = system.site.scratch.run_file("run.yaml", file);
     let _ = system.user(&["run", "--plain", "-f", path.to_str().unwrap()]).wait().expect(0);
     let results = system.site.scratch.results();
-    assert_whole(&system.site.scratch, &results);
+    assert_all_passed_once(&system.site.scratch, &results);
 
     assert_metrics(&system);
 
@@ -180,12 +181,12 @@ fn slow_the_units_start_a_system_that_runs_suites() {
 
     // After a restart with the same command lines, they still have their data.
     system.aggregators.iter_mut().for_each(InstalledUnit::stop);
-    let trouble = "no aggregator answers";
-    system.coordinators.iter().for_each(|unit| unit.wait_until_it_misses(trouble));
+    let expected_error = "no aggregator answers";
+    system.coordinators.iter().for_each(|unit| unit.wait_until_unready(expected_error));
     let commands = [&["run", "--detach", "-f", path.to_str().unwrap()][..], &["runs"], &["status"]];
-    for asking in commands.map(|command| system.user(command)) {
-        let refused = asking.wait().expect(4);
-        assert!(refused.stderr.contains(trouble), "{}", refused.stderr);
+    for client in commands.map(|command| system.user(command)) {
+        let refused = client.wait().expect(4);
+        assert!(refused.stderr.contains(expected_error), "{}", refused.stderr);
     }
     system.aggregators.iter_mut().for_each(InstalledUnit::start);
     system.wait_until_ready();
@@ -195,14 +196,15 @@ fn slow_the_units_start_a_system_that_runs_suites() {
     let again = Results::at(again);
     for (target, _) in TARGETS {
         for name in ["report.json", "junit_01.xml", "e2e.log"] {
-            let read = |of: &Results| std::fs::read(of.target_dir(target).join(name)).unwrap();
+            let read =
+                |source: &Results| std::fs::read(source.target_dir(target).join(name)).unwrap();
             assert!(read(&results) == read(&again), "{name} of {target} has changed");
         }
     }
     std::fs::remove_file(system.workers[0].suite.as_ref().unwrap()).unwrap();
-    system.workers[0].wait_until_it_misses("suite: ");
+    system.workers[0].wait_until_unready("suite: ");
     system.coordinators.iter_mut().for_each(InstalledUnit::stop);
-    system.workers[1].wait_until_it_misses("coordinator: no coordinator");
+    system.workers[1].wait_until_unready("coordinator: no coordinator");
     system.workers.iter_mut().chain(&mut system.aggregators).for_each(InstalledUnit::stop);
     assert_eq!(system.files_elsewhere(), Vec::<PathBuf>::new());
 }

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::support::disk::{Disk, WAITING};
 use crate::support::generated::{GeneratedSuite, it, synchronized};
-use crate::support::processes::wait_until_gone;
+use crate::support::processes::wait_for_suites_to_exit;
 
 /// A suite with a teardown, whose first spec pauses once, and the command that runs it on the disk.
 fn paused_suite(settings: &[([&str; 2], &str)]) -> (GeneratedSuite, Disk, String) {
@@ -47,7 +47,7 @@ fn slow_a_run_outlasts_a_stall_that_is_longer_than_all_its_limits() {
         paused_suite(&[(["specTimeout", "default"], "20s"), (["limits", "grace"], "1s")]);
     let run = suite.start_paused(&line);
     disk.stall();
-    suite.go_on();
+    suite.unpause();
     run.wait_for_text(WAITING);
     // Longer than the watchdog of a replica waits, and than a lease lasts.
     std::thread::sleep(Duration::from_secs(35));
@@ -60,7 +60,7 @@ fn slow_a_run_outlasts_a_stall_that_is_longer_than_all_its_limits() {
 fn a_run_waits_for_the_disk_while_it_opens_its_ledger() {
     let (suite, disk, line) = paused_suite(&[]);
     std::fs::create_dir(suite.scratch.path().join("suite")).unwrap();
-    suite.go_on();
+    suite.unpause();
     disk.stall();
     let run = suite.start(&line);
     run.wait_for_text(WAITING);
@@ -80,8 +80,8 @@ fn a_process_whose_start_waits_for_the_disk_holds_up_nothing_else() {
     // The coordinator answers this on the only thread of the runtime.
     suite.output("status", 0);
     disk.recover();
-    assert!(suite.pauses(&mut run));
-    suite.go_on();
+    assert!(suite.wait_for_pause(&mut run));
+    suite.unpause();
     let _ = run.wait().expect(0);
     assert_ran_once(&suite);
 }
@@ -95,7 +95,7 @@ fn ctrl_c_tears_the_suite_down_while_the_disk_stalls() {
     wait_for("the teardown", || (teardowns(&suite) == 1).then_some(()));
     disk.recover();
     let _ = run.wait().expect(2);
-    suite.go_on();
+    suite.unpause();
     suite.output("run --resume", 0);
 }
 
@@ -108,7 +108,7 @@ fn a_second_signal_ends_the_wait_for_the_disk() {
     run.wait_for_text(WAITING);
     run.signal_again(SIGTERM);
     assert!(run.wait().expect(2).stderr.contains("interrupted while waiting for the disk"));
-    suite.go_on();
+    suite.unpause();
     suite.output("run --resume", 0);
 }
 
@@ -119,7 +119,7 @@ fn a_run_is_stopped_and_resumed_on_nfs() {
     let run = suite.start_paused(&on_nfs(&line));
     suite.output(&on_nfs("stop"), 0);
     let _ = run.wait().expect(2);
-    suite.go_on();
+    suite.unpause();
     suite.output(&on_nfs("run --resume"), 0);
 }
 
@@ -127,10 +127,10 @@ fn a_run_is_stopped_and_resumed_on_nfs() {
 fn a_file_system_without_locks_or_sockets_is_refused_with_a_hint() {
     let (suite, disk, line) = paused_suite(&[]);
     let refused = |lack: &str, line: &str, cause: &str| {
-        let said = suite.output(&format!("DISK={lack} {} {line}", disk.variables()), 4);
+        let output = suite.output(&format!("DISK={lack} {} {line}", disk.variables()), 4);
         assert!(
-            said.contains(cause) && said.contains("a local directory with --results"),
-            "{said}"
+            output.contains(cause) && output.contains("a local directory with --results"),
+            "{output}"
         );
     };
     refused("no-locks", &line, "has no file locks");
@@ -153,9 +153,9 @@ fn files(suite: &GeneratedSuite) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
 #[test]
 fn another_host_only_reads_a_run_that_has_not_ended() {
     let (suite, disk, line) = paused_suite(&[]);
-    let there = |line: &str| format!("DISK=other-host {} {line}", disk.variables());
+    let on_other_host = |line: &str| format!("DISK=other-host {} {line}", disk.variables());
     let run = suite.start_paused(&line);
-    let status = suite.output(&there("status"), 0);
+    let status = suite.output(&on_other_host("status"), 0);
     assert!(
         status.contains("cannot tell") && status.contains("--force") && !status.contains("died"),
         "{status}"
@@ -168,19 +168,19 @@ fn another_host_only_reads_a_run_that_has_not_ended() {
     let run = suite.start_paused("run --resume");
     run.signal(SIGKILL);
     let _ = run.wait();
-    wait_until_gone(suite.scratch.path());
+    wait_for_suites_to_exit(suite.scratch.path());
     let before = files(&suite);
     for reader in ["status", "status --json", "logs", "runs", "results --to copy"] {
-        suite.output(&there(reader), 0);
+        suite.output(&on_other_host(reader), 0);
     }
     for writer in ["results", "report", "attach", "stop", "cancel", "run --resume"] {
-        let said = suite.output(&there(writer), 3);
+        let output = suite.output(&on_other_host(writer), 3);
         assert!(
-            said.contains("may be in progress on the host") && said.contains("--force"),
-            "{said}"
+            output.contains("may be in progress on the host") && output.contains("--force"),
+            "{output}"
         );
     }
     assert!(files(&suite) == before, "the run was changed");
-    suite.go_on();
-    suite.output(&there("run --resume --force"), 0);
+    suite.unpause();
+    suite.output(&on_other_host("run --resume --force"), 0);
 }

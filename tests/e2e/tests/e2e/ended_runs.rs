@@ -8,8 +8,8 @@ use crate::support::system::System;
 fn a_run_that_has_ended_is_shown_and_not_cancelled() {
     let scratch = Scratch::new();
     let mut system = System::start(&scratch);
-    let gone = scratch.path().join("gone.test");
-    let run = system.submit(RunFile::new(&gone).target("t", &["b"]));
+    let missing_suite = scratch.path().join("gone.test");
+    let run = system.submit(RunFile::new(&missing_suite).target("t", &["b"]));
     let first = system.run(&["attach", "--plain", &run]);
     let code = first.code();
     assert_eq!(code, 4, "{first:?}");

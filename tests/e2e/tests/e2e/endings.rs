@@ -9,9 +9,9 @@ use multibeam_e2e::{ProgramOutput, wait_for};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::nights::assert_has;
+use crate::nightly_runs::assert_has;
 use crate::support::generated::{GeneratedSuite, it, marked};
-use crate::support::processes::wait_until_gone;
+use crate::support::processes::wait_for_suites_to_exit;
 use crate::support::storage::Storage;
 
 const RUN: &str = "run -f run.yaml --notes known.txt";
@@ -70,10 +70,12 @@ impl ExpectedSummary {
     }
 }
 
-/// A suite of a spec that passes, and a later one that does this.
-fn suite(does: &str, notes: &str) -> GeneratedSuite {
-    let suite =
-        GeneratedSuite::new(&[it("is first", &["pass"]), marked("Serial", it("is last", &[does]))]);
+/// A suite with a spec that passes, and a later one with the given behavior.
+fn suite(behavior: &str, notes: &str) -> GeneratedSuite {
+    let suite = GeneratedSuite::new(&[
+        it("is first", &["pass"]),
+        marked("Serial", it("is last", &[behavior])),
+    ]);
     suite.run_file(|file| file.target("t", &["c"]));
     suite.scratch.write("known.txt", notes);
     suite
@@ -106,150 +108,160 @@ fn web_pages(
 }
 
 /// One run in one kind of storage.
-struct Reader<'a> {
+struct StoredRunChecker<'a> {
     suite: &'a GeneratedSuite,
     storage: Storage,
     results: String,
     run: String,
-    story: ExpectedSummary,
+    expected: ExpectedSummary,
 }
 
-impl Reader<'_> {
+impl StoredRunChecker<'_> {
     fn has_ledger(&self) -> bool {
         !matches!(self.storage, Storage::WithoutHiddenFiles | Storage::OfAnotherUser)
     }
 
-    fn ask(&self, line: &str) -> ProgramOutput {
+    fn run_command(&self, line: &str) -> ProgramOutput {
         self.storage.start(self.suite, line).wait()
     }
 
     /// All that a command about the run prints, and its exit status.
-    fn about_run(&self, command: &str) -> (String, i32) {
-        let ended = self.ask(&format!("{command} {} --results {}", self.run, self.results));
-        (format!("{}{}", ended.stdout, ended.stderr), ended.code())
+    fn output_for_run(&self, command: &str) -> (String, i32) {
+        let output =
+            self.run_command(&format!("{command} {} --results {}", self.run, self.results));
+        (format!("{}{}", output.stdout, output.stderr), output.code())
     }
 
-    /// The commands that decide whether a night passes. They also read archives.
-    fn check_judges(&self) {
-        let (story, results) = (self.story, &self.results);
-        let gate = self.ask(&format!("grid {results} --gate --strict"));
+    /// Checks the commands that decide whether a nightly job passes. They also read archives.
+    fn check_gate_and_merge(&self) {
+        let (summary, results) = (self.expected, &self.results);
+        let gate = self.run_command(&format!("grid {results} --gate --strict"));
         // A single failure is not yet consistent.
-        let expected = if story.exit_status() == 2 { 2 } else { 0 };
+        let expected = if summary.exit_status() == 2 { 2 } else { 0 };
         assert_eq!(gate.code(), expected, "{gate:?}");
-        let merge = self
-            .ask(&format!("merge {results} --notes known.txt --results out/{:?}", self.storage));
-        assert_eq!(merge.code(), story.exit_status(), "{merge:?}");
-        if story.verdict.is_some() && story.state != "not started" {
-            story.check_table(&merge.stdout);
+        let merge = self.run_command(&format!(
+            "merge {results} --notes known.txt --results out/{:?}",
+            self.storage
+        ));
+        assert_eq!(merge.code(), summary.exit_status(), "{merge:?}");
+        if summary.verdict.is_some() && summary.state != "not started" {
+            summary.check_table(&merge.stdout);
         }
-        if story.state == "unknown" {
+        if summary.state == "unknown" {
             assert_has(&gate.stdout, &["killed, or is still running"]);
         }
     }
 
     fn check_lists(&self) {
-        let story = self.story;
-        let listed = self.ask(&format!("runs --results {}", self.results)).expect(0).stdout;
-        let verdict = format!("{}{}", story.verdict.unwrap_or("-"), story.caveat());
-        let words = Vec::from_iter(listed.split_whitespace()).join(" ");
-        assert_has(&words, &[&format!("{} {} {verdict} ", self.run, story.state)]);
-        let json = self.ask(&format!("runs --json --results {}", self.results)).expect(0).stdout;
+        let expected = self.expected;
+        let listed = self.run_command(&format!("runs --results {}", self.results)).expect(0).stdout;
+        let verdict = format!("{}{}", expected.verdict.unwrap_or("-"), expected.caveat());
+        let normalized = Vec::from_iter(listed.split_whitespace()).join(" ");
+        assert_has(&normalized, &[&format!("{} {} {verdict} ", self.run, expected.state)]);
+        let json =
+            self.run_command(&format!("runs --json --results {}", self.results)).expect(0).stdout;
         let row = &serde_json::from_str::<Value>(&json).unwrap()[0];
-        let state = match story.state {
+        let state = match expected.state {
             "stopped" | "died" => "left",
             "unknown" if self.has_ledger() => "left",
             "cancelled" | "not started" => "ended",
             other => other,
         };
-        assert_eq!((&row["state"], &row["verdict"]), (&json!(state), &json!(story.verdict)));
+        assert_eq!((&row["state"], &row["verdict"]), (&json!(state), &json!(expected.verdict)));
 
         let path = format!("runs/{}", self.run);
         let pages = web_pages(self.suite, self.storage, &self.results, &["", &path]);
-        assert_has(&pages[0], &[&format!(">{}</span>{}<", story.outcome(), story.caveat())]);
-        let (outcome, page) = (format!("\">{}", story.outcome()), pages[1].to_lowercase());
+        assert_has(&pages[0], &[&format!(">{}</span>{}<", expected.outcome(), expected.caveat())]);
+        let (outcome, page) = (format!("\">{}", expected.outcome()), pages[1].to_lowercase());
         assert_has(
             page.split_once("class=\"verdict ").expect(&page).1,
-            &[&outcome, story.caveat()],
+            &[&outcome, expected.caveat()],
         );
-        if story.counts != [0; 4] && !page.contains("have not been written yet") {
-            assert_has(&page, &[&format!("{} of 2 specs", story.finished())]);
-            assert_eq!(page.contains("nothing has failed"), story.counts[1] == 0, "{page}");
-            for (number, word) in story.counts.iter().zip(["passed", "failed", "interrupted"]) {
+        if expected.counts != [0; 4] && !page.contains("have not been written yet") {
+            assert_has(&page, &[&format!("{} of 2 specs", expected.finished())]);
+            assert_eq!(page.contains("nothing has failed"), expected.counts[1] == 0, "{page}");
+            for (number, word) in expected.counts.iter().zip(["passed", "failed", "interrupted"]) {
                 assert_eq!(page.contains(&format!(">{number} {word}<")), *number > 0, "{page}");
             }
         }
     }
 
     fn check_status(&self) {
-        let story = self.story;
-        let (text, _) = self.about_run("status");
-        let progress = format!("{}/2", story.finished());
-        let outcome = if story.state == "running" { "elapsed".to_owned() } else { story.outcome() };
-        assert_has(&text, &[&outcome, &progress, story.caveat()]);
-        assert_eq!(text.matches(" left").count(), usize::from(story.state == "running"), "{text}");
-        let json =
-            self.ask(&format!("status {} --json --results {}", self.run, self.results)).expect(0);
+        let expected = self.expected;
+        let (text, _) = self.output_for_run("status");
+        let progress = format!("{}/2", expected.finished());
+        let outcome =
+            if expected.state == "running" { "elapsed".to_owned() } else { expected.outcome() };
+        assert_has(&text, &[&outcome, &progress, expected.caveat()]);
+        assert_eq!(
+            text.matches(" left").count(),
+            usize::from(expected.state == "running"),
+            "{text}"
+        );
+        let json = self
+            .run_command(&format!("status {} --json --results {}", self.run, self.results))
+            .expect(0);
         let status: Value = serde_json::from_str(&json.stdout).unwrap();
         let counts =
             ["passed", "failed", "interrupted", "notRun"].map(|key| &status["counts"][key]);
-        assert_eq!(json!([status["state"], counts]), json!([story.state, story.counts]));
-        assert_eq!(status["conclusion"]["passed"] == true, story.passes);
-        let cause = (story.counts[2] > 0).then_some("cancelled");
+        assert_eq!(json!([status["state"], counts]), json!([expected.state, expected.counts]));
+        assert_eq!(status["conclusion"]["passed"] == true, expected.passes);
+        let cause = (expected.counts[2] > 0).then_some("cancelled");
         assert_eq!(status["targets"][0]["cause"], json!(cause));
     }
 
     fn check_reports(&self) {
-        let story = self.story;
+        let expected = self.expected;
         // This also writes the files of a run that has none yet.
-        story.check_summary(&self.about_run("results").0);
+        expected.check_summary(&self.output_for_run("results").0);
         let (html, markdown) =
             (format!("out/{:?}.html", self.storage), format!("out/{:?}.md", self.storage));
-        assert_eq!(self.about_run(&format!("report --output {html}")).1, 0);
+        assert_eq!(self.output_for_run(&format!("report --output {html}")).1, 0);
         let page = self.suite.read(&html);
-        assert_has(&page, &[&format!(">{}</span>{} ", story.outcome(), story.caveat())]);
-        assert_eq!(page.contains(">1 failure<"), story.counts[1] > 0, "{page}");
-        assert_eq!(page.contains("by the cancellation"), story.state == "cancelled", "{page}");
+        assert_has(&page, &[&format!(">{}</span>{} ", expected.outcome(), expected.caveat())]);
+        assert_eq!(page.contains(">1 failure<"), expected.counts[1] > 0, "{page}");
+        assert_eq!(page.contains("by the cancellation"), expected.state == "cancelled", "{page}");
         let row = page.split_once("Results by target").unwrap().1.split_once("</table>").unwrap().0;
         let cells = row.split("<td class=\"number\">").skip(1);
         let numbers = cells.map(|cell| cell.split_once('<').unwrap().0.parse::<u32>().unwrap());
-        assert_eq!(Vec::from_iter(numbers), story.row());
-        let is_resumable = ["stopped", "died", "unknown"].contains(&story.state);
+        assert_eq!(Vec::from_iter(numbers), expected.row());
+        let is_resumable = ["stopped", "died", "unknown"].contains(&expected.state);
         assert_eq!(page.contains("--resume"), self.has_ledger() && is_resumable);
 
         let (annotations, _) =
-            self.about_run(&format!("GITHUB_STEP_SUMMARY={markdown} report --github"));
-        assert_eq!(annotations.contains("::error"), !story.passes, "{annotations}");
+            self.output_for_run(&format!("GITHUB_STEP_SUMMARY={markdown} report --github"));
+        assert_eq!(annotations.contains("::error"), !expected.passes, "{annotations}");
         let markdown = self.suite.read(&markdown);
-        story.check_table(&markdown);
-        assert_has(&markdown, &[&format!(" {}{}\n", story.outcome(), story.caveat())]);
-        if story.state != "running" {
-            let (text, status) = self.about_run("attach");
-            story.check_summary(&text);
-            assert_eq!(status, story.exit_status(), "{text}");
+        expected.check_table(&markdown);
+        assert_has(&markdown, &[&format!(" {}{}\n", expected.outcome(), expected.caveat())]);
+        if expected.state != "running" {
+            let (text, status) = self.output_for_run("attach");
+            expected.check_summary(&text);
+            assert_eq!(status, expected.exit_status(), "{text}");
         }
     }
 
     fn check(&self) {
         self.check_lists();
-        let (text, status) = self.about_run("status");
+        let (text, status) = self.output_for_run("status");
         if status == 0 {
             self.check_status();
             return self.check_reports();
         }
-        let why = match self.story.state {
+        let reason = match self.expected.state {
             "not started" => "did not start",
             "unknown" => "killed, or is still running",
             _ => panic!("{text}"),
         };
         for command in ["status", "results", "report"] {
-            let (text, status) = self.about_run(command);
-            assert!(status > 1 && text.contains(why), "{command}: {text}");
+            let (text, status) = self.output_for_run(command);
+            assert!(status > 1 && text.contains(reason), "{command}: {text}");
         }
     }
 }
 
-/// Asks all commands about the only run of a suite, in each kind of storage.
-fn check_everywhere(suite: &GeneratedSuite, story: ExpectedSummary) {
+/// Checks the output of all commands for the only run of a suite, in each kind of storage.
+fn check_everywhere(suite: &GeneratedSuite, expected: ExpectedSummary) {
     let root = suite.scratch.path();
     let run = fs::read_dir(root.join("results"))
         .unwrap()
@@ -264,19 +276,25 @@ fn check_everywhere(suite: &GeneratedSuite, story: ExpectedSummary) {
         let stored =
             if is_original { run.clone() } else { storage.store(&run, &root.join(&results)) };
         // Only the original shows whether a run is alive.
-        let state = if is_original || story.verdict.is_some() { story.state } else { "unknown" };
+        let state =
+            if is_original || expected.verdict.is_some() { expected.state } else { "unknown" };
         let run = run.file_name().unwrap().to_string_lossy().into_owned();
-        let reader =
-            Reader { suite, storage, results, run, story: ExpectedSummary { state, ..story } };
-        reader.check_judges();
+        let checker = StoredRunChecker {
+            suite,
+            storage,
+            results,
+            run,
+            expected: ExpectedSummary { state, ..expected },
+        };
+        checker.check_gate_and_merge();
         storage.unpack(&stored);
-        reader.check();
+        checker.check();
     }
 }
 
-fn check_end(suite: &GeneratedSuite, ended: ProgramOutput, story: ExpectedSummary) {
-    story.check_summary(&ended.expect(story.exit_status()).stdout);
-    check_everywhere(suite, story);
+fn check_end(suite: &GeneratedSuite, output: ProgramOutput, expected: ExpectedSummary) {
+    expected.check_summary(&output.expect(expected.exit_status()).stdout);
+    check_everywhere(suite, expected);
 }
 
 const PASSED: ExpectedSummary =
@@ -341,7 +359,7 @@ fn killed() {
     wait_for_the_first_result(&suite);
     run.signal(Signal::SIGKILL);
     let _ = run.wait();
-    wait_until_gone(suite.scratch.path());
+    wait_for_suites_to_exit(suite.scratch.path());
     check_everywhere(&suite, ExpectedSummary { state: "died", ..RUNNING });
 }
 
@@ -351,7 +369,7 @@ fn still_running() {
     let run = suite.start_paused(RUN);
     wait_for_the_first_result(&suite);
     check_everywhere(&suite, RUNNING);
-    suite.go_on();
+    suite.unpause();
     PASSED.check_summary(&run.wait().expect(0).stdout);
 }
 

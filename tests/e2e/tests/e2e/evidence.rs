@@ -23,16 +23,16 @@ fn offer_watches_with(
     cluster: &Cluster<'_>,
     mut log: impl FnMut(&ReceivedRequest) -> Reply + Send + 'static,
 ) {
-    cluster.server.on(move |asked, objects| {
-        if asked.path.ends_with("/log") {
-            return Some(log(asked));
+    cluster.server.on(move |request, objects| {
+        if request.path.ends_with("/log") {
+            return Some(log(request));
         }
-        if asked.method != "GET" || !asked.path.ends_with('s') {
+        if request.method != "GET" || !request.path.ends_with('s') {
             return None;
         }
-        let mut body: Value = serde_json::from_str(&objects.answer(asked).body).ok()?;
+        let mut body: Value = serde_json::from_str(&objects.answer(request).body).ok()?;
         let items = body["items"].as_array()?;
-        if asked.query.contains("watch=true") {
+        if request.query.contains("watch=true") {
             let lines = items
                 .iter()
                 .map(|object| format!("{}\n", json!({"type": "ADDED", "object": object})));
@@ -65,8 +65,8 @@ fn a_failure_has_the_objects_and_logs_of_its_own_namespace_without_secrets() {
     let file = scratch.run_file("run.yaml", scratch.gated(one_failure(&cluster)));
     let program = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
 
-    cluster.leave_as_a_running_spec("own", &scratch);
-    cluster.leave("foreign", "kubectl");
+    cluster.add_namespace_of_running_spec("own", &scratch);
+    cluster.add_namespace("foreign", "kubectl");
     wait_until_seen(&cluster, "/api/v1/namespaces");
     let pod = json!({
         "spec": {"nodeName": "west-1", "containers": [{"env": [{"name": "API_TOKEN", "value": "sesame"}]}]},
@@ -81,26 +81,26 @@ fn a_failure_has_the_objects_and_logs_of_its_own_namespace_without_secrets() {
     wait_until_seen(&cluster, "/api/v1/pods");
     wait_until_seen(&cluster, "/api/v1/nodes");
     scratch.write("gate.parallel", "");
-    let ended = program.wait().expect(1);
-    assert!(!ended.stdout.contains("less evidence"), "{}", ended.stdout);
+    let output = program.wait().expect(1);
+    assert!(!output.stdout.contains("less evidence"), "{}", output.stdout);
 
     let results = scratch.results();
-    let folders = std::fs::read_dir(results.target_dir("t").join("evidence")).unwrap();
-    let mut names = folders.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    let folder = format!("t/evidence/{}", names.find(|name| name.starts_with("own-")).unwrap());
+    let entries = std::fs::read_dir(results.target_dir("t").join("evidence")).unwrap();
+    let mut names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let dir = format!("t/evidence/{}", names.find(|name| name.starts_with("own-")).unwrap());
     assert_eq!(
-        results.read(&format!("{folder}/logs/web.main.log")),
+        results.read(&format!("{dir}/logs/web.main.log")),
         "logging in with password=[redacted]\n"
     );
-    let pods = results.read(&format!("{folder}/pods.json"));
+    let pods = results.read(&format!("{dir}/pods.json"));
     assert!(
         pods.contains("API_TOKEN") && !pods.contains("sesame") && !pods.contains("other"),
         "{pods}"
     );
-    let page = results.read("index.html");
-    let link = format!("href=\"./{folder}/logs/web.main.log\"");
+    let html = results.read("index.html");
+    let link = format!("href=\"./{dir}/logs/web.main.log\"");
     for part in [&link, "web on west-1: Running, not ready", "node west-1 was not ready (silent)"] {
-        assert!(page.contains(part), "the page lacks {part}");
+        assert!(html.contains(part), "the page lacks {part}");
     }
     assert_eq!(
         results.summary()["causes"],
@@ -114,10 +114,10 @@ fn slow_the_logs_of_a_late_spec_outlive_its_pods() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("lab-a");
     let mut read = BTreeSet::new();
-    // The pod is gone after each of its logs was read once.
-    let logs = move |asked: &ReceivedRequest| match (
-        read.insert(asked.query.contains("quiet")),
-        &asked.query,
+    // Each log can be read only once, as if the pod were then deleted.
+    let logs = move |request: &ReceivedRequest| match (
+        read.insert(request.query.contains("quiet")),
+        &request.query,
     ) {
         (false, _) => Reply::failure(404, "NotFound", "pods \"web\" not found"),
         (true, query) if query.contains("quiet") => Reply::text(200, ""),
@@ -126,20 +126,20 @@ fn slow_the_logs_of_a_late_spec_outlive_its_pods() {
     offer_watches_with(&cluster, logs);
     let file = scratch.run_file("run.yaml", scratch.gated(one_failure(&cluster)));
     let program = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
-    cluster.leave_as_a_running_spec("own", &scratch);
+    cluster.add_namespace_of_running_spec("own", &scratch);
     wait_until_seen(&cluster, "/api/v1/namespaces");
     let containers =
         ["main", "quiet", "last"].map(|name| json!({"name": name, "state": {"running": {}}}));
     let pod = json!({"status": {"phase": "Running", "containerStatuses": containers}});
     cluster.server.objects(|objects| objects.put("/api/v1/namespaces/own/pods/web", pod));
     let has_read_all =
-        || cluster.server.log().iter().any(|asked| asked.query.contains("container=last"));
+        || cluster.server.log().iter().any(|request| request.query.contains("container=last"));
     wait_for("the logs", || has_read_all().then_some(()));
     scratch.write("gate.parallel", "");
     let _ = program.wait().expect(1);
 
-    let folders = std::fs::read_dir(scratch.results().target_dir("t").join("evidence")).unwrap();
-    let mut paths = folders.map(|entry| entry.unwrap().path().join("logs"));
+    let entries = std::fs::read_dir(scratch.results().target_dir("t").join("evidence")).unwrap();
+    let mut paths = entries.map(|entry| entry.unwrap().path().join("logs"));
     let logs = paths.find(|path| path.exists()).unwrap();
     let log = |name| std::fs::read_to_string(logs.join(format!("web.{name}.log"))).unwrap();
     assert!(log("main").starts_with("retrying\n[this log was read before the spec failed"));
@@ -150,8 +150,8 @@ fn slow_the_logs_of_a_late_spec_outlive_its_pods() {
 fn without_permission_to_watch_a_run_warns_once_and_continues() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("lab-a");
-    cluster.server.on(|asked, _| {
-        asked.query.ends_with("limit=1").then(|| Reply::failure(403, "Forbidden", "no"))
+    cluster.server.on(|request, _| {
+        request.query.ends_with("limit=1").then(|| Reply::failure(403, "Forbidden", "no"))
     });
     let file = scratch.run_file("run.yaml", scratch.gated(one_failure(&cluster)));
     let program = scratch.start(["run", "--json", "-f", file.to_str().unwrap()]);

@@ -29,26 +29,26 @@ fn file(sick: Value, args: &[&str]) -> RunFile {
 
 /// Runs a run file to its end, and checks that the other target was not affected.
 fn run(scratch: &Scratch, file: RunFile, code: i32) -> (ProgramOutput, Results) {
-    let (ended, results) = scratch.run_to_end(file);
-    check(scratch, &ended.expect(code), &results);
+    let (output, results) = scratch.run_to_end(file);
+    assert_other_target_unaffected(scratch, &output.expect(code), &results);
     (scratch.run(["status"]), results)
 }
 
-fn check(scratch: &Scratch, ended: &ProgramOutput, results: &Results) {
+fn assert_other_target_unaffected(scratch: &Scratch, output: &ProgramOutput, results: &Results) {
     let well = results.report("well");
-    assert!(well.suite_succeeded, "{}", ended.stdout);
+    assert!(well.suite_succeeded, "{}", output.stdout);
     assert_eq!(results.target("well")["verdict"], "passed");
-    assert_eq!(well.count("passed") + skipped_itself(&well), SELECTED);
+    assert_eq!(well.count("passed") + count_self_skipped(&well), SELECTED);
     for target in ["sick", "well"] {
         assert_rendered_as_by_ginkgo(VERSION, &results.target_dir(target));
     }
     for cluster in ["a", "b"] {
         trace::assert_serial_alone(cluster, &trace::executions(&scratch.trace(cluster)));
     }
-    processes::wait_until_gone(scratch.path());
+    processes::wait_for_suites_to_exit(scratch.path());
 }
 
-fn skipped_itself(report: &Report) -> usize {
+fn count_self_skipped(report: &Report) -> usize {
     let skips = |spec: &&SpecLine| spec.state == "skipped" && !spec.message().is_empty();
     report.specs().filter(skips).count()
 }
@@ -57,74 +57,92 @@ fn not_run(report: &Report) -> Vec<&SpecLine> {
     report.specs().filter(|spec| spec.message().starts_with("not run: ")).collect()
 }
 
-fn lost(results: &Results) -> Vec<Value> {
+fn lost_attempts(results: &Results) -> Vec<Value> {
     results.target("sick")["lostAttempts"].as_array().unwrap().clone()
 }
 
-/// As when memory runs out, which says nothing about the spec: the last attempt runs alone.
+/// A kill, such as by the OOM killer, is not blamed on the spec. The spec is retried, and its last attempt runs alone.
 #[test]
 fn a_spec_whose_process_is_killed() {
-    let (name, how, attempts) = ("is killed", "killed by signal 9", 3);
+    let (name, cause, attempts) = ("is killed", "killed by signal 9", 3);
     let scratch = Scratch::new();
     let (_, results) = run(&scratch, file(json!({"ZOO_KILL": "1"}), &[]), 2);
     assert_eq!(results.target("sick")["verdict"], "incomplete");
-    assert_eq!(lost(&results).len(), attempts, "{:#?}", lost(&results));
+    assert_eq!(lost_attempts(&results).len(), attempts, "{:#?}", lost_attempts(&results));
     let report = results.report("sick");
     let spec = report.spec(name);
     assert_eq!(spec.state, "interrupted");
-    assert!(spec.message().contains(how), "{}", spec.message());
-    assert_eq!(report.count("passed") + skipped_itself(&report), SELECTED - 1);
+    assert!(spec.message().contains(cause), "{}", spec.message());
+    assert_eq!(report.count("passed") + count_self_skipped(&report), SELECTED - 1);
     assert_eq!(report.special_suite_failure_reasons.unwrap().len(), 1);
     assert!(results.log("sick").contains("\nFAIL! - 1 spec was lost for good"));
-    let begun = trace::executions(&scratch.trace("a"));
-    let begun = begun.iter().filter(|execution| execution.start.text.contains(name));
-    assert!(begun.clone().all(|execution| execution.end.is_none()));
-    assert_eq!(begun.count(), attempts);
+    let executions = trace::executions(&scratch.trace("a"));
+    let executions = executions.iter().filter(|execution| execution.start.text.contains(name));
+    assert!(executions.clone().all(|execution| execution.end.is_none()));
+    assert_eq!(executions.count(), attempts);
 }
 
 /// Tests a spec that ends its process. `value` is that of its switch, and `skipped` the number of specs that depend on it.
-fn crashes(switch: &str, value: &str, name: &str, said: &[&str], skipped: usize) {
+fn assert_crash_fails_spec(
+    switch: &str,
+    value: &str,
+    name: &str,
+    expected_texts: &[&str],
+    skipped: usize,
+) {
     let scratch = Scratch::new();
     let value = value.replace("$D", scratch.path().to_str().unwrap());
     let (_, results) = run(&scratch, file(json!({switch: value}), &[]), 1);
-    assert_eq!(lost(&results), [] as [Value; 0]);
+    assert_eq!(lost_attempts(&results), [] as [Value; 0]);
     let report = results.report("sick");
     let failed = Vec::from_iter(report.specs().filter(|spec| spec.state == "failed"));
     let [spec] = failed[..] else { panic!("{switch}: {failed:?}") };
-    for words in said {
-        assert!(spec.message().contains(words), "{words}: {}", spec.message());
+    for text in expected_texts {
+        assert!(spec.message().contains(text), "{text}: {}", spec.message());
     }
-    assert_eq!(report.count("passed") + skipped_itself(&report), SELECTED - 1, "{switch}");
+    assert_eq!(report.count("passed") + count_self_skipped(&report), SELECTED - 1, "{switch}");
     let after_it = |spec: &&SpecLine| spec.message().contains("ended the process");
     assert_eq!(report.specs().filter(after_it).count(), skipped, "{switch}");
-    let begun = trace::executions(&scratch.trace("a"));
-    let mut unended = begun.iter().filter(|execution| execution.end.is_none());
+    let executions = trace::executions(&scratch.trace("a"));
+    let mut unended = executions.iter().filter(|execution| execution.end.is_none());
     let crashed = &unended.next().unwrap().start.text;
     assert!(crashed.contains(name), "{crashed}");
-    assert_eq!(begun.iter().filter(|execution| execution.start.text == *crashed).count(), 1);
+    assert_eq!(executions.iter().filter(|execution| execution.start.text == *crashed).count(), 1);
 }
 
 #[test]
 fn a_spec_that_exits() {
-    crashes("ZOO_EXIT", "7", "exits the process", &["exit status 7"], 0);
+    assert_crash_fails_spec("ZOO_EXIT", "7", "exits the process", &["exit status 7"], 0);
 }
 
 #[test]
 fn a_spec_that_panics_in_a_goroutine() {
-    let said = ["exit status 2", "\npanic: ", "zoo/dangerous.go:"];
-    crashes("ZOO_GOPANIC", "1", "panics in a goroutine", &said, 0);
+    let expected_texts = ["exit status 2", "\npanic: ", "zoo/dangerous.go:"];
+    assert_crash_fails_spec("ZOO_GOPANIC", "1", "panics in a goroutine", &expected_texts, 0);
 }
 
 #[test]
 fn slow_a_crash_that_would_not_happen_again_fails_the_run() {
-    crashes("ZOO_SERIAL_EXIT_ONCE", "$D/once", "crashes once, alone", &["exit status 7"], 0);
-    crashes("ZOO_ORDERED_CRASH_ONCE", "$D/once", "crashes once", &["exit status 7"], 1);
+    assert_crash_fails_spec(
+        "ZOO_SERIAL_EXIT_ONCE",
+        "$D/once",
+        "crashes once, alone",
+        &["exit status 7"],
+        0,
+    );
+    assert_crash_fails_spec(
+        "ZOO_ORDERED_CRASH_ONCE",
+        "$D/once",
+        "crashes once",
+        &["exit status 7"],
+        1,
+    );
     let scratch = Scratch::new();
     let once = json!({"ZOO_BEFORESUITE_EXIT_ONCE": scratch.path().join("once")});
     let (_, results) = run(&scratch, file(once, &[]), 2);
     let reason = &results.target("sick")["failedProcesses"][0]["reason"];
-    let how = "p1 ended before its suite was over (exit status 7)";
-    assert!(reason.as_str().unwrap().ends_with(how), "{reason}");
+    let cause = "p1 ended before its suite was over (exit status 7)";
+    assert!(reason.as_str().unwrap().ends_with(cause), "{reason}");
 }
 
 #[test]
@@ -141,10 +159,15 @@ fn slow_processes_that_are_killed_once() {
         let once = scratch.path().join("once");
         let (_, results) = run(&scratch, file(json!({switch: once, "CRASH_BY_KILL": "1"}), &[]), 0);
         assert!(once.exists(), "{switch} did nothing");
-        assert_eq!(lost(&results).len(), losses, "{switch}: {:#?}", lost(&results));
+        assert_eq!(
+            lost_attempts(&results).len(),
+            losses,
+            "{switch}: {:#?}",
+            lost_attempts(&results)
+        );
         let report = results.report("sick");
         assert!(report.suite_succeeded, "{switch}");
-        assert_eq!(report.count("passed") + skipped_itself(&report), SELECTED, "{switch}");
+        assert_eq!(report.count("passed") + count_self_skipped(&report), SELECTED, "{switch}");
     }
 }
 
@@ -178,7 +201,7 @@ fn an_after_suite_that_fails() {
     assert_eq!(results.target("sick")["verdict"], "failed");
     let report = results.report("sick");
     assert!(!report.suite_succeeded);
-    assert_eq!(report.count("passed") + skipped_itself(&report), SELECTED);
+    assert_eq!(report.count("passed") + count_self_skipped(&report), SELECTED);
 }
 
 #[test]
@@ -204,21 +227,22 @@ fn a_hung_spec_is_interrupted() {
         // The process ends by itself, however slow the machine is.
         .set(&["limits", "grace"], "1m")
         .set(&["specTimeout"], timeout("hangs and does not listen", "3s"));
-    let (ended, results) = scratch.run_to_end(file);
-    let ended = ended.expect(1);
-    check(&scratch, &ended, &results);
+    let (output, results) = scratch.run_to_end(file);
+    let output = output.expect(1);
+    assert_other_target_unaffected(&scratch, &output, &results);
     let report = results.report("sick");
     let spec = report.spec("hangs and does not listen");
     assert_eq!(spec.state, "interrupted");
     assert_eq!(report.count("interrupted"), 1);
-    let why = "ran longer than 3 s (specTimeout): [sig-zoo] Dangerous hangs and does not listen";
+    let warning =
+        "ran longer than 3 s (specTimeout): [sig-zoo] Dangerous hangs and does not listen";
     assert_eq!(
-        ended.stdout.matches(why).count(),
+        output.stdout.matches(warning).count(),
         2,
         "when it happens and at the end\n{}",
-        ended.stdout
+        output.stdout
     );
-    assert_eq!(lost(&results).len(), 0);
+    assert_eq!(lost_attempts(&results).len(), 0);
     let failures = results.target("sick")["failures"].clone();
     let failure =
         failures.as_array().unwrap().iter().find(|failure| failure["state"] == "interrupted");
@@ -226,13 +250,13 @@ fn a_hung_spec_is_interrupted() {
 }
 
 #[test]
-fn output_beyond_its_bound_is_named() {
+fn output_over_the_spool_limit_is_reported_as_truncated() {
     let scratch = Scratch::new();
     // If Ginkgo does not intercept output, it does not go into the reports.
     let file = file(json!({}), &["--ginkgo.output-interceptor-mode=none"])
         .set(&["limits"], json!({"spoolLimit": "64KiB"}));
-    let (ended, results) = scratch.run_to_end(file);
-    let ended = ended.expect(0);
+    let (output, results) = scratch.run_to_end(file);
+    let output = output.expect(0);
     let target = results.target("sick");
     let [cut] = &target["cutOutput"].as_array().unwrap()[..] else { panic!("{target:#}") };
     assert_eq!(cut["cluster"], "a");
@@ -242,7 +266,7 @@ fn output_beyond_its_bound_is_named() {
     let warning = format!(
         "output of process {process} of target sick on cluster a is cut off: it is longer than"
     );
-    assert_eq!(ended.stdout.matches(&warning).count(), 2, "when it happens and at the end");
+    assert_eq!(output.stdout.matches(&warning).count(), 2, "when it happens and at the end");
 }
 
 #[test]
@@ -251,19 +275,19 @@ fn a_hung_spec_that_does_not_end_is_killed() {
     // Ginkgo would wait for 30 s, but the run file says 2 s.
     let file = file(json!({"ZOO_HANG": "1"}), &[])
         .set(&["specTimeout"], timeout("hangs and does not listen", "3s"));
-    let (ended, results) = scratch.run_to_end(file);
-    let ended = ended.expect(2);
-    check(&scratch, &ended, &results);
+    let (output, results) = scratch.run_to_end(file);
+    let output = output.expect(2);
+    assert_other_target_unaffected(&scratch, &output, &results);
     let report = results.report("sick");
     let spec = report.spec("hangs and does not listen");
     assert_eq!(spec.state, "interrupted");
     assert!(spec.message().contains("longer than 3 s"), "{}", spec.message());
     // The summary on the screen says the same as the files.
-    let (_, end) = ended.stdout.split_once("\ntarget  ").unwrap();
+    let (_, end) = output.stdout.split_once("\ntarget  ").unwrap();
     assert!(end.contains("interrupted") && !end.contains("not run"), "{end}");
     assert!(end.contains("1 spec failed") && end.contains("it ran longer than 3 s"), "{end}");
     // A hung group is not retried.
-    assert_eq!(lost(&results).len(), 1);
+    assert_eq!(lost_attempts(&results).len(), 1);
 }
 
 #[test]
@@ -279,10 +303,10 @@ fn slow_a_stopped_process_is_killed_as_hung() {
         processes::suites(scratch.path()).into_iter().find(|process| process.pid == hanging)
     });
     victim.signal(Signal::SIGSTOP);
-    let ended = program.wait().expect(2);
+    let output = program.wait().expect(2);
     let results = scratch.results();
-    check(&scratch, &ended, &results);
-    assert_eq!(lost(&results).len(), 1);
+    assert_other_target_unaffected(&scratch, &output, &results);
+    assert_eq!(lost_attempts(&results).len(), 1);
     let report = results.report("sick");
     assert_eq!(report.count("interrupted"), 1);
     assert_eq!(report.spec("hangs and listens").state, "interrupted");
@@ -303,11 +327,11 @@ fn one_greedy_process_is_lost_and_not_the_whole_container() {
     write("memory.oom.group", "1");
     write("memory.stat", "file 0\nshmem 0\nslab_reclaimable 0\n");
     write("memory.current", "1000000000");
-    let within = r#"mount --bind "$0" /sys/fs/cgroup && exec "$@""#;
+    let mount_script = r#"mount --bind "$0" /sys/fs/cgroup && exec "$@""#;
     let mut container = Command::new("unshare");
-    container.args(["--mount", "sh", "-c", within]).arg(&group);
-    let can = Command::new("unshare").args(["--mount", "true"]).output();
-    if !can.is_ok_and(|output| output.status.success()) {
+    container.args(["--mount", "sh", "-c", mount_script]).arg(&group);
+    let unshare_check = Command::new("unshare").args(["--mount", "true"]).output();
+    if !unshare_check.is_ok_and(|output| output.status.success()) {
         return multibeam_fixtures::skip(
             "mount namespaces are not available",
             "MULTIBEAM_DISK_TESTS",
@@ -324,14 +348,14 @@ fn one_greedy_process_is_lost_and_not_the_whole_container() {
     write("memory.current", "4200000000");
     program.wait_for_output("more memory or fewer processes");
     write("memory.current", "1000000000");
-    let ended = program.wait().expect(0);
+    let run_output = program.wait().expect(0);
     let results = scratch.results();
     let targets = ["sick", "well"].map(|name| results.target(name));
     let lost = targets.iter().flat_map(|target| target["lostAttempts"].as_array().unwrap());
-    let told =
+    let lost_to_memory =
         lost.filter(|attempt| attempt["cause"].as_str().unwrap().contains("4096 MiB together"));
-    assert!(told.count() > 0, "{targets:#?}\n{}", ended.stdout);
-    processes::wait_until_gone(scratch.path());
+    assert!(lost_to_memory.count() > 0, "{targets:#?}\n{}", run_output.stdout);
+    processes::wait_for_suites_to_exit(scratch.path());
 }
 
 #[test]
@@ -360,9 +384,9 @@ fn output_on_a_full_disk() {
     let Some(_disk) = SmallDisk::mount(&full, "3m") else { return };
     let file = file(json!({}), &[]);
     let path = scratch.run_file("run.yaml", file);
-    let ended = scratch.run(["run".as_ref(), "--plain".as_ref(), "-f".as_ref(), path.as_os_str()]);
+    let output = scratch.run(["run".as_ref(), "--plain".as_ref(), "-f".as_ref(), path.as_os_str()]);
     // The ledger is on the same disk, so the run cannot continue, and says so.
-    let ended = ended.expect(4);
-    assert!(ended.stderr.contains("No space left on device"), "{}", ended.stderr);
-    processes::wait_until_gone(scratch.path());
+    let output = output.expect(4);
+    assert!(output.stderr.contains("No space left on device"), "{}", output.stderr);
+    processes::wait_for_suites_to_exit(scratch.path());
 }

@@ -3,7 +3,7 @@
 use multibeam_e2e::suites;
 use nix::sys::signal::Signal::SIGINT;
 
-use crate::nights::assert_has;
+use crate::nightly_runs::assert_has;
 use crate::support::generated::{GeneratedSuite, it};
 
 /// A directory that also has `e2e.test`, which pretends to be Kubernetes' suite.
@@ -33,9 +33,9 @@ fn a_mistake_in_a_flag_names_that_flag() {
         ("-- --no-such-flag", "error: target s: "),
     ] {
         for command in ["run", "list"] {
-            let said = suite.output(&format!("{command} --suite s.test {flags}"), 3);
-            assert_has(&said, &[expected]);
-            assert!(!said.contains("flags:") && !said.contains(" | "), "{said}");
+            let output = suite.output(&format!("{command} --suite s.test {flags}"), 3);
+            assert_has(&output, &[expected]);
+            assert!(!output.contains("flags:") && !output.contains(" | "), "{output}");
         }
     }
 }
@@ -43,11 +43,11 @@ fn a_mistake_in_a_flag_names_that_flag() {
 #[test]
 fn a_binary_in_place_of_an_archive_gets_a_hint() {
     let suite = with_kubernetes_suite();
-    let said = suite.output("list --suite v1.36.2 --registry e2e.test", 3);
+    let output = suite.output("list --suite v1.36.2 --registry e2e.test", 3);
     let directory = suite.scratch.path().display();
-    assert_has(&said, &["is a binary", &format!("its directory, {directory}, "), "--suite"]);
-    let said = suite.output("list --suite v1.36.2 --registry suite.json", 3);
-    assert_has(&said, &["it is not a tar archive"]);
+    assert_has(&output, &["is a binary", &format!("its directory, {directory}, "), "--suite"]);
+    let output = suite.output("list --suite v1.36.2 --registry suite.json", 3);
+    assert_has(&output, &["it is not a tar archive"]);
 }
 
 #[test]
@@ -68,14 +68,14 @@ fn a_resume_takes_the_flags_of_the_first_command_unless_they_differ() {
     let id = suite.results().run();
     let stored = suite.results().read(".multibeam/options.json");
     assert_has(&stored, &[r#""--env":"multibeam-encrypted:"#]);
-    for (flags, named) in [
+    for (flags, expected) in [
         ("--mode quick", "error: --mode cannot change"),
         ("--processes 2", "error: --processes cannot change"),
         ("--save new.yaml", "error: --save cannot change"),
         ("--env API_TOKEN=other", "error: --env cannot change"),
         ("--suite s.test --focus reads --seed 4", "error: --focus and --seed cannot change"),
     ] {
-        assert_has(&suite.output(&format!("run {flags} --resume"), 3), &[named]);
+        assert_has(&suite.output(&format!("run {flags} --resume"), 3), &[expected]);
     }
     let resumed = suite.output(&format!("{} --resume", first.replace("s.test", "./s.test")), 0);
     assert_has(&resumed, &[&format!("run {id}: passed")]);
@@ -107,9 +107,9 @@ fn a_certified_run_without_a_focus_gets_one_warning_with_a_count() {
     let suite = GeneratedSuite::new(&[it("a [Conformance]", &[]), it("b", &[]), it("c", &[])]);
     suite.run_file(|file| file.set(&["certified"], true).target("t", &["a"]));
     for command in ["list", "run"] {
-        let said = suite.output(&format!("{command} -f run.yaml"), 0);
-        assert_has(&said, &["; 2 of the 3 specs of target t are not conformance tests"]);
-        assert_eq!(said.matches("runs every spec of its suite").count(), 1, "{said}");
+        let output = suite.output(&format!("{command} -f run.yaml"), 0);
+        assert_has(&output, &["; 2 of the 3 specs of target t are not conformance tests"]);
+        assert_eq!(output.matches("runs every spec of its suite").count(), 1, "{output}");
     }
     assert_has(&suite.output("check -f run.yaml", 0), &["runs every spec of its suite"]);
 }

@@ -9,7 +9,7 @@ use nix::sys::signal::Signal;
 use crate::support::lab::{Cluster, Lab};
 
 /// A directory with the suite that pretends to be Kubernetes', as a source of all releases.
-fn official(scratch: &Scratch) {
+fn create_fake_registry(scratch: &Scratch) {
     let directory = scratch.path().join("official");
     std::fs::create_dir(&directory).unwrap();
     symlink(suites::shaped(suites::KUBERNETES), directory.join("e2e.test")).unwrap();
@@ -30,7 +30,7 @@ fn multibeam(scratch: &Scratch, clusters: &[&Cluster<'_>], args: &[&str]) -> Com
 }
 
 /// Gives each cluster a kubeconfig with its own name.
-fn named(mut cluster: Cluster<'_>) -> Cluster<'_> {
+fn with_named_kubeconfig(mut cluster: Cluster<'_>) -> Cluster<'_> {
     let path = cluster.kubeconfig.with_file_name(format!("{}.yaml", cluster.name));
     std::fs::copy(&cluster.kubeconfig, &path).unwrap();
     cluster.kubeconfig = path;
@@ -40,31 +40,31 @@ fn named(mut cluster: Cluster<'_>) -> Cluster<'_> {
 #[test]
 fn clusters_of_one_version_share_the_conformance_suite_of_its_release() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
-    official(&scratch);
-    let [a, b, old] = ["a", "b", "old"].map(|name| named(lab.cluster(name)));
+    create_fake_registry(&scratch);
+    let [a, b, old] = ["a", "b", "old"].map(|name| with_named_kubeconfig(lab.cluster(name)));
     old.server.objects(|objects| objects.git_version = "v1.35.4+k3s1".to_owned());
     let args = ["list", "--counts", "--registry", "official", "--save", "run.yaml"];
-    let ended = Program::start(multibeam(&scratch, &[&a, &b, &old], &args)).wait().expect(0);
+    let output = Program::start(multibeam(&scratch, &[&a, &b, &old], &args)).wait().expect(0);
     for line in [
         "v1.36.2: all conformance tests, for certification, on a and b",
         "v1.35.4+k3s1: all conformance tests, for certification, on old",
     ] {
-        assert!(ended.stderr.contains(line), "{line:?} in {}", ended.stderr);
+        assert!(output.stderr.contains(line), "{line:?} in {}", output.stderr);
     }
     // What was saved describes the same run.
     let args = ["list", "--counts", "-f", "run.yaml"];
     let saved = Program::start(multibeam(&scratch, &[], &args)).wait().expect(0);
-    assert_eq!(saved.stdout, ended.stdout);
+    assert_eq!(saved.stdout, output.stdout);
 
     let args = ["run", "--plain", "--registry", "official"];
-    let ended = Program::start(multibeam(&scratch, &[&a, &b], &args)).wait().expect(0);
-    assert!(ended.stderr.contains("the cluster has no node"), "{}", ended.stderr);
+    let output = Program::start(multibeam(&scratch, &[&a, &b], &args)).wait().expect(0);
+    assert!(output.stderr.contains("the cluster has no node"), "{}", output.stderr);
     let results = scratch.results();
     assert_eq!(results.target("v1.36.2")["specs"]["states"]["passed"], 402);
     for cluster in ["a", "b"] {
-        let here = trace::executions(&scratch.trace(cluster));
-        assert!(!here.is_empty(), "{cluster}");
-        trace::assert_serial_alone(cluster, &here);
+        let executions = trace::executions(&scratch.trace(cluster));
+        assert!(!executions.is_empty(), "{cluster}");
+        trace::assert_serial_alone(cluster, &executions);
     }
 }
 
@@ -74,8 +74,8 @@ fn a_custom_suite_needs_no_cluster() {
     let args = ["run", "--plain", "--processes", "2", "--focus", "works [1-4]", "--suite"];
     let mut command = multibeam(&scratch, &[], &args);
     command.arg(suites::quirks(suites::NEWEST));
-    let ended = Program::start(command).wait().expect(0);
-    assert!(ended.stderr.contains("on no cluster"), "{}", ended.stderr);
+    let output = Program::start(command).wait().expect(0);
+    assert!(output.stderr.contains("on no cluster"), "{}", output.stderr);
     let results = scratch.results();
     assert_eq!(results.target("quirks")["specs"]["selected"], 4);
 }
@@ -83,9 +83,9 @@ fn a_custom_suite_needs_no_cluster() {
 #[test]
 fn mistakes_are_reported_before_anything_starts() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
-    official(&scratch);
-    let a = named(lab.cluster("a"));
-    let mut dead = named(lab.cluster("dead"));
+    create_fake_registry(&scratch);
+    let a = with_named_kubeconfig(lab.cluster("a"));
+    let mut dead = with_named_kubeconfig(lab.cluster("dead"));
     dead.die();
     let cases: [(&[&Cluster<'_>], &[&str], i32, &str); 6] = [
         (&[], &["run"], 3, "expected a cluster, a run file, or a suite"),
@@ -96,8 +96,8 @@ fn mistakes_are_reported_before_anything_starts() {
         (&[&dead], &["plan"], 4, "cannot be reached"),
     ];
     for (clusters, args, status, text) in cases {
-        let ended = Program::start(multibeam(&scratch, clusters, args)).wait().expect(status);
-        assert!(ended.stderr.contains(text), "{args:?}: {text:?} in {}", ended.stderr);
+        let output = Program::start(multibeam(&scratch, clusters, args)).wait().expect(status);
+        assert!(output.stderr.contains(text), "{args:?}: {text:?} in {}", output.stderr);
     }
     assert!(scratch.runs().is_empty());
 }
@@ -105,7 +105,7 @@ fn mistakes_are_reported_before_anything_starts() {
 #[test]
 fn a_run_that_is_not_certified_does_not_wait_for_tainted_nodes() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
-    official(&scratch);
+    create_fake_registry(&scratch);
     let a = lab.cluster("lab");
     let node = serde_json::json!({
         "spec": {"taints": [{"key": "dedicated", "effect": "NoSchedule"}]},
@@ -133,9 +133,9 @@ fn a_run_that_is_not_certified_does_not_wait_for_tainted_nodes() {
 #[test]
 fn pods_cannot_get_their_suite_from_a_directory() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
-    official(&scratch);
+    create_fake_registry(&scratch);
     let a = lab.cluster("a");
     let args = ["run", "--in-cluster", "--registry", "official"];
-    let ended = Program::start(multibeam(&scratch, &[&a], &args)).wait().expect(3);
-    assert!(ended.stderr.contains("--pod-image"), "{}", ended.stderr);
+    let output = Program::start(multibeam(&scratch, &[&a], &args)).wait().expect(3);
+    assert!(output.stderr.contains("--pod-image"), "{}", output.stderr);
 }

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::nights::assert_has;
+use crate::nightly_runs::assert_has;
 use crate::support::generated::{GeneratedSuite, it, marked};
-use crate::support::matrix::{NightlyRun, ORDERED};
+use crate::support::matrix::{FIRST_ORDERED, NightlyRun};
 
 const STRICT: &str = "grid history --gate --strict";
 
@@ -22,9 +22,9 @@ fn assert_gate(suite: &GeneratedSuite, status: usize, text: &str) {
     let output = |flags| suite.output(&format!("{STRICT} {flags}"), status as i32);
     let terminal = output("--html grid.html --junit gate.xml --badge badge.svg");
     let (json, junit, html) = (output("--json"), suite.read("gate.xml"), suite.read("grid.html"));
-    for shown in [&terminal, &output("--markdown"), &json, &junit, &html] {
+    for rendered in [&terminal, &output("--markdown"), &json, &junit, &html] {
         assert_has(
-            shown,
+            rendered,
             &[text, ["", "list them as known failures", "or remove the target"][status]],
         );
     }
@@ -41,7 +41,8 @@ fn assert_gate(suite: &GeneratedSuite, status: usize, text: &str) {
 
 #[test]
 fn a_nightly_run_without_the_results_of_a_cell_is_inconclusive() {
-    let suite = history(&[NightlyRun::of(&["P", "P"]), NightlyRun::of(&["P", ""])]);
+    let suite =
+        history(&[NightlyRun::from_letters(&["P", "P"]), NightlyRun::from_letters(&["P", ""])]);
     assert_gate(&suite, 2, "has no results for this target");
     suite.output(&format!("{STRICT} --target iptables"), 0);
     suite.output("run -f run.yaml --target ipvs --shard 1/2 --results history", 0);
@@ -54,7 +55,7 @@ fn a_nightly_run_without_the_results_of_a_cell_is_inconclusive() {
 
 #[test]
 fn a_nightly_run_without_results_stays_the_newest_when_an_older_one_is_merged_again() {
-    let suite = history(&[NightlyRun::of(&["P"])]);
+    let suite = history(&[NightlyRun::from_letters(&["P"])]);
     suite.output("merge nothing -f run.yaml --results history", 3);
     suite.output("merge artifacts -f run.yaml --results history", 0);
     assert_gate(&suite, 2, "has no results for this target");
@@ -63,11 +64,11 @@ fn a_nightly_run_without_results_stays_the_newest_when_an_older_one_is_merged_ag
 #[test]
 fn a_killed_run_is_inconclusive_until_it_is_resumed() {
     let suite = history(&[
-        NightlyRun::of(&["P"]),
-        NightlyRun { is_killed: true, ..NightlyRun::of(&["P"]) },
+        NightlyRun::from_letters(&["P"]),
+        NightlyRun { is_killed: true, ..NightlyRun::from_letters(&["P"]) },
     ]);
     assert_gate(&suite, 2, "was killed");
-    suite.go_on();
+    suite.unpause();
     suite.output("run --resume --results history", 0);
     suite.output(STRICT, 0);
 }
@@ -77,7 +78,8 @@ fn losing_most_specs_fails_a_strict_gate_at_once() {
     for (letters, status, text) in
         [("PPf", 1, "filtered out"), ("PP-", 1, "removed with most"), ("P--P", 0, "iptables")]
     {
-        let suite = history(&[NightlyRun::of(&["P"]), NightlyRun::of(&[letters])]);
+        let suite =
+            history(&[NightlyRun::from_letters(&["P"]), NightlyRun::from_letters(&[letters])]);
         assert_gate(&suite, status, text);
         suite.output("grid history --gate", 0);
     }
@@ -85,7 +87,8 @@ fn losing_most_specs_fails_a_strict_gate_at_once() {
 
 #[test]
 fn a_spec_with_a_build_number_stays_the_same_spec() {
-    let night = |build, letters| NightlyRun { build: Some(build), ..NightlyRun::of(&[letters]) };
+    let night =
+        |build, letters| NightlyRun { build: Some(build), ..NightlyRun::from_letters(&[letters]) };
     let suite = history(&[101, 102, 103].map(|build| night(build, "FP")));
     assert_gate(&suite, 1, "dev.103");
     night(104, "P").run(&suite);
@@ -94,9 +97,9 @@ fn a_spec_with_a_build_number_stays_the_same_spec() {
 
 #[test]
 fn a_known_failure_does_not_excuse_the_rest_of_its_container() {
-    let (suite, mut night) = (history(&[]), NightlyRun::of(&["PPPPPPPPPPPFH"]));
-    for (last, status) in [(ORDERED, 1), (ORDERED + 2, 0)] {
-        night.known.extend(ORDERED..=last);
+    let (suite, mut night) = (history(&[]), NightlyRun::from_letters(&["PPPPPPPPPPPFH"]));
+    for (last, status) in [(FIRST_ORDERED, 1), (FIRST_ORDERED + 2, 0)] {
+        night.known_failures.extend(FIRST_ORDERED..=last);
         assert_eq!(night.run(&suite), Some(status));
         assert_gate(&suite, status as usize, "upgrade mike");
     }
@@ -104,14 +107,22 @@ fn a_known_failure_does_not_excuse_the_rest_of_its_container() {
 
 #[test]
 fn a_cell_that_was_removed_from_the_run_file_is_retired() {
-    assert_gate(&history(&[NightlyRun::of(&["P", "F"]), NightlyRun::of(&["P"])]), 0, "retired");
+    assert_gate(
+        &history(&[NightlyRun::from_letters(&["P", "F"]), NightlyRun::from_letters(&["P"])]),
+        0,
+        "retired",
+    );
 }
 
 #[test]
 fn the_known_failures_of_the_run_file_hold_for_merge_and_gate() {
     let suite = history(&[]);
     assert_eq!(
-        NightlyRun { known: (0..9).collect(), ..NightlyRun::of(&["FFFFFFFFFP"]) }.run(&suite),
+        NightlyRun {
+            known_failures: (0..9).collect(),
+            ..NightlyRun::from_letters(&["FFFFFFFFFP"])
+        }
+        .run(&suite),
         Some(0)
     );
     assert_gate(&suite, 0, "known");
@@ -122,8 +133,10 @@ fn the_known_failures_of_the_run_file_hold_for_merge_and_gate() {
 
 #[test]
 fn a_job_counts_once_however_often_it_is_merged() {
-    let suite =
-        history(&[NightlyRun::of(&["P"]), NightlyRun { repeats: 2, ..NightlyRun::of(&["FP"]) }]);
+    let suite = history(&[
+        NightlyRun::from_letters(&["P"]),
+        NightlyRun { repeats: 2, ..NightlyRun::from_letters(&["FP"]) },
+    ]);
     assert_has(&suite.output(&format!("{STRICT} artifacts"), 0), &["  ✗✓  new"]);
 }
 

@@ -1,9 +1,9 @@
 //! `multibeam ginkgo` against the real `ginkgo`: the same command lines give the same specs, states, files, and exit
 //! status.
 
+mod execution_modes;
 mod other_commands;
-mod sameness;
-mod ways;
+mod parity;
 
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
@@ -19,7 +19,7 @@ use serde_json::Value;
 
 use crate::support::lab::Lab;
 
-/// Stands in for `e2e.test`: the suite that is shaped like it, without the flags that only Kubernetes has.
+/// A fake `e2e.test`: drops the flags that only Kubernetes has, and runs the conformance-shaped suite.
 const E2E_TEST: &str = r#"#!/bin/sh
 for arg; do
   shift
@@ -31,7 +31,7 @@ done
 exec "${0%/*}/shaped.test" "$@"
 "#;
 
-/// Stands in for `go test -c`: a package has its binary as the link `built`. `go install` gives the program `$REAL`.
+/// A fake `go`. `go test -c` copies the package's `built` link, and `go install` installs the binary `$REAL`.
 const GO: &str = r#"#!/bin/sh
 [ "$1" = install ] && [ -n "$REAL" ] && exec ln -sf "$REAL" "$GOBIN/ginkgo"
 [ "$1" = test ] || exit 1
@@ -101,51 +101,50 @@ fn command(program: &Path, project: &Scratch, line: &str) -> Command {
 #[derive(Debug, PartialEq)]
 struct CommandEffects {
     status: i32,
-    /// The specs that began.
-    begun: Vec<String>,
-    /// The files that it wrote, each with what matters of it.
+    started_specs: Vec<String>,
+    /// The files that the command wrote, each reduced to its comparable content.
     files: BTreeMap<PathBuf, Vec<String>>,
-    /// The lines that sum up.
+    /// The summary lines.
     counts: Vec<String>,
 }
 
-fn seen(project: &Scratch, ended: &ProgramOutput) -> CommandEffects {
-    let begun =
+fn collect_effects(project: &Scratch, output: &ProgramOutput) -> CommandEffects {
+    let started =
         trace::executions(&project.trace("all")).into_iter().map(|execution| execution.start.text);
     let mut files = BTreeMap::new();
-    let mut open = vec![project.path().to_owned()];
-    while let Some(path) = open.pop() {
+    let mut pending = vec![project.path().to_owned()];
+    while let Some(path) = pending.pop() {
         let name = path.strip_prefix(project.path()).unwrap().to_owned();
-        let is_other = ["cache", "state", "kept", "meet", "tools", "all.trace"]
+        let is_ignored = ["cache", "state", "kept", "meet", "tools", "all.trace"]
             .iter()
             .any(|suffix| name.ends_with(suffix));
-        if path.is_dir() && !is_other {
-            open.extend(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
-        } else if !is_other && !path.is_symlink() {
-            // The stand-in for Kubernetes' suite has no prefix.
+        if path.is_dir() && !is_ignored {
+            pending.extend(fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
+        } else if !is_ignored && !path.is_symlink() {
+            // The fake `e2e.test` ignores `--report-prefix`.
             let name = name.to_str().unwrap().replace("kubetest.a.", "");
-            files.insert(name.into(), sorted(content(&path)));
+            files.insert(name.into(), sorted(comparable_content(&path)));
         }
     }
-    let sums_up = |line: &&str| {
+    let is_summary = |line: &&str| {
         line.contains(" Passed | ")
             || line.starts_with("Test Suite ")
             || line.starts_with("composite")
     };
-    let counts = ended
+    let counts = output
         .stdout
         .lines()
-        .filter(sums_up)
+        .filter(is_summary)
         .map(|line| line.rsplit(" -- ").next().unwrap().to_owned());
     CommandEffects {
-        status: ended.code(),
-        begun: sorted(begun.collect()),
+        status: output.code(),
+        started_specs: sorted(started.collect()),
         files,
         counts: counts.collect(),
     }
 }
 
-fn content(path: &Path) -> Vec<String> {
+fn comparable_content(path: &Path) -> Vec<String> {
     let text = fs::read_to_string(path).unwrap_or_else(|error| panic!("{path:?}: {error}"));
     match path.extension().and_then(|extension| extension.to_str()) {
         Some("json") => {
@@ -196,8 +195,9 @@ fn sorted(mut lines: Vec<String>) -> Vec<String> {
     lines
 }
 
-/// Runs a line with both programs. Gives their projects and ends, first those of Ginkgo.
-fn both(version: &str, status: i32, line: &str) -> [(Scratch, ProgramOutput); 2] {
+/// Runs a command line with `ginkgo` and with Multibeam, and compares the effects. Returns both projects and outputs,
+/// Ginkgo's first.
+fn assert_same_as_ginkgo(version: &str, status: i32, line: &str) -> [(Scratch, ProgramOutput); 2] {
     let [theirs, ours] = [true, false].map(|is_real| {
         let project = project(version);
         let program = if is_real {
@@ -205,13 +205,13 @@ fn both(version: &str, status: i32, line: &str) -> [(Scratch, ProgramOutput); 2]
         } else {
             project.path().join("tools/ginkgo")
         };
-        let ended = Program::start(command(&program, &project, line)).wait();
-        (project, ended)
+        let output = Program::start(command(&program, &project, line)).wait();
+        (project, output)
     });
-    let said = format!("{line}\n{}\n{}", ours.1.stdout, ours.1.stderr);
-    let (want, got) = (seen(&theirs.0, &theirs.1), seen(&ours.0, &ours.1));
-    assert_eq!((want.status, got.status), (status, status), "{said}");
-    assert_eq!(Vec::from_iter(got.files.keys()), Vec::from_iter(want.files.keys()), "{said}");
+    let context = format!("{line}\n{}\n{}", ours.1.stdout, ours.1.stderr);
+    let (want, got) = (collect_effects(&theirs.0, &theirs.1), collect_effects(&ours.0, &ours.1));
+    assert_eq!((want.status, got.status), (status, status), "{context}");
+    assert_eq!(Vec::from_iter(got.files.keys()), Vec::from_iter(want.files.keys()), "{context}");
     for (name, lines) in &want.files {
         multibeam_e2e::assert_same(
             &format!("{name:?} of {line}"),
@@ -219,7 +219,7 @@ fn both(version: &str, status: i32, line: &str) -> [(Scratch, ProgramOutput); 2]
             got.files[name].clone(),
         );
     }
-    assert_eq!(got, want, "{said}");
+    assert_eq!(got, want, "{context}");
     [theirs, ours]
 }
 
@@ -244,7 +244,7 @@ fn slow_the_command_lines_of_real_projects() {
         // Calico
         (0, "-procs=2 --timeout=90m --fail-on-empty --junit-report=e2e.xml --output-dir=out -focus sig-auth bin/e2e.test -- --calico.test-config=x".to_owned()),
     ] {
-        let _ = both(suites::KUBERNETES, status, &line);
+        let _ = assert_same_as_ginkgo(suites::KUBERNETES, status, &line);
     }
 }
 
@@ -268,8 +268,12 @@ fn slow_flags_and_binaries() {
         (0, "QUIRK=silent-skip --procs=2 --junit-report=r.xml bin/quirks.test"),
         (1, "--nope bin/quirks.test"),
     ] {
-        let _ = both(suites::NEWEST, status, line);
-        let _ = both(suites::NEWEST, status, &format!("MULTIBEAM_RESULTS=kept {line}"));
+        let _ = assert_same_as_ginkgo(suites::NEWEST, status, line);
+        let _ = assert_same_as_ginkgo(
+            suites::NEWEST,
+            status,
+            &format!("MULTIBEAM_RESULTS=kept {line}"),
+        );
     }
 }
 
@@ -283,7 +287,7 @@ fn packages() {
             "--keep-going --tags=e2e --randomize-suites --seed=3 --json-report=r.json --keep-separate-reports ./pkg/...",
         ),
     ] {
-        let _ = both(suites::NEWEST, status, line);
+        let _ = assert_same_as_ginkgo(suites::NEWEST, status, line);
     }
 }
 
@@ -301,7 +305,7 @@ wait
     write_script(&project, "pkg/a/built", SUITE);
     write_script(&project, "tools/slow-go", SLOW_GO);
     let line = "GINKGO_GOBINARY=$D/tools/slow-go --compilers=1 pkg/a pkg/b/deep";
-    let _ = ways::start(&project, line).wait().expect(1);
+    let _ = execution_modes::start(&project, line).wait().expect(1);
     assert!(project.path().join("ended").exists());
     assert!(!project.path().join("pkg/b/deep/deep.test").exists());
 }
@@ -309,7 +313,7 @@ wait
 #[test]
 fn one_process_keeps_the_order_and_stops_at_the_same_spec() {
     let line = "MULTIBEAM_RESULTS=kept --seed=2 --fail-fast --label-filter=!Serial --json-report=r.json bin/zoo.test";
-    let [theirs, ours] = both(suites::NEWEST, 1, line).map(|(project, _)| {
+    let [theirs, ours] = assert_same_as_ginkgo(suites::NEWEST, 1, line).map(|(project, _)| {
         Vec::from_iter(
             project
                 .trace("all")
@@ -329,36 +333,37 @@ fn slow_the_console_has_the_same_blocks() {
         let line = format!(
             "MULTIBEAM_RESULTS=kept --procs=2 --no-color --force-newlines --skip=report.progress {flags} bin/zoo.test"
         );
-        let [theirs, ours] = both(suites::NEWEST, 1, &line).map(|(project, ended)| {
-            let text = ended.stdout.replace(project.path().to_str().unwrap(), "");
-            // Times, seeds, and the order differ, and so does the number of marks for invalid UTF-8.
-            let varies = |c: char| c.is_ascii_digit() || ".µ\u{fffd}".contains(c);
-            // With `-v`, Ginkgo also names the spec that is not selected.
-            let lines = text.lines().filter(|line| !line.contains("to report progress"));
-            // With `--succinct`, whatever comes first follows the header on its line.
-            let lines = lines.filter_map(|line| line.split(" procs ").next());
-            let lines = lines.map(|line| line.replace(varies, "").replace("ms)", "s)"));
-            let is_frame = |line: &String| {
-                let start = [
-                    "•",
-                    "S",
-                    "P",
-                    "[",
-                    "::",
-                    "<<",
-                    "> Enter",
-                    "Full Stack",
-                    "In [",
-                    "Will run",
-                    "Ran ",
-                    "Summ",
-                ];
-                start.iter().any(|start| line.trim_start().starts_with(start))
-            };
-            let mut lines = sorted(lines.filter(is_frame).collect());
-            lines.dedup();
-            lines
-        });
+        let [theirs, ours] =
+            assert_same_as_ginkgo(suites::NEWEST, 1, &line).map(|(project, output)| {
+                let text = output.stdout.replace(project.path().to_str().unwrap(), "");
+                // Times, seeds, and the order differ, and so does the number of marks for invalid UTF-8.
+                let varies = |c: char| c.is_ascii_digit() || ".µ\u{fffd}".contains(c);
+                // With `-v`, Ginkgo also names the spec that is not selected.
+                let lines = text.lines().filter(|line| !line.contains("to report progress"));
+                // With `--succinct`, whatever comes first follows the header on its line.
+                let lines = lines.filter_map(|line| line.split(" procs ").next());
+                let lines = lines.map(|line| line.replace(varies, "").replace("ms)", "s)"));
+                let is_frame = |line: &String| {
+                    let start = [
+                        "•",
+                        "S",
+                        "P",
+                        "[",
+                        "::",
+                        "<<",
+                        "> Enter",
+                        "Full Stack",
+                        "In [",
+                        "Will run",
+                        "Ran ",
+                        "Summ",
+                    ];
+                    start.iter().any(|start| line.trim_start().starts_with(start))
+                };
+                let mut lines = sorted(lines.filter(is_frame).collect());
+                lines.dedup();
+                lines
+            });
         multibeam_e2e::assert_same(&line, theirs, ours);
     }
 }
@@ -374,15 +379,15 @@ fn sigterm_to_the_process_group_interrupts_specs_and_leaves_reports() {
     // Specs are shown while the suite runs.
     program.wait_for_output("•");
     killpg(Pid::from_raw(program.pid()), Signal::SIGTERM).unwrap();
-    let ended = program.wait().expect(1);
+    let output = program.wait().expect(1);
     assert!(
-        ended.stdout.contains("[INTERRUPTED]") && ended.stdout.ends_with("Test Suite Failed\n"),
+        output.stdout.contains("[INTERRUPTED]") && output.stdout.ends_with("Test Suite Failed\n"),
         "{}",
-        ended.stdout
+        output.stdout
     );
     assert!(project.trace("all").iter().any(|line| line.note == "cleanup ran"));
     assert!(
-        content(&project.path().join("r.json"))
+        comparable_content(&project.path().join("r.json"))
             .iter()
             .any(|line| line.ends_with("\"interrupted\""))
     );
@@ -392,8 +397,8 @@ fn sigterm_to_the_process_group_interrupts_specs_and_leaves_reports() {
 fn a_lost_process_is_replaced_and_the_run_has_an_html_report() {
     let project = project(suites::NEWEST);
     let line = "CRASH_BY_KILL=1 ZOO_CRASH_ONCE=$D/once MULTIBEAM_RESULTS=results ginkgo -procs=2 --label-filter=!red bin/zoo.test";
-    let ended = Program::start(command(&program_path(), &project, line)).wait().expect(0);
-    assert!(ended.stderr.contains("runs again"), "{}", ended.stderr);
+    let output = Program::start(command(&program_path(), &project, line)).wait().expect(0);
+    assert!(output.stderr.contains("runs again"), "{}", output.stderr);
     assert!(project.results().read("index.html").contains("zoo"));
 }
 

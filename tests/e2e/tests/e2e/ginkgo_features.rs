@@ -41,11 +41,11 @@ fn priorities_come_before_durations() {
 }
 
 #[test]
-fn a_lost_process_is_not_replaced_by_one_that_the_suite_was_not_told_of() {
+fn a_replacement_process_stays_within_the_parallel_total() {
     let scratch = Scratch::new();
     let file = quirk(&scratch, suites::NEWEST, "databases").env("QUIRK_PAUSE", "300ms");
-    let (ended, results) = scratch.run_to_end(file);
-    let _ = ended.expect(0);
+    let (output, results) = scratch.run_to_end(file);
+    let _ = output.expect(0);
     assert_eq!(results.target("t")["lostAttempts"].as_array().unwrap().len(), 1);
     assert!(results.report("t").spec_reports.iter().all(|spec| spec.parallel_process <= 2));
 }
@@ -63,9 +63,9 @@ fn coverage_is_merged_as_by_ginkgo_and_other_profiles_are_kept_apart() {
     let mut ginkgo = Command::new(suites::built(suites::NEWEST, "ginkgo"));
     ginkgo.args(["--procs=2", "--coverprofile=cover.out", "--output-dir"]).arg(&theirs).arg(&suite);
     ginkgo.current_dir(&theirs).env("COVERED_MEET", &theirs);
-    let ended = Program::start(ginkgo).wait().expect(0);
+    let output = Program::start(ginkgo).wait().expect(0);
     let expected = std::fs::read_to_string(theirs.join("cover.out"))
-        .unwrap_or_else(|error| panic!("{error}: {}", ended.stdout));
+        .unwrap_or_else(|error| panic!("{error}: {}", output.stdout));
     let counts: Vec<_> = expected.lines().filter_map(|line| line.rsplit(' ').next()).collect();
     assert_eq!(counts, ["count", "1", "1", "1", "3", "0"]);
 
@@ -80,11 +80,14 @@ fn coverage_is_merged_as_by_ginkgo_and_other_profiles_are_kept_apart() {
         scratch.run_file("run.yaml", file.processes(processes).target("t", clusters));
         let _ = scratch.run(["run", "--plain", "-f", "run.yaml"]).expect(0);
         assert_eq!(std::fs::read_to_string(ours.join("cover.out")).unwrap(), expected, "{run}");
-        let named = |start: &str| {
+        let count_with_prefix = |start: &str| {
             let names = std::fs::read_dir(&ours).unwrap().map(|file| file.unwrap().file_name());
             names.filter(|name| name.to_str().unwrap().starts_with(start)).count()
         };
-        assert!(named(&format!("{run}.")) >= 2 && named("cover.out") == 1, "{run}");
+        assert!(
+            count_with_prefix(&format!("{run}.")) >= 2 && count_with_prefix("cover.out") == 1,
+            "{run}"
+        );
     }
 }
 
@@ -111,8 +114,8 @@ fn an_empty_filter_is_no_filter() {
 #[test]
 fn slow_a_spec_whose_report_is_too_large_runs_once_and_keeps_its_failure() {
     let scratch = Scratch::new();
-    let (ended, results) = scratch.run_to_end(quirk(&scratch, suites::NEWEST, "large"));
-    let ended = ended.expect(1);
+    let (output, results) = scratch.run_to_end(quirk(&scratch, suites::NEWEST, "large"));
+    let output = output.expect(1);
     assert_eq!(take_notes(&scratch), ["large"]);
     let target = results.target("t");
     assert_eq!(target["lostAttempts"], json!([]));
@@ -121,9 +124,9 @@ fn slow_a_spec_whose_report_is_too_large_runs_once_and_keeps_its_failure() {
     assert_eq!((report.count("failed"), report.count("passed")), (1, 7));
     let message = report.spec("prints too much, and fails the first time").message();
     assert_eq!(message, "this failure must be in the results");
-    let said = format!("{}{}", ended.stdout, ended.stderr);
-    let names_it = |line: &str| line.contains("prints too much") && line.contains("256 MiB");
-    assert!(said.lines().any(names_it), "{said}");
+    let combined = format!("{}{}", output.stdout, output.stderr);
+    let is_warning = |line: &str| line.contains("prints too much") && line.contains("256 MiB");
+    assert!(combined.lines().any(is_warning), "{combined}");
     let log = results.log("t");
     let mut rest = log.as_str();
     for text in ["first words", "are cut here", "STEP: a step near the end", "last words"] {
@@ -136,8 +139,8 @@ fn slow_a_spec_whose_report_is_too_large_runs_once_and_keeps_its_failure() {
 #[test]
 fn a_spec_whose_report_ginkgo_cannot_send_runs_once_and_fails() {
     let scratch = Scratch::new();
-    let (ended, results) = scratch.run_to_end(quirk(&scratch, suites::NEWEST, "unsendable"));
-    let _ = ended.expect(1);
+    let (output, results) = scratch.run_to_end(quirk(&scratch, suites::NEWEST, "unsendable"));
+    let _ = output.expect(1);
     let (notes, report) = (take_notes(&scratch), results.report("t"));
     assert_eq!(notes.len(), 6, "{notes:?}");
     for name in notes {
@@ -152,15 +155,19 @@ fn a_spec_whose_report_ginkgo_cannot_send_runs_once_and_fails() {
 }
 
 fn assert_names_the_versions(message: &str) {
-    let own = format!("built with Ginkgo {}, and its parallel protocol is unknown", suites::NEWEST);
-    assert!(message.contains(&own) && message.contains("supports Ginkgo 2.15 to 2."), "{message}");
+    let expected =
+        format!("built with Ginkgo {}, and its parallel protocol is unknown", suites::NEWEST);
+    assert!(
+        message.contains(&expected) && message.contains("supports Ginkgo 2.15 to 2."),
+        "{message}"
+    );
 }
 
 #[test]
 fn a_suite_with_an_unknown_protocol_is_refused_with_its_version() {
     for change in ["begin", "begin-path", "report", "report-path", "counter"] {
-        let ended = with_other_protocol(&Scratch::new(), "list", change);
-        assert_names_the_versions(&ended.expect(3).stderr);
+        let output = with_other_protocol(&Scratch::new(), "list", change);
+        assert_names_the_versions(&output.expect(3).stderr);
     }
 }
 
@@ -184,8 +191,8 @@ fn an_unknown_message_stops_a_run_only_if_it_matters() {
 #[test]
 fn processes_with_other_names_of_specs_run_none_since_ginkgo_2_37() {
     let scratch = Scratch::new();
-    let (ended, results) = scratch.run_to_end(quirk(&scratch, suites::NEWEST, "names"));
-    let _ = ended.expect(2);
+    let (output, results) = scratch.run_to_end(quirk(&scratch, suites::NEWEST, "names"));
+    let _ = output.expect(2);
     let cause = results.target("t")["cause"].to_string();
     assert!(cause.contains("has a spec that discovery did not find"), "{cause}");
 }

@@ -6,12 +6,12 @@ use multibeam_e2e::{ProgramOutput, RunFile, Scratch, suites, wait_for, zoo};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-fn json_of(ended: ProgramOutput) -> Value {
-    serde_json::from_str(&ended.expect(0).stdout).unwrap()
+fn stdout_json(output: ProgramOutput) -> Value {
+    serde_json::from_str(&output.expect(0).stdout).unwrap()
 }
 
 /// Specs that take no time, pass, and have names that are difficult to write to a file.
-fn quick() -> RunFile {
+fn quick_run_file() -> RunFile {
     zoo(suites::KUBERNETES)
         .set(&["suite", "focus"], json!(["Names (in|with|very| with)"]))
         .processes(2)
@@ -23,9 +23,9 @@ fn quick() -> RunFile {
 #[test]
 fn slow_a_second_run_expects_the_durations_of_the_first() {
     let scratch = Scratch::new();
-    let path = scratch.run_file("run.yaml", quick());
+    let path = scratch.run_file("run.yaml", quick_run_file());
     let file = path.to_str().unwrap();
-    let plan = || json_of(scratch.run(["plan", "--json", "-f", file]));
+    let plan = || stdout_json(scratch.run(["plan", "--json", "-f", file]));
     let before = plan();
     assert_eq!(before["durations"].get("same-labels"), None, "{before:#}");
 
@@ -40,7 +40,7 @@ fn slow_a_second_run_expects_the_durations_of_the_first() {
     let expected = |plan: &Value| plan["expectedSeconds"].as_f64().unwrap();
     assert!(expected(&after) < expected(&before), "{before:#} {after:#}");
 
-    let listed = json_of(scratch.run(["history", "list", "--json"]));
+    let listed = stdout_json(scratch.run(["history", "list", "--json"]));
     assert_eq!(listed["specs"].as_array().unwrap().len() as u64, specs);
     assert!(
         listed["specs"].as_array().unwrap().iter().all(|spec| spec["labels"]["cni"] == "cilium")
@@ -50,7 +50,7 @@ fn slow_a_second_run_expects_the_durations_of_the_first() {
     let text = scratch.run(["history", "export"]).expect(0).stdout;
     assert_eq!(text, fs::read_to_string(scratch.path().join("results/history.csv")).unwrap());
     let _ = scratch.run(["history", "import", "--results", "copy", "results"]).expect(0);
-    let listed_again = json_of(scratch.run(["history", "list", "--json", "--results", "copy"]));
+    let listed_again = stdout_json(scratch.run(["history", "list", "--json", "--results", "copy"]));
     let names = |listed: &Value| {
         let specs = listed["specs"].as_array().unwrap().iter();
         let mut names: Vec<String> = specs.map(|spec| spec["spec"].to_string()).collect();
@@ -69,7 +69,7 @@ fn forecasts_are_shown_next_to_real_durations() {
         .set(&["suite", "focus"], json!(["hangs and listens"]))
         .target("zoo", &["a"]);
     let file = scratch.run_file("run.yaml", file);
-    let listed = json_of(scratch.run(["list", "--json", "-f", file.to_str().unwrap()]));
+    let listed = stdout_json(scratch.run(["list", "--json", "-f", file.to_str().unwrap()]));
     let name = listed["suites"][0]["specs"][0]["name"].as_str().unwrap();
     scratch.write("old.csv", &format!("spec,seconds\n\"{name}\",30\n"));
     let _ = scratch.run(["durations", "import", "old.csv"]).expect(0);
@@ -77,8 +77,8 @@ fn forecasts_are_shown_next_to_real_durations() {
     run.wait_for_output("estimated time: ");
     scratch.wait_for_a_hang("a");
     let _ = scratch.run(["cancel"]).expect(0);
-    let ended = run.wait().expect(2);
-    assert!(ended.stdout.contains("\nestimated "), "{}", ended.stdout);
+    let output = run.wait().expect(2);
+    assert!(output.stdout.contains("\nestimated "), "{}", output.stdout);
 
     let results = scratch.results();
     let planned = &results.target("zoo")["planned"];
@@ -89,7 +89,7 @@ fn forecasts_are_shown_next_to_real_durations() {
 }
 
 #[test]
-fn a_run_without_durations_shows_no_time_that_it_does_not_know() {
+fn a_run_without_timing_history_shows_no_estimate() {
     let scratch = Scratch::new();
     let file = zoo(suites::KUBERNETES)
         .env("ZOO_HANG_POLITE", "1")
@@ -100,8 +100,8 @@ fn a_run_without_durations_shows_no_time_that_it_does_not_know() {
     run.wait_for_output("no time estimate");
     scratch.wait_for_a_hang("a");
     let _ = scratch.run(["cancel"]).expect(0);
-    let shown = run.wait().expect(2).stdout;
-    assert!(!shown.contains("estimated"), "{shown}");
+    let stdout = run.wait().expect(2).stdout;
+    assert!(!stdout.contains("estimated"), "{stdout}");
     let results = scratch.results();
     assert_eq!(results.target("zoo")["planned"]["lowSeconds"], 0.0);
     assert!(!results.read("index.html").contains(" in the plan"));
@@ -113,16 +113,16 @@ fn a_run_with_a_damaged_history_warns_once() {
     fs::create_dir(scratch.path().join("results")).unwrap();
     let history = scratch.path().join("results/history.csv");
     fs::write(&history, "spec,seconds\na,-1\nb,NaN\nc,1e9\n").unwrap();
-    let (ended, _) = scratch.run_to_end(quick());
-    let ended = ended.expect(0);
-    assert_eq!(ended.stderr.matches("warning").count(), 1, "{}", ended.stderr);
-    assert!(ended.stderr.contains("3 lines were ignored"), "{}", ended.stderr);
+    let (output, _) = scratch.run_to_end(quick_run_file());
+    let output = output.expect(0);
+    assert_eq!(output.stderr.matches("warning").count(), 1, "{}", output.stderr);
+    assert!(output.stderr.contains("3 lines were ignored"), "{}", output.stderr);
     assert!(fs::read_to_string(&history).unwrap().contains("Names in Unicode"));
 
     fs::write(&history, "not,a,history\n").unwrap();
-    let path = scratch.run_file("run.yaml", quick());
-    let ended = scratch.run(["run", "--plain", "-f", path.to_str().unwrap()]).expect(0);
-    assert!(ended.stderr.contains("columns spec and seconds"), "{}", ended.stderr);
+    let path = scratch.run_file("run.yaml", quick_run_file());
+    let output = scratch.run(["run", "--plain", "-f", path.to_str().unwrap()]).expect(0);
+    assert!(output.stderr.contains("columns spec and seconds"), "{}", output.stderr);
     assert_eq!(fs::read_to_string(&history).unwrap(), "not,a,history\n");
 }
 
@@ -146,7 +146,7 @@ fn slow_a_second_run_of_a_large_suite_need_not_list_its_specs() {
         text.contains(r#""computable":true"#).then_some(())
     };
     let mut first = start();
-    // That start gives way to all other tests, so it may take longer than the usual limit.
+    // That extra suite process yields the CPU to all other tests, so it may outlast the usual timeout.
     while is_ready().is_none() {
         assert!(!first.has_ended(), "the run has not prepared the next discovery");
         std::thread::sleep(std::time::Duration::from_millis(50));

@@ -30,31 +30,33 @@ fn multibeam(scratch: &Scratch, cluster: &Cluster<'_>, args: &[&str]) -> Program
 }
 
 #[test]
-fn specs_are_held_for_placeholders_and_earlier_pods_and_the_run_is_no_evidence() {
+fn specs_wait_for_placeholders_and_earlier_pods_and_the_run_is_not_certifiable() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("west");
-    let mut looks = 0;
-    cluster.server.on(move |asked, objects| {
-        if asked.path == PODS {
+    let mut polls = 0;
+    cluster.server.on(move |request, objects| {
+        if request.path == PODS {
             let pods = objects.all.iter_mut().filter(|(path, _)| path.starts_with(PODS));
             pods.for_each(|(_, pod)| pod["status"] = json!({"phase": "Running"}));
             let metadata = json!({"labels": {"e2e-framework": "a"}, "deletionTimestamp": "2026-01-01T00:00:00Z"});
             objects.put("/api/v1/namespaces/earlier", json!({"metadata": metadata}));
         }
-        // The pod of an earlier spec is gone at every third look.
-        looks += u32::from(asked.path == EARLIER_PODS);
+        // Every third poll finds that the pod of an earlier spec was deleted.
+        polls += u32::from(request.path == EARLIER_PODS);
         let list = json!({"metadata": {}, "items": [{"metadata": {"name": "victim"}}]});
-        (asked.path == EARLIER_PODS && looks % 3 != 0).then(|| Reply::json(200, &list))
+        (request.path == EARLIER_PODS && polls % 3 != 0).then(|| Reply::json(200, &list))
     });
     let _ = multibeam(&scratch, &cluster, &["run", "--plain", FOCUS, FLAG]).expect(0);
 
     let log = cluster.server.log();
-    let made = |path| {
-        Vec::from_iter(log.iter().filter(|asked| asked.method == "POST" && asked.path == path))
+    let posts_to = |path| {
+        Vec::from_iter(
+            log.iter().filter(|request| request.method == "POST" && request.path == path),
+        )
     };
-    assert_eq!((made(JOBS).len(), made(PODS).len()), (2, 2));
-    assert_eq!(log.iter().filter(|asked| asked.path == EARLIER_PODS).count(), 6);
-    let (job, pod) = (&made(JOBS)[0].body, &made(PODS)[0].body);
+    assert_eq!((posts_to(JOBS).len(), posts_to(PODS).len()), (2, 2));
+    assert_eq!(log.iter().filter(|request| request.path == EARLIER_PODS).count(), 6);
+    let (job, pod) = (&posts_to(JOBS)[0].body, &posts_to(PODS)[0].body);
     assert_eq!(job["spec"]["ttlSecondsAfterFinished"], 0);
     assert_eq!(pod["metadata"]["ownerReferences"][0]["name"], job["metadata"]["name"]);
     assert_eq!(pod["spec"]["nodeName"], "west-1");
@@ -82,19 +84,20 @@ fn specs_are_held_for_placeholders_and_earlier_pods_and_the_run_is_no_evidence()
 fn without_permission_to_create_placeholders_the_run_warns_once_and_continues() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("west");
-    cluster
-        .server
-        .on(|asked, _| (asked.path == JOBS).then(|| Reply::failure(403, "Forbidden", "no jobs")));
-    let tries = || cluster.server.log().iter().filter(|asked| asked.path == JOBS).count();
+    cluster.server.on(|request, _| {
+        (request.path == JOBS).then(|| Reply::failure(403, "Forbidden", "no jobs"))
+    });
+    let job_requests =
+        || cluster.server.log().iter().filter(|request| request.path == JOBS).count();
     let _ = multibeam(&scratch, &cluster, &["run", "--plain", FOCUS, "--save=run.yaml"]).expect(0);
-    assert_eq!(tries(), 0, "the option is never on by itself");
+    assert_eq!(job_requests(), 0, "the option is never on by itself");
 
     let file =
         fs::read_to_string(scratch.path().join("run.yaml")).unwrap() + "skipIdleWaits: true\n";
     scratch.write("run.yaml", &file);
     let events = scratch.run(["run", "--json", "-f", "run.yaml"]).expect(0).stdout;
     assert!(events.contains("idle waits are not skipped on "), "{events}");
-    assert_eq!(tries(), 1);
+    assert_eq!(job_requests(), 1);
 
     scratch.write("run.yaml", &(file + "certified: true\n"));
     let refusal = scratch.run(["run", "-f", "run.yaml"]).expect(3).stderr;

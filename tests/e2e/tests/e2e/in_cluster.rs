@@ -15,8 +15,8 @@ use crate::support::processes::{self, DetachedRunGuard};
 /// 40 specs, 8 of them Serial.
 const FOCUS: &str = r"\[sig-(auth|cli|instrumentation|scheduling)\]";
 
-/// A run in pods whose image has the shaped suite. There is none on the user's side.
-fn file(scale: u32, clusters: &[&Cluster<'_>]) -> RunFile {
+/// A run in pods whose image has the shaped suite. The run file names no local suite binary.
+fn in_cluster_run_file(scale: u32, clusters: &[&Cluster<'_>]) -> RunFile {
     shaped(scale)
         .without_binary()
         .set(&["suite", "focus"], json!([FOCUS]))
@@ -25,13 +25,12 @@ fn file(scale: u32, clusters: &[&Cluster<'_>]) -> RunFile {
         .target_json(target("t", clusters))
 }
 
-/// Starts a run.
 fn start(scratch: &Scratch, file: RunFile) -> Program {
-    start_with(scratch, with_launcher(scratch, file))
+    start_without_launcher(scratch, with_launcher(scratch, file))
 }
 
-/// Lets pods get a tiny program that starts the real one from this host. Sending an unoptimised
-/// program takes longer than most of these runs; `host` and `switching::scripts` do send it.
+/// Gives the pods a tiny launcher that executes `multibeam` from this host. Uploading an unoptimised binary takes
+/// longer than most of these runs; `host` and `switching::scripts` do upload it.
 pub(crate) fn with_launcher(scratch: &Scratch, file: RunFile) -> RunFile {
     let source = format!(
         "#include <unistd.h>\nint main(int count, char **words) {{ return execv({:?}, words); }}",
@@ -44,15 +43,17 @@ pub(crate) fn with_launcher(scratch: &Scratch, file: RunFile) -> RunFile {
     file.set(&["pods", "program"], program.to_str())
 }
 
-fn start_with(scratch: &Scratch, file: RunFile) -> Program {
+fn start_without_launcher(scratch: &Scratch, file: RunFile) -> Program {
     let path = scratch.run_file("run.yaml", file);
     scratch.start(["run".as_ref(), "--plain".as_ref(), "-f".as_ref(), path.as_os_str()])
 }
 
-/// What is in a cluster besides its own objects and the lock of runs.
+/// The paths of all objects outside kube-system, which has the cluster's own objects and the run lock.
 fn objects(cluster: &Cluster<'_>) -> Vec<String> {
-    let is_own = |path: &&String| !path.contains("/kube-system");
-    cluster.server.objects(|objects| objects.all.keys().filter(is_own).cloned().collect())
+    let is_outside_kube_system = |path: &&String| !path.contains("/kube-system");
+    cluster
+        .server
+        .objects(|objects| objects.all.keys().filter(is_outside_kube_system).cloned().collect())
 }
 
 fn pods(cluster: &Cluster<'_>) -> Vec<String> {
@@ -60,8 +61,9 @@ fn pods(cluster: &Cluster<'_>) -> Vec<String> {
 }
 
 fn wait_for_specs(scratch: &Scratch, cluster: &str, count: usize) {
-    let ended = || scratch.trace(cluster).iter().filter(|line| line.event == "end").count();
-    wait_for("specs to end", || (ended() >= count).then_some(()));
+    let finished_specs =
+        || scratch.trace(cluster).iter().filter(|line| line.event == "end").count();
+    wait_for("specs to end", || (finished_specs() >= count).then_some(()));
 }
 
 #[test]
@@ -71,7 +73,7 @@ fn slow_workers_in_pods_rejoin_after_multibeam_was_paused() {
     cluster.server.run_pods();
     // The Serial specs wait, so the run cannot end before the pause.
     scratch.write("gate.parallel", "");
-    let program = start(&scratch, scratch.gated(file(100, &[&cluster])));
+    let program = start(&scratch, scratch.gated(in_cluster_run_file(100, &[&cluster])));
     wait_for_specs(&scratch, "a", 2);
     // The pause has to outlast the lease and its margin, and a paused coordinator cannot show when it has.
     program.signal(Signal::SIGSTOP);
@@ -90,7 +92,7 @@ fn assert_complete(scratch: &Scratch, cluster: &Cluster<'_>) {
     assert_eq!(report.count("passed"), 40);
     trace::assert_serial_alone(cluster.name, &trace::executions(&scratch.trace(cluster.name)));
     assert_eq!(objects(cluster), [""; 0]);
-    assert_eq!(cluster.holder(), None);
+    assert_eq!(cluster.lock_holder(), None);
 }
 
 #[test]
@@ -99,7 +101,8 @@ fn slow_a_run_in_pods_continues_when_streams_break_and_pods_are_lost() {
     let east = lab.cluster("east");
     east.server.run_pods();
     let scratch = Scratch::new();
-    let program = start(&scratch, file(60, &[&east]).set(&["defaults", "workers"], 2));
+    let program =
+        start(&scratch, in_cluster_run_file(60, &[&east]).set(&["defaults", "workers"], 2));
     wait_for_specs(&scratch, east.name, 3);
     assert_eq!(pods(&east).len(), 2);
     east.server.cut_streams();
@@ -107,17 +110,17 @@ fn slow_a_run_in_pods_continues_when_streams_break_and_pods_are_lost() {
     wait_for_specs(&scratch, east.name, before + 3);
     let first = pods(&east);
     east.server.delete(&first[0]);
-    let ended = program.wait().expect(0);
-    assert!(ended.stderr.contains("registry.k8s.io/conformance:v1.36.2"), "{}", ended.stderr);
+    let output = program.wait().expect(0);
+    assert!(output.stderr.contains("registry.k8s.io/conformance:v1.36.2"), "{}", output.stderr);
     assert_complete(&scratch, &east);
-    // The cut alone costs nothing: specs ran again only because of the deleted pod. Each of its two processes may have
-    // had one that ran, and one that had just begun.
+    // The broken streams cost nothing: specs ran again only because of the deleted pod. Each of its two processes may
+    // have had one spec running, and one that had just started.
     let mut runs: BTreeMap<String, usize> = BTreeMap::new();
     for execution in trace::executions(&scratch.trace(east.name)) {
         *runs.entry(execution.start.text).or_default() += 1;
     }
-    let again = runs.values().filter(|runs| **runs > 1).count();
-    assert!(again <= 4, "{runs:#?}");
+    let repeated = runs.values().filter(|runs| **runs > 1).count();
+    assert!(repeated <= 4, "{runs:#?}");
 }
 
 #[test]
@@ -126,16 +129,16 @@ fn slow_a_killed_run_finds_its_pods_again() {
     let east = lab.cluster("east");
     east.server.run_pods();
     let scratch = Scratch::new();
-    let program = start(&scratch, file(60, &[&east]));
+    let program = start(&scratch, in_cluster_run_file(60, &[&east]));
     wait_for_specs(&scratch, east.name, 3);
     program.signal(Signal::SIGKILL);
     let _ = program.wait().expect(128 + 9);
-    let left = pods(&east);
-    assert_eq!(left.len(), 1, "{left:?}");
+    let surviving_pods = pods(&east);
+    assert_eq!(surviving_pods.len(), 1, "{surviving_pods:?}");
     let run = scratch.results().run();
     let resumed = scratch.start(["run", "--plain", "--resume", &run]);
     wait_for_specs(&scratch, east.name, 6);
-    assert_eq!(pods(&east), left, "it has started another one");
+    assert_eq!(pods(&east), surviving_pods, "it has started another one");
     let _ = resumed.wait().expect(0);
     assert_complete(&scratch, &east);
 }
@@ -147,11 +150,12 @@ fn slow_a_detached_run_keeps_its_pods_and_removes_them_in_the_end() {
     east.server.run_pods();
     let scratch = Scratch::new();
     let _background = DetachedRunGuard(&scratch);
-    let file = scratch.run_file("run.yaml", with_launcher(&scratch, file(60, &[&east])));
+    let file =
+        scratch.run_file("run.yaml", with_launcher(&scratch, in_cluster_run_file(60, &[&east])));
     let args = ["run", "--detach", "--in-cluster", "-f", file.to_str().unwrap()];
-    let begun = scratch.run(args).expect(0);
+    let detached = scratch.run(args).expect(0);
     let run = scratch.results().run();
-    assert_eq!(begun.stdout, format!("{run}\n"));
+    assert_eq!(detached.stdout, format!("{run}\n"));
     // The command has ended, and the pods are still served.
     wait_for_specs(&scratch, east.name, 3);
     assert_eq!(pods(&east).len(), 1);
@@ -167,15 +171,15 @@ fn slow_abandoned_pods_remove_themselves_and_new_ones_clean_up() {
     let east = lab.cluster("east");
     east.server.run_pods();
     let scratch = Scratch::new();
-    let program = start(&scratch, file(60, &[&east]));
-    east.leave_as_a_running_spec("left-behind", &scratch);
+    let program = start(&scratch, in_cluster_run_file(60, &[&east]));
+    east.add_namespace_of_running_spec("left-behind", &scratch);
     program.signal(Signal::SIGKILL);
     let _ = program.wait().expect(128 + 9);
     let is_empty = || objects(&east) == ["/api/v1/namespaces/left-behind"];
     wait_for("a cluster without our objects", || is_empty().then_some(()));
 
     let _ = scratch.run(["run", "--plain", "--resume"]).expect(0);
-    assert!(!east.has("left-behind"));
+    assert!(!east.has_namespace("left-behind"));
     let cleaned = scratch.results().summary()["cleaned"].to_string();
     assert_eq!(cleaned.matches("removed namespace left-behind").count(), 1, "{cleaned}");
 }
@@ -186,13 +190,13 @@ fn a_pod_that_cannot_start_is_named_and_nothing_is_left() {
     let east = lab.cluster("east");
     east.server.run_pods();
     let scratch = Scratch::new();
-    // A program that does not run there.
-    let file = file(60, &[&east]).set(&["pods", "program"], "/bin/false");
-    // Nobody looks for this one.
+    // A binary that fails in the pod.
+    let file = in_cluster_run_file(60, &[&east]).set(&["pods", "program"], "/bin/false");
+    // An in-cluster run does not need the local suite binary to exist.
     let file = file.set(&["suite", "binary"], "/nowhere/e2e.test");
-    let ended = start_with(&scratch, file).wait().expect(4);
+    let output = start_without_launcher(&scratch, file).wait().expect(4);
     for text in ["cluster `east`", "registry.k8s.io/conformance:v1.36.2", "a static binary"] {
-        assert!(ended.stderr.contains(text), "{text:?} in {}", ended.stderr);
+        assert!(output.stderr.contains(text), "{text:?} in {}", output.stderr);
     }
     assert_eq!(objects(&east), [""; 0]);
     assert!(scratch.runs().is_empty(), "a run that did not start can be resumed");
@@ -204,31 +208,31 @@ fn a_run_that_is_interrupted_while_its_pods_start_leaves_nothing() {
     let east = lab.cluster("east");
     east.server.run_pods();
     let scratch = Scratch::new();
-    let program = start(&scratch, file(60, &[&east]));
-    // The program is copied after that, which takes longer than the signal.
+    let program = start(&scratch, in_cluster_run_file(60, &[&east]));
+    // The binary is uploaded after the pod is created, which takes longer than the signal.
     wait_for("a pod", || pods(&east).first().cloned());
     program.signal(Signal::SIGINT);
-    let ended = program.wait().expect(2);
-    assert!(ended.stderr.contains("interrupted"), "{}", ended.stderr);
+    let output = program.wait().expect(2);
+    assert!(output.stderr.contains("interrupted"), "{}", output.stderr);
     assert_eq!(objects(&east), [""; 0]);
     assert!(scratch.trace(east.name).is_empty(), "a spec has run");
 }
 
 #[test]
-fn a_user_without_rights_is_told_so_and_nothing_is_left() {
+fn missing_permissions_are_reported_and_nothing_is_left() {
     for kind in ["/namespaces", "/clusterrolebindings", "/pods"] {
         let lab = Lab::new();
         let east = lab.cluster("east");
         east.server.run_pods();
-        east.server.on(move |asked, _| {
-            let is_refused = asked.method == "POST" && asked.path.ends_with(kind);
+        east.server.on(move |request, _| {
+            let is_refused = request.method == "POST" && request.path.ends_with(kind);
             is_refused.then(|| Reply::failure(403, "Forbidden", "not you"))
         });
         let scratch = Scratch::new();
-        let file = file(60, &[&east]).set(&["pods", "program"], "/bin/false");
-        let ended = start_with(&scratch, file).wait().expect(4);
+        let file = in_cluster_run_file(60, &[&east]).set(&["pods", "program"], "/bin/false");
+        let output = start_without_launcher(&scratch, file).wait().expect(4);
         for text in ["cluster `east`", "not allowed to", "not you", "hint: "] {
-            assert!(ended.stderr.contains(text), "{kind}: {text:?} in {}", ended.stderr);
+            assert!(output.stderr.contains(text), "{kind}: {text:?} in {}", output.stderr);
         }
         assert_eq!(objects(&east), [""; 0], "{kind}");
         assert!(scratch.runs().is_empty(), "{kind}");
@@ -241,15 +245,15 @@ fn slow_a_prepared_namespace_is_enough_and_a_cluster_that_refuses_is_left_out() 
     let (east, west) = (lab.cluster("east"), lab.cluster("west"));
     east.server.run_pods();
     let refusal = || Reply::failure(403, "Forbidden", "not you");
-    east.server.on(move |asked, _| asked.path.contains("/serviceaccounts/").then(refusal));
-    west.server.on(move |asked, _| asked.path.contains("/prepared/").then(refusal));
+    east.server.on(move |request, _| request.path.contains("/serviceaccounts/").then(refusal));
+    west.server.on(move |request, _| request.path.contains("/prepared/").then(refusal));
     let scratch = Scratch::new();
-    let file = file(1000, &[&east, &west]).set(&["pods", "namespace"], "prepared");
-    let ended = start(&scratch, file).wait().expect(0);
+    let file = in_cluster_run_file(1000, &[&east, &west]).set(&["pods", "namespace"], "prepared");
+    let output = start(&scratch, file).wait().expect(0);
     for text in
         ["cluster `west`: not allowed", "the run continues without west", "delete pods -n prepared"]
     {
-        assert!(ended.stderr.contains(text), "{text:?} in {}", ended.stderr);
+        assert!(output.stderr.contains(text), "{text:?} in {}", output.stderr);
     }
     assert_complete(&scratch, &east);
 }
@@ -259,12 +263,12 @@ fn slow_a_pod_that_is_pending_is_withdrawn_for_the_serial_specs() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     east.server.run_pods();
-    // No node takes the replacement.
-    east.server.on(|asked, objects| {
-        (asked.body["metadata"]["name"] == "worker-2-2").then(|| objects.answer(asked))
+    // The replacement pod is never scheduled.
+    east.server.on(|request, objects| {
+        (request.body["metadata"]["name"] == "worker-2-2").then(|| objects.answer(request))
     });
     let scratch = Scratch::new();
-    let file = scratch.gated(file(1000, &[&east]));
+    let file = scratch.gated(in_cluster_run_file(1000, &[&east]));
     let program = start(&scratch, file.set(&["defaults", "workers"], 2));
     wait_for("a spec", || trace::executions(&scratch.trace(east.name)).pop());
     east.server.delete(&pods(&east)[1]);
@@ -278,19 +282,19 @@ fn slow_a_pod_that_is_pending_is_withdrawn_for_the_serial_specs() {
 }
 
 #[test]
-fn pods_get_the_release_and_the_logins_of_the_run_file() {
+fn pods_get_the_release_and_the_registry_credentials_of_the_run_file() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     east.server.run_pods();
     let scratch = Scratch::new();
     std::fs::write(scratch.path().join("logins.json"), r#"{"auths": {}}"#).unwrap();
-    let file = file(60, &[&east])
+    let file = in_cluster_run_file(60, &[&east])
         .set(&["suite", "release"], "v1.36.1")
         .set(&["suite", "focus"], [r"\[Conformance\]"])
         .set(&["images", "dockerConfig"], "./logins.json")
         // Only what is created matters here.
         .set(&["pods", "program"], "/bin/false");
-    let _ = start_with(&scratch, file).wait().expect(4);
+    let _ = start_without_launcher(&scratch, file).wait().expect(4);
     let sent = |kind| {
         east.server.log().into_iter().find(|request| request.body["kind"] == kind).unwrap().body
     };

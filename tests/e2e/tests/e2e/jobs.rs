@@ -1,4 +1,4 @@
-//! `merge` passes only what every job has passed, and leaves nothing half done.
+//! `merge` passes only if every CI job has passed, and leaves no partial results.
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -9,8 +9,8 @@ use nix::sys::signal::Signal;
 
 use crate::support::github::prepare;
 
-/// Stands in for `go test -c`: a package has its binary in the file `built`.
-const GO: &str = r#"#!/bin/sh
+/// A fake `go test -c`, which copies the package's prebuilt binary from the file `built`.
+const FAKE_GO: &str = r#"#!/bin/sh
 for arg; do
   case $last$arg in -o/*) out=$arg ;; --o=*) out=${arg#*=} ;; esac
   last=; [ "$arg" != -o ] || last=-o
@@ -18,8 +18,8 @@ done
 cp built "$out"
 "#;
 
-/// A plain Go test. It fails with `FLAKE`, and with `KILL` its command dies.
-const PLAIN: &str = "#!/bin/sh\n[ -z \"$KILL\" ] || kill -9 $PPID\n[ -z \"$FLAKE\" ]\n";
+/// A plain Go test. It fails if `FLAKE` is set, and kills its parent process if `KILL` is set.
+const PLAIN_GO_TEST: &str = "#!/bin/sh\n[ -z \"$KILL\" ] || kill -9 $PPID\n[ -z \"$FLAKE\" ]\n";
 
 /// A module in `source` with a suite, and with a package of plain Go tests below it.
 fn project(suite: &str) -> Scratch {
@@ -30,7 +30,7 @@ fn project(suite: &str) -> Scratch {
     );
     scratch.write("source/s/s_test.go", "import \"github.com/onsi/ginkgo/v2\"");
     scratch.write("source/s/util/util_test.go", "import \"testing\"");
-    for (name, script) in [("tools/go", GO), ("source/s/util/built", PLAIN)] {
+    for (name, script) in [("tools/go", FAKE_GO), ("source/s/util/built", PLAIN_GO_TEST)] {
         fs::set_permissions(scratch.write(name, script), Permissions::from_mode(0o755)).unwrap();
     }
     symlink(suites::built(suites::NEWEST, suite), scratch.path().join("source/s/built")).unwrap();
@@ -46,10 +46,10 @@ fn sh(scratch: &Scratch, script: &str) -> ProgramOutput {
     Program::start(command).wait()
 }
 
-fn assert_merge(scratch: &Scratch, paths: &str, status: i32, words: &str) {
-    let ended = sh(scratch, &format!("multibeam merge {paths} --results merged")).expect(status);
-    let said = ended.stdout + &ended.stderr;
-    assert!(said.contains(words), "{words}: {said}");
+fn assert_merge(scratch: &Scratch, paths: &str, status: i32, message: &str) {
+    let output = sh(scratch, &format!("multibeam merge {paths} --results merged")).expect(status);
+    let printed = output.stdout + &output.stderr;
+    assert!(printed.contains(message), "{message}: {printed}");
 }
 
 #[test]
@@ -70,11 +70,11 @@ fn focus_in_the_source_fails_the_merge_as_it_fails_the_jobs() {
 fn the_newest_attempt_of_a_job_counts_whatever_made_it_fail() {
     let project = project("quirks.test");
     prepare(project.path(), "cp -a source other-runner; touch file");
-    let mut tries = 0..;
-    let mut job = |start: &str, shard: u32, flags: &str, status| {
-        let place = format!("$TOP/artifacts/{shard}-try-{}", tries.next().unwrap());
+    let mut attempts = 0..;
+    let mut job = |prefix: &str, shard: u32, flags: &str, status| {
+        let directory = format!("$TOP/artifacts/{shard}-try-{}", attempts.next().unwrap());
         let line = format!(
-            "{start} MULTIBEAM_SHARD={shard}/2 MULTIBEAM_RESULTS={place} multibeam ginkgo -r --output-dir={place} {flags}"
+            "{prefix} MULTIBEAM_SHARD={shard}/2 MULTIBEAM_RESULTS={directory} multibeam ginkgo -r --output-dir={directory} {flags}"
         );
         let _ = sh(&project, &line).expect(status);
     };
@@ -84,26 +84,26 @@ fn the_newest_attempt_of_a_job_counts_whatever_made_it_fail() {
     job("cd other-runner;", 1, "", 0);
     assert_merge(&project, "artifacts", 0, "without a run; it was repeated");
 
-    for (start, flags, status, words) in [
+    for (prefix, flags, status, message) in [
         ("cd source; FLAKE=1", "", 1, "failed without a run"),
         ("cd source; KILL=1", "", 137, "its command has not ended"),
         // The report of all suites cannot be written.
         ("cd source;", "--junit-report=../../file/junit.xml", 1, "failed outside of its suites"),
     ] {
-        job(start, 2, flags, status);
-        assert_merge(&project, "artifacts", 2, words);
+        job(prefix, 2, flags, status);
+        assert_merge(&project, "artifacts", 2, message);
     }
     job("cd source;", 2, "", 0);
     assert_merge(&project, "artifacts", 0, "it was repeated");
 
-    // Another command of the same job repeats nothing.
+    // A different command in the same job does not count as a retry.
     job("cd source/s/util; FLAKE=1", 2, "--tags=e2e", 1);
     job("cd source/s/util;", 2, "", 0);
     assert_merge(&project, "artifacts", 2, "util: this package failed without a run");
 }
 
-/// Runs that have passed, in `jobs/NAME`.
-fn passed(scratch: &Scratch, names: &[&str]) {
+/// Creates a passed run in `jobs/NAME` for each name.
+fn create_passed_runs(scratch: &Scratch, names: &[&str]) {
     for name in names {
         let file = RunFile::new(&suites::quirks(suites::NEWEST)).processes(1);
         scratch.run_file("run.yaml", file.env("QUIRK_PAUSE", "1ms").target(name, &["a"]));
@@ -115,7 +115,7 @@ fn passed(scratch: &Scratch, names: &[&str]) {
 #[test]
 fn a_run_that_fails_after_its_suite_has_passed_does_not_pass_a_merge() {
     let project = project("quirks.test");
-    passed(&project, &["t"]);
+    create_passed_runs(&project, &["t"]);
     let run = "multibeam run --plain -f run.yaml --results jobs/t --report-dir reports";
     let _ = sh(&project, &format!("mkdir -p reports/junit_01.xml; {run}")).expect(4);
     assert_merge(&project, "jobs", 4, "for another reason than its suite");
@@ -126,7 +126,7 @@ fn a_run_that_fails_after_its_suite_has_passed_does_not_pass_a_merge() {
 #[test]
 fn a_corrupted_byte_is_detected_in_a_directory_and_in_an_archive() {
     let project = project("quirks.test");
-    passed(&project, &["t"]);
+    create_passed_runs(&project, &["t"]);
     let _ = sh(&project, "cd jobs/t/*/; sha256sum --check --strict checksums.sha256").expect(0);
     prepare(project.path(), "tar -czf shard.tar.gz --exclude=.multibeam jobs");
     assert_merge(&project, "shard.tar.gz", 0, "passed");
@@ -137,9 +137,9 @@ fn a_corrupted_byte_is_detected_in_a_directory_and_in_an_archive() {
     fs::write(archive, bytes).unwrap();
     assert_merge(&project, "jobs shard.tar.gz", 2, "cannot read shard.tar.gz");
     for command in ["verify", "report", "compare", "sonobuoy results"] {
-        let ended = sh(&project, &format!("multibeam {command} shard.tar.gz"))
+        let output = sh(&project, &format!("multibeam {command} shard.tar.gz"))
             .expect(if command.starts_with('s') { 1 } else { 3 });
-        assert!(ended.stderr.contains("checksum"), "{command}: {}", ended.stderr);
+        assert!(output.stderr.contains("checksum"), "{command}: {}", output.stderr);
     }
 
     prepare(
@@ -147,7 +147,7 @@ fn a_corrupted_byte_is_detected_in_a_directory_and_in_an_archive() {
         "sed -i s/Quirk/Quark/ jobs/t/*/t/report.json; cp -a jobs copy; rm -r copy/t/*/.multibeam",
     );
     assert_merge(&project, "jobs", 3, "t/report.json: it is damaged");
-    // Without a ledger, nothing can be mended, and the checksums must not be made anew.
+    // Without a ledger, the report cannot be repaired, so the checksums must not be regenerated.
     let _ = sh(&project, "multibeam results --results copy/t; multibeam results --results jobs/t")
         .expect(0);
     assert_merge(&project, "copy", 3, "t/report.json: it is damaged");
@@ -156,29 +156,30 @@ fn a_corrupted_byte_is_detected_in_a_directory_and_in_an_archive() {
     assert_merge(&project, "copy", 0, "passed");
 }
 
-/// Starts a merge that stands still in the middle, until the file that this gives is closed.
-fn stalled(scratch: &Scratch, name: &str) -> (Program, File) {
+/// Starts a merge that blocks halfway, until the returned pipe is closed.
+fn start_blocked_merge(scratch: &Scratch, name: &str) -> (Program, File) {
     prepare(scratch.path(), &format!("mkfifo {name}.tar"));
     let (job, pipe) = (format!("jobs/{name}"), format!("{name}.tar"));
     let merge = scratch.start(["merge", &job, &pipe, "--durations", "durations.csv"]);
-    // This waits for the reader.
+    // Opening the pipe blocks until the merge opens it for reading.
     (merge, File::options().write(true).open(scratch.path().join(pipe)).unwrap())
 }
 
 #[test]
 fn two_merges_at_once_lose_no_durations_and_a_killed_one_leaves_nothing() {
     let scratch = Scratch::new();
-    passed(&scratch, &["first", "second"]);
+    create_passed_runs(&scratch, &["first", "second"]);
     let entries = || fs::read_dir(scratch.path().join("results")).unwrap().count();
     for signal in [Signal::SIGTERM, Signal::SIGKILL] {
-        let (merge, _pipe) = stalled(&scratch, "first");
+        let (merge, _pipe) = start_blocked_merge(&scratch, "first");
         assert_eq!(entries(), 1);
         merge.signal(signal);
         let _ = merge.wait();
         wait_for("an empty directory", || (entries() == 0).then_some(()));
         prepare(scratch.path(), "rm first.tar");
     }
-    let merges = ["first", "second"].map(|name| stalled(&scratch, name)).map(|(merge, _)| merge);
+    let merges =
+        ["first", "second"].map(|name| start_blocked_merge(&scratch, name)).map(|(merge, _)| merge);
     // An empty pipe is no archive.
     merges.into_iter().for_each(|merge| drop(merge.wait().expect(2)));
     let durations = fs::read_to_string(scratch.path().join("durations.csv")).unwrap();

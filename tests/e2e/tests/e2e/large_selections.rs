@@ -20,16 +20,17 @@ fn slow_serial_specs_that_skip_themselves_start_once_on_each_cluster() {
     suite.output("run -f run.yaml", 0);
     assert_eq!(suite.results().target("t")["specs"]["states"], json!({"skipped": 560}));
     let starts = suite.runs_of("It");
-    let places = starts.iter().map(|run| (run["node"].as_u64(), run["cluster"].as_str()));
-    assert_eq!([starts.len(), BTreeSet::from_iter(places).len()], [4 * 560; 2]);
+    let spec_cluster_pairs =
+        starts.iter().map(|run| (run["node"].as_u64(), run["cluster"].as_str()));
+    assert_eq!([starts.len(), BTreeSet::from_iter(spec_cluster_pairs).len()], [4 * 560; 2]);
 }
 
 #[test]
 fn slow_all_specs_are_listed_again_only_if_one_has_a_priority() {
     let starts = |priority: i32| {
         let spec = |n| it(&format!("case {n}"), &["pass"]);
-        let one = marked(&format!("SpecPriority={priority}"), spec(1000));
-        let suite = container((0..500).map(spec).chain([one]).chain((500..1000).map(spec)));
+        let prioritized = marked(&format!("SpecPriority={priority}"), spec(1000));
+        let suite = container((0..500).map(spec).chain([prioritized]).chain((500..1000).map(spec)));
         suite.run_file(|file| file.target("t", &["a"]));
         suite.output("list -f run.yaml", 0);
         suite.read("suite/trace").matches("set-up").count()

@@ -13,9 +13,9 @@ fn the_example_runs_the_suite_of_the_demo_and_the_library_prints_nothing() {
         .target("t", &["a", "b"]);
     let file = scratch.run_file("run.yaml", file);
     let example = Path::new(env!("CARGO_BIN_EXE_runner-example"));
-    let ended = Program::start(scratch.multibeam_at(example, [file])).wait().expect(0);
-    assert_eq!(ended.stderr, "");
-    let (specs, last) = ended.stdout.trim_end().rsplit_once('\n').unwrap();
+    let output = Program::start(scratch.multibeam_at(example, [file])).wait().expect(0);
+    assert_eq!(output.stderr, "");
+    let (specs, last) = output.stdout.trim_end().rsplit_once('\n').unwrap();
     assert_eq!(specs.lines().filter(|line| line.starts_with("passed [sig-")).count(), 402);
     assert_eq!(specs.lines().count(), 402);
     assert_eq!(last, format!("results in {}", scratch.results().path().display()));

@@ -11,16 +11,16 @@ use crate::support::generated::{GeneratedSuite, it, marked, node};
 use crate::support::lab::{Cluster, Lab, target};
 
 /// The token of [`Lab::cluster`].
-const FIRST: &str = "sesame-open";
+const INITIAL_TOKEN: &str = "sesame-open";
 
 const ADVICE: &str = "write new credentials to";
 
 fn accept_only(cluster: &Cluster<'_>, token: &str) {
     let header = Some(format!("Bearer {token}"));
     let refusal = || Reply::failure(401, "Unauthorized", "Unauthorized");
-    // As behind a proxy that lets anybody check the health.
-    cluster.server.on(move |asked, _| {
-        (asked.authorization != header && asked.path != "/readyz").then(refusal)
+    // Health checks need no token, as behind some proxies.
+    cluster.server.on(move |request, _| {
+        (request.authorization != header && request.path != "/readyz").then(refusal)
     });
 }
 
@@ -42,27 +42,31 @@ fn start(
     (suite, run)
 }
 
-fn lost(suite: &GeneratedSuite) -> usize {
+fn lost_attempts(suite: &GeneratedSuite) -> usize {
     suite.results().target("t")["lostAttempts"].as_array().unwrap().len()
 }
 
 #[test]
 fn specs_wait_while_the_credentials_are_refused() {
-    for (mark, next) in
-        [(Some("Serial"), FIRST), (Some("Serial"), "sesame-new"), (None, "sesame-new")]
+    for (mark, next_token) in
+        [(Some("Serial"), INITIAL_TOKEN), (Some("Serial"), "sesame-new"), (None, "sesame-new")]
     {
         let lab = Lab::new();
         let cluster = lab.cluster("a");
         let (suite, run) = start(&cluster, mark, |file| file);
         accept_only(&cluster, "nothing");
-        suite.go_on();
+        suite.unpause();
         run.wait_for_output(ADVICE);
         run.wait_for_output("lost:");
-        cluster.server.kubeconfig(&format!("{{token: {next}}}"));
-        accept_only(&cluster, next);
-        let done = run.wait().expect(0);
-        assert!(!(done.stdout + &done.stderr).contains("sesame"));
-        assert_eq!((suite.runs_of("It").len(), lost(&suite)), (7, 1), "{mark:?} {next}");
+        cluster.server.kubeconfig(&format!("{{token: {next_token}}}"));
+        accept_only(&cluster, next_token);
+        let output = run.wait().expect(0);
+        assert!(!(output.stdout + &output.stderr).contains("sesame"));
+        assert_eq!(
+            (suite.runs_of("It").len(), lost_attempts(&suite)),
+            (7, 1),
+            "{mark:?} {next_token}"
+        );
     }
 }
 
@@ -74,9 +78,9 @@ fn processes_are_restarted_if_the_token_is_replaced_without_a_gap() {
     cluster.server.kubeconfig("{token: sesame-new}");
     accept_only(&cluster, "sesame-new");
     run.wait_for_output("credentials of its cluster were replaced");
-    suite.go_on();
+    suite.unpause();
     assert!(run.wait().expect(0).stdout.contains("restarted, without their after-suite"));
-    assert_eq!(lost(&suite), 1);
+    assert_eq!(lost_attempts(&suite), 1);
 }
 
 #[test]
@@ -86,30 +90,32 @@ fn a_run_that_gives_up_on_a_login_can_be_resumed() {
     let (suite, run) =
         start(&cluster, Some("Serial"), |file| file.set(&["limits", "clusterUnreadyGiveUp"], "2s"));
     accept_only(&cluster, "sesame-new");
-    suite.go_on();
-    let done = run.wait().expect(4);
-    assert!(done.stdout.contains(ADVICE) && (done.stdout + &done.stderr).contains("--resume"));
+    suite.unpause();
+    let output = run.wait().expect(4);
+    assert!(
+        output.stdout.contains(ADVICE) && (output.stdout + &output.stderr).contains("--resume")
+    );
     cluster.server.kubeconfig("{token: sesame-new}");
     suite.output("run --resume", 0);
     assert_eq!(suite.results().report("t").count("passed"), 6);
 }
 
 #[test]
-fn a_refusal_that_only_a_spec_gets_is_its_failure() {
+fn a_401_that_only_a_spec_gets_fails_the_spec() {
     let lab = Lab::new();
     let cluster = lab.cluster("a");
     let (suite, run) = start(&cluster, None, |file| file);
-    cluster
-        .server
-        .on(|asked, _| (asked.path == "/spec").then(|| Reply::failure(401, "Unauthorized", "")));
-    suite.go_on();
+    cluster.server.on(|request, _| {
+        (request.path == "/spec").then(|| Reply::failure(401, "Unauthorized", ""))
+    });
+    suite.unpause();
     let _ = run.wait().expect(1);
-    assert_eq!((suite.runs_of("It").len(), lost(&suite)), (6, 0));
+    assert_eq!((suite.runs_of("It").len(), lost_attempts(&suite)), (6, 0));
 }
 
 /// Gives a cluster an exec plugin that runs a script, and then prints a token that has expired already.
 fn use_plugin(cluster: &Cluster<'_>, script: &str) {
-    let status = json!({"token": FIRST, "expirationTimestamp": "2020-01-01T00:00:00Z"});
+    let status = json!({"token": INITIAL_TOKEN, "expirationTimestamp": "2020-01-01T00:00:00Z"});
     let script = format!(
         "cd {}; {script}; echo '{}'",
         cluster.server.dir.path().display(),
@@ -145,13 +151,13 @@ fn slow_a_prompt_in_the_middle_of_a_run_is_an_outage() {
         "[ -e ended ] && echo open https://id.example/ >&2; while [ -e ended ]; do sleep 0.1; done",
     );
     let (suite, run) = start(&cluster, None, |file| file);
-    let ended = cluster.server.dir.path().join("ended");
-    fs::write(&ended, "").unwrap();
+    let expiry_marker = cluster.server.dir.path().join("ended");
+    fs::write(&expiry_marker, "").unwrap();
     run.wait_for_text("open https://id.example/");
     run.wait_for_output("The exec plugin waits for a login");
-    fs::remove_file(ended).unwrap();
+    fs::remove_file(expiry_marker).unwrap();
     run.wait_for_output("credentials of its cluster were replaced");
-    suite.go_on();
+    suite.unpause();
     let _ = run.wait().expect(0);
 }
 
@@ -164,15 +170,15 @@ fn slow_a_failing_exec_plugin_is_started_once_in_ten_seconds() {
         "if [ -e broken ]; then echo >> broken; echo the session has expired >&2; exit 1; fi",
     );
     let (suite, run) = start(&cluster, None, |file| file);
-    let (broken, begun) = (cluster.server.dir.path().join("broken"), Instant::now());
+    let (broken, started) = (cluster.server.dir.path().join("broken"), Instant::now());
     fs::write(&broken, "").unwrap();
     run.wait_for_output("the session has expired");
     // The worker asks the cluster several times a second.
     std::thread::sleep(Duration::from_secs(4));
     let starts = fs::read(&broken).unwrap().len() as u64;
-    assert!(starts <= 1 + begun.elapsed().as_secs() / 10, "{starts} starts");
+    assert!(starts <= 1 + started.elapsed().as_secs() / 10, "{starts} starts");
     fs::remove_file(broken).unwrap();
     run.wait_for_output("is available again");
-    suite.go_on();
+    suite.unpause();
     let _ = run.wait().expect(0);
 }

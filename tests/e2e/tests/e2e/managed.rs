@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::support::generated::{GeneratedSuite, it};
 use crate::support::lab::{Cluster, Lab, target};
 
-fn flags(clusters: &[Cluster<'_>]) -> String {
+fn kubeconfig_flags(clusters: &[Cluster<'_>]) -> String {
     let flag = |cluster: &Cluster<'_>| {
         // Clusters are named after their contexts.
         let text = std::fs::read_to_string(&cluster.kubeconfig).unwrap();
@@ -26,20 +26,24 @@ fn builds_of_one_release_share_the_specs_only_if_a_run_file_says_so() {
         cluster
     });
     let suite = GeneratedSuite::new(&[it("a", &["meet=east,west"]), it("b", &["meet=east,west"])]);
-    let joined = |certified: bool| {
+    let run_as_one_target = |certified: bool| {
         suite.run_file(|file| {
             file.set(&["certified"], certified).target_json(target("gke", &clusters.each_ref()))
         });
         suite.output("run -f run.yaml", if certified { 4 } else { 0 })
     };
-    assert!(joined(false).contains("they share the specs"));
+    assert!(run_as_one_target(false).contains("they share the specs"));
     assert_eq!(suite.runs_of("It").len(), 2);
     assert!(
-        joined(true).contains("in a certified run, all clusters of a target must have one version")
+        run_as_one_target(true)
+            .contains("in a certified run, all clusters of a target must have one version")
     );
 
-    let said = suite.output(&format!("run --suite ./s.test{}", flags(&clusters)), 0);
-    assert!(said.contains("because their builds differ") && said.contains("--save"), "{said}");
+    let output = suite.output(&format!("run --suite ./s.test{}", kubeconfig_flags(&clusters)), 0);
+    assert!(
+        output.contains("because their builds differ") && output.contains("--save"),
+        "{output}"
+    );
     assert_eq!(suite.runs_of("It").len(), 2 + 4);
 }
 
@@ -62,25 +66,29 @@ fn a_version_without_a_suite_gets_the_newest_patch_of_the_release_that_it_serves
             json!({"gitVersion": version, "emulationMajor": "1", "emulationMinor": emulated});
         cluster
             .server
-            .on(move |asked, _| (asked.path == "/version").then(|| Reply::json(200, &answer)));
+            .on(move |request, _| (request.path == "/version").then(|| Reply::json(200, &answer)));
         suite
             .scratch
             .write("index.json", &json!({"schemaVersion": 2, "manifests": images}).to_string());
-        let flags = flags(std::slice::from_ref(&cluster));
+        let flags = kubeconfig_flags(std::slice::from_ref(&cluster));
         // The images have no content.
-        let ended =
+        let output =
             suite.start(&format!("run --mode quick --registry ./ --save saved.yaml{flags}")).wait();
-        assert!(suite.read("saved.yaml").contains(&format!("{{release: {release}}}")), "{ended:?}");
+        assert!(
+            suite.read("saved.yaml").contains(&format!("{{release: {release}}}")),
+            "{output:?}"
+        );
         assert_eq!(
-            ended.stderr.contains("so it gets") || ended.stderr.contains("gets that of"),
+            output.stderr.contains("so it gets") || output.stderr.contains("gets that of"),
             note.is_some()
         );
-        assert!(ended.stderr.contains(note.unwrap_or_default()), "{ended:?}");
+        assert!(output.stderr.contains(note.unwrap_or_default()), "{output:?}");
     }
 }
 
-/// The line of `plan` about clusters whose two nodes each report one host with so many CPUs.
-fn first_limit(names: &[&'static str], cpus: u32, labels: &Value) -> String {
+/// The line of `plan` with the initial concurrency, for clusters of two nodes. All nodes report the same host, which
+/// has `cpus` CPUs.
+fn initial_concurrency_line(names: &[&'static str], cpus: u32, labels: &Value) -> String {
     let lab = Lab::new();
     let clusters = Vec::from_iter(names.iter().map(|name| lab.cluster(name)));
     let size = json!({"cpu": cpus.to_string(), "memory": format!("{}Gi", 4 * cpus), "pods": "110"});
@@ -91,13 +99,15 @@ fn first_limit(names: &[&'static str], cpus: u32, labels: &Value) -> String {
         cluster.server.objects(|objects| objects.put(&format!("/api/v1/nodes/{name}"), node));
     }
     let suite = GeneratedSuite::new(&[it("passes", &[])]);
-    let said =
-        suite.output(&format!("plan --suite ./s.test --processes auto{}", flags(&clusters)), 0);
-    said.lines().find(|line| line.contains("starting with")).expect(&said).to_owned()
+    let output = suite.output(
+        &format!("plan --suite ./s.test --processes auto{}", kubeconfig_flags(&clusters)),
+        0,
+    );
+    output.lines().find(|line| line.contains("starting with")).expect(&output).to_owned()
 }
 
 #[test]
-fn the_first_limit_follows_the_cpus_that_nodes_really_have() {
+fn initial_concurrency_follows_the_cpus_that_nodes_really_have() {
     let (kind, minikube) = (json!({}), json!({"minikube.k8s.io/name": "minikube"}));
     for (names, cpus, labels, limit) in [
         (&["a"][..], 32, &kind, 48),
@@ -106,7 +116,7 @@ fn the_first_limit_follows_the_cpus_that_nodes_really_have() {
         (&["a", "b"], 96, &kind, 110),
         (&["a", "b", "c", "d", "e", "f"], 96, &kind, 144),
     ] {
-        let line = first_limit(names, cpus, labels);
+        let line = initial_concurrency_line(names, cpus, labels);
         assert!(line.contains(&format!("starting with {limit} ")), "{line}");
     }
 }

@@ -8,11 +8,12 @@ use multibeam_e2e::{
 use serde_json::Value;
 
 /// One target on two clusters with two processes each.
-fn small_zoo(version: &str) {
+fn check_zoo_results(version: &str) {
     let scratch = Scratch::new();
-    let (ended, results) = scratch.run_to_end(zoo(version).processes(2).target("zoo", &["a", "b"]));
-    let _ = ended.expect(1);
-    let executions = trace::of_target(&scratch, &["a", "b"]);
+    let (output, results) =
+        scratch.run_to_end(zoo(version).processes(2).target("zoo", &["a", "b"]));
+    let _ = output.expect(1);
+    let executions = trace::target_executions(&scratch, &["a", "b"]);
     let report = results.report("zoo");
     assert_plain_zoo(&report, &executions);
     assert_rendered_as_by_ginkgo(version, &results.target_dir("zoo"));
@@ -64,37 +65,37 @@ fn assert_sessions(sessions: &Value) {
 
 #[test]
 fn ginkgo_2_15_0() {
-    small_zoo("2.15.0");
+    check_zoo_results("2.15.0");
 }
 
 #[test]
 fn slow_ginkgo_2_19_0() {
-    small_zoo("2.19.0");
+    check_zoo_results("2.19.0");
 }
 
 #[test]
 fn slow_ginkgo_2_21_0() {
-    small_zoo("2.21.0");
+    check_zoo_results("2.21.0");
 }
 
 #[test]
 fn slow_ginkgo_2_27_2() {
-    small_zoo("2.27.2");
+    check_zoo_results("2.27.2");
 }
 
 #[test]
 fn ginkgo_2_28_0() {
-    small_zoo("2.28.0");
+    check_zoo_results("2.28.0");
 }
 
 #[test]
 fn slow_ginkgo_2_32_0() {
-    small_zoo("2.32.0");
+    check_zoo_results("2.32.0");
 }
 
 #[test]
 fn slow_ginkgo_2_33_0() {
-    small_zoo("2.33.0");
+    check_zoo_results("2.33.0");
 }
 
 /// A run like those of vendors: a certified matrix of versions and kube-proxy modes, with a JUnit file for
@@ -116,8 +117,8 @@ fn slow_a_certified_matrix() {
             "matrix": {"kube-proxy": ["ipvs", "nftables"]},
             "clusters": [{"name": "${matrix.kube-proxy}-${cluster.index}", "count": 2}],
         }));
-    let (ended, results) = scratch.run_to_end(file);
-    let _ = ended.expect(0);
+    let (output, results) = scratch.run_to_end(file);
+    let _ = output.expect(0);
 
     let summary = results.summary();
     assert_eq!(summary["verdict"], "passed");
@@ -138,9 +139,9 @@ fn slow_a_certified_matrix() {
         assert_eq!(report.count("passed"), 402);
         let mut executions = Vec::new();
         for cluster in [format!("{mode}-1"), format!("{mode}-2")] {
-            let here = trace::executions(&scratch.trace(&cluster));
-            trace::assert_serial_alone(&cluster, &here);
-            executions.extend(here);
+            let on_cluster = trace::executions(&scratch.trace(&cluster));
+            trace::assert_serial_alone(&cluster, &on_cluster);
+            executions.extend(on_cluster);
         }
         let times = trace::times_run(&executions);
         assert_eq!((times.len(), executions.len()), (402, 402));
@@ -161,8 +162,9 @@ fn slow_a_certified_matrix() {
     }
     // The required tests come from the list of the suite that ran, which has the same specs.
     let verified = scratch.run(["verify".as_ref(), results.path().as_os_str()]).expect(0);
-    let held = verified.stdout.matches("402 of 402 required tests passed, according to ").count();
-    assert_eq!(held, 2, "{}", verified.stdout);
+    let verified_targets =
+        verified.stdout.matches("402 of 402 required tests passed, according to ").count();
+    assert_eq!(verified_targets, 2, "{}", verified.stdout);
     let matrix = multibeam_e2e::Junit::read(&results.path().join("junit_matrix.xml"));
     assert_eq!((matrix.cases.len(), matrix.suites.len()), (cases, 2), "{:?}", matrix.suites);
     for mode in ["ipvs", "nftables"] {

@@ -13,37 +13,37 @@ use crate::support::disk::{Disk, WAITING};
 use crate::support::generated::{GeneratedSuite, it};
 use crate::support::lab::{Cluster, Lab, target};
 
-/// The commands that only look at a run.
+/// The commands that only read a run.
 const READERS: [&str; 5] = ["status", "logs", "results", "results --to copy", "report"];
 
-/// What commands give in a phase.
-struct Row {
+/// The expected results of commands in one phase of a run.
+struct PhaseCase {
     /// As in `phase.json`.
     phase: &'static str,
     /// The exit status of each of [`READERS`] while the run is alive; `None` if the command waits for the next phase.
-    alive: [Option<i32>; 5],
-    /// The verdict in `run.json` after that.
+    reader_statuses: [Option<i32>; 5],
+    /// The verdict in `run.json` after the readers have run.
     verdict: Option<&'static str>,
     /// The exit status of the run after `stop` or `cancel`.
-    ended: i32,
-    /// What `runs` says after `stop`, and after `cancel`.
-    listed: [&'static str; 2],
+    exit_status: i32,
+    /// The state that `runs` lists after `stop`, and after `cancel`.
+    listed_states: [&'static str; 2],
     /// The exit status of a resume that has something to do.
-    resumed: i32,
+    resume_status: i32,
 }
 
-/// What `runs` says of a run that has only its record.
+/// The state that `runs` lists for a run that ended before its first spec.
 const NOT_STARTED: &str = "not started";
 
-const USUAL: Row = Row {
+const DEFAULT_CASE: PhaseCase = PhaseCase {
     phase: "",
-    alive: [Some(0); 5],
+    reader_statuses: [Some(0); 5],
     verdict: None,
-    ended: 2,
-    listed: ["left", "ended"],
-    resumed: 0,
+    exit_status: 2,
+    listed_states: ["left", "ended"],
+    resume_status: 0,
 };
-const TOO_LATE: Row = Row { listed: ["ended"; 2], ..USUAL };
+const TOO_LATE_TO_STOP: PhaseCase = PhaseCase { listed_states: ["ended"; 2], ..DEFAULT_CASE };
 
 macro_rules! table {
     ($($name:ident: $row:expr,)*) => {
@@ -58,94 +58,97 @@ macro_rules! table {
 }
 
 table! {
-    starting: Row { phase: "starting", alive: [0, 4, 4, 4, 3].map(Some), listed: [NOT_STARTED; 2], resumed: 3, ..USUAL },
-    resuming: Row { phase: "resuming", alive: [0, 4, 4, 4, 4].map(Some), verdict: Some("incomplete"), ..USUAL },
-    running: Row { phase: "running", ..USUAL },
-    reports: Row { phase: "reports", alive: [Some(0), Some(0), None, Some(0), None], verdict: Some("passed"), ended: 0, ..TOO_LATE },
-    plugins: Row { phase: "plugins", ..USUAL },
-    conclusion: Row { phase: "conclusion", verdict: Some("failed"), ..USUAL },
-    tries: Row { phase: "tries", verdict: Some("failed"), ended: 1, resumed: 1, ..TOO_LATE },
+    starting: PhaseCase { phase: "starting", reader_statuses: [0, 4, 4, 4, 3].map(Some), listed_states: [NOT_STARTED; 2], resume_status: 3, ..DEFAULT_CASE },
+    resuming: PhaseCase { phase: "resuming", reader_statuses: [0, 4, 4, 4, 4].map(Some), verdict: Some("incomplete"), ..DEFAULT_CASE },
+    running: PhaseCase { phase: "running", ..DEFAULT_CASE },
+    reports: PhaseCase { phase: "reports", reader_statuses: [Some(0), Some(0), None, Some(0), None], verdict: Some("passed"), exit_status: 0, ..TOO_LATE_TO_STOP },
+    plugins: PhaseCase { phase: "plugins", ..DEFAULT_CASE },
+    conclusion: PhaseCase { phase: "conclusion", verdict: Some("failed"), ..DEFAULT_CASE },
+    tries: PhaseCase { phase: "tries", verdict: Some("failed"), exit_status: 1, resume_status: 1, ..TOO_LATE_TO_STOP },
 }
 
-impl Row {
+impl PhaseCase {
     fn check(&self) {
-        self.look_and_kill();
-        for (command, listed) in ["stop", "cancel"].into_iter().zip(self.listed) {
+        self.read_and_kill();
+        for (command, listed) in ["stop", "cancel"].into_iter().zip(self.listed_states) {
             let lab = Lab::new();
-            let (mut held, run) = BlockedRun::new(&lab, self.phase);
-            held.suite.output(command, 0);
+            let (mut blocked, run) = BlockedRun::new(&lab, self.phase);
+            blocked.suite.output(command, 0);
             if command == "cancel" || self.phase == "reports" {
-                held.unblock();
+                blocked.unblock();
             }
-            let _ = run.wait().expect(self.ended);
-            // All readers agree that it can be resumed, also if its suite had ended.
+            let _ = run.wait().expect(self.exit_status);
+            // The HTML report also shows the run as resumable, even if its suite had finished.
             if listed == "left" && self.phase != "resuming" {
-                let page = held.suite.read(&format!("results/{}/index.html", held.id));
-                assert!(page.contains("(stopped)</span>") && page.contains("--resume"));
+                let html = blocked.suite.read(&format!("results/{}/index.html", blocked.id));
+                assert!(html.contains("(stopped)</span>") && html.contains("--resume"));
             }
-            held.check_idle(listed);
-            let resume = format!("run --resume {}", held.id);
+            blocked.check_idle(listed);
+            let resume = format!("run --resume {}", blocked.id);
             if listed == "left" {
-                held.finish(&resume, self.resumed);
+                blocked.finish(&resume, self.resume_status);
             } else {
-                held.suite.output(&resume, 3);
-                assert_eq!(held.listed(), listed, "a refused resume changes nothing");
+                blocked.suite.output(&resume, 3);
+                assert_eq!(blocked.listed_state(), listed, "a refused resume changes nothing");
             }
-            if listed == "ended" && self.ended == 2 {
+            if listed == "ended" && self.exit_status == 2 {
                 assert!(
-                    held.summary()["cancelledBy"].is_string()
-                        && held.summary()["resumable"].is_null()
+                    blocked.summary()["cancelledBy"].is_string()
+                        && blocked.summary()["resumable"].is_null()
                 );
             }
             if listed == "ended" && ["plugins", "conclusion"].contains(&self.phase) {
-                held.finish(&format!("{resume} --force"), self.resumed);
+                blocked.finish(&format!("{resume} --force"), self.resume_status);
             }
         }
     }
 
     /// The run ends as it does on a healthy disk, and says so whenever it waits.
     fn stop_and_resume_on_a_stalled_disk(&self) {
-        let outlast_stall = |held: &BlockedRun<'_>, mut run: Program, status: i32| {
+        let outlast_stall = |blocked: &BlockedRun<'_>, mut run: Program, status: i32| {
             wait_for("a wait or the end", || {
                 (run.stderr().contains(WAITING) || run.has_ended()).then_some(())
             });
-            held.disk.recover();
+            blocked.disk.recover();
             let _ = run.wait().expect(status);
         };
         let lab = Lab::new();
-        let (mut held, run) = BlockedRun::new(&lab, self.phase);
-        held.disk.stall();
-        held.suite.output("status", 0);
-        held.suite.output("stop", 0);
+        let (mut blocked, run) = BlockedRun::new(&lab, self.phase);
+        blocked.disk.stall();
+        blocked.suite.output("status", 0);
+        blocked.suite.output("stop", 0);
         if self.phase == "reports" {
-            held.unblock();
+            blocked.unblock();
         }
-        outlast_stall(&held, run, self.ended);
-        assert_eq!(held.listed(), self.listed[0]);
-        if self.listed[0] == "left" {
-            held.processes = None;
-            held.suite.go_on();
-            held.disk.stall();
-            let resumed =
-                held.suite.start(&format!("{} run --resume {}", held.disk.variables(), held.id));
-            outlast_stall(&held, resumed, self.resumed);
-            assert_eq!(held.listed(), "ended");
+        outlast_stall(&blocked, run, self.exit_status);
+        assert_eq!(blocked.listed_state(), self.listed_states[0]);
+        if self.listed_states[0] == "left" {
+            blocked.processes_lock = None;
+            blocked.suite.unpause();
+            blocked.disk.stall();
+            let resumed = blocked.suite.start(&format!(
+                "{} run --resume {}",
+                blocked.disk.variables(),
+                blocked.id
+            ));
+            outlast_stall(&blocked, resumed, self.resume_status);
+            assert_eq!(blocked.listed_state(), "ended");
         }
     }
 
-    fn look_and_kill(&self) {
+    fn read_and_kill(&self) {
         let lab = Lab::new();
-        let (mut held, run) = BlockedRun::new(&lab, self.phase);
-        let suite = &held.suite;
-        assert_eq!(held.listed(), "running");
+        let (mut blocked, run) = BlockedRun::new(&lab, self.phase);
+        let suite = &blocked.suite;
+        assert_eq!(blocked.listed_state(), "running");
         let mut waiting = Vec::new();
-        for (command, status) in READERS.into_iter().zip(self.alive) {
+        for (command, status) in READERS.into_iter().zip(self.reader_statuses) {
             match status {
                 Some(status) => drop(suite.output(command, status)),
                 None => waiting.push(suite.start(command)),
             }
         }
-        assert_eq!(held.summary()["verdict"].as_str(), self.verdict);
+        assert_eq!(blocked.summary()["verdict"].as_str(), self.verdict);
         assert!(suite.output("run --resume", 3).contains("is in progress"));
 
         if waiting.is_empty() {
@@ -164,9 +167,9 @@ impl Row {
         // A job that was killed has not passed, whatever its reports say.
         assert!(!suite.output("runs", 0).contains("passed"));
         waiting.into_iter().for_each(|command| drop(command.wait().expect(0)));
-        held.check_idle(if self.resumed == 3 { NOT_STARTED } else { "left" });
-        assert_eq!(held.summary()["verdict"] == "passed", self.verdict == Some("passed"));
-        held.finish("run --resume", self.resumed);
+        blocked.check_idle(if self.resume_status == 3 { NOT_STARTED } else { "left" });
+        assert_eq!(blocked.summary()["verdict"] == "passed", self.verdict == Some("passed"));
+        blocked.finish("run --resume", self.resume_status);
     }
 }
 
@@ -175,8 +178,8 @@ struct BlockedRun<'a> {
     suite: GeneratedSuite,
     id: String,
     disk: Disk,
-    /// A resume waits for this lock, as for the suite processes of the earlier program.
-    processes: Option<File>,
+    /// A resume waits for this lock, as it does for the suite processes from before the stop.
+    processes_lock: Option<File>,
     /// A pipe in the place of a report. Writing waits for a reader.
     pipe: Option<PathBuf>,
     _cluster: Cluster<'a>,
@@ -195,10 +198,10 @@ impl<'a> BlockedRun<'a> {
             _ => (vec![it("passes", &[])], "--report-dir ."),
         };
         let (suite, cluster) = (GeneratedSuite::new(&specs), lab.cluster("a"));
-        let at = suite.scratch.path();
+        let directory = suite.scratch.path();
         suite.scratch.write("known.txt", "known is known");
         suite.run_file(|file| match phase {
-            // Nobody runs these pods.
+            // The fake API server never starts these pods.
             "starting" => with_launcher(&suite.scratch, file.without_binary())
                 .target_json(target("t", &[&cluster])),
             "plugins" => file.target_json(target("t", &[&cluster])),
@@ -206,16 +209,16 @@ impl<'a> BlockedRun<'a> {
         });
         if phase == "plugins" {
             cluster.server.run_pods();
-            suite.scratch.write("plugin.yaml", &plugin(&at.join("suite")).to_string());
+            suite.scratch.write("plugin.yaml", &plugin(&directory.join("suite")).to_string());
         }
-        let pipe = (phase == "reports").then(|| at.join("junit_01.xml"));
+        let pipe = (phase == "reports").then(|| directory.join("junit_01.xml"));
         assert!(
             pipe.iter().all(|pipe| Command::new("mkfifo").arg(pipe).status().unwrap().success())
         );
         let disk = Disk::new(&suite.scratch);
         let mut run = suite.start(&format!("{} run -f run.yaml {flags}", disk.variables()));
         assert!(
-            ["starting", "reports"].contains(&phase) || suite.pauses(&mut run),
+            ["starting", "reports"].contains(&phase) || suite.wait_for_pause(&mut run),
             "{:?}",
             run.wait()
         );
@@ -232,12 +235,22 @@ impl<'a> BlockedRun<'a> {
         wait_for("the summary", || {
             (pipe.is_none() || results.path().join("run.json").exists()).then_some(())
         });
-        (Self { id: results.run(), suite, disk, processes, pipe, _cluster: cluster }, run)
+        (
+            Self {
+                id: results.run(),
+                suite,
+                disk,
+                processes_lock: processes,
+                pipe,
+                _cluster: cluster,
+            },
+            run,
+        )
     }
 
     /// Removes the obstacles that no request to the run can overcome.
     fn unblock(&mut self) {
-        self.processes = None;
+        self.processes_lock = None;
         if let Some(pipe) = &self.pipe {
             fs::read(pipe).unwrap();
         }
@@ -245,12 +258,12 @@ impl<'a> BlockedRun<'a> {
 
     /// Resumes the run to its end.
     fn finish(&mut self, line: &str, status: i32) {
-        self.processes = None;
+        self.processes_lock = None;
         self.pipe.take().into_iter().for_each(|pipe| fs::remove_file(pipe).unwrap());
         fs::create_dir_all(self.suite.scratch.path().join("suite")).unwrap();
-        self.suite.go_on();
+        self.suite.unpause();
         self.suite.output(line, status);
-        assert_eq!(self.listed(), if status == 3 { NOT_STARTED } else { "ended" });
+        assert_eq!(self.listed_state(), if status == 3 { NOT_STARTED } else { "ended" });
         assert!(self.summary()["cancelledBy"].is_null());
     }
 
@@ -262,10 +275,10 @@ impl<'a> BlockedRun<'a> {
         for command in ["stop", "cancel"] {
             self.suite.output(command, 3);
         }
-        assert_eq!(self.listed(), listed);
+        assert_eq!(self.listed_state(), listed);
     }
 
-    fn listed(&self) -> String {
+    fn listed_state(&self) -> String {
         if self.suite.output("runs", 0).contains(NOT_STARTED) {
             return NOT_STARTED.to_owned();
         }
@@ -293,7 +306,7 @@ fn plugin(state: &Path) -> Value {
     })
 }
 
-/// Holds a file, as another process would.
+/// Locks a file, as another process would.
 fn lock(path: &Path) -> File {
     let file = File::open(path).unwrap();
     file.lock().unwrap();
@@ -303,21 +316,21 @@ fn lock(path: &Path) -> File {
 #[test]
 fn a_resume_waits_for_a_command_and_attach_waits_for_the_resume() {
     let lab = Lab::new();
-    let (held, run) = BlockedRun::new(&lab, "running");
-    let suite = &held.suite;
+    let (blocked, run) = BlockedRun::new(&lab, "running");
+    let suite = &blocked.suite;
     run.signal(SIGTERM);
     let _ = run.wait().expect(2);
     let [command, processes] = ["owner.lock", "alive.lock"]
         .map(|name| lock(&suite.results().path().join(".multibeam").join(name)));
     let resumed = suite.start("run --resume");
     resumed.wait_for_text("waiting while another command uses");
-    assert_eq!(held.listed(), "left");
+    assert_eq!(blocked.listed_state(), "left");
     drop(command);
     resumed.wait_for_text("earlier suite processes");
     let attached = suite.start("attach");
     attached.wait_for_text("is starting");
     drop(processes);
-    suite.go_on();
+    suite.unpause();
     for program in [resumed, attached] {
         assert!(program.wait().expect(0).stdout.contains("passed"));
     }

@@ -92,27 +92,28 @@ fn outside_of_conformance_the_checks_wait_for_a_failure() {
     {
         let (lab, scratch) = (Lab::new(), Scratch::new());
         let cluster = lab.cluster("west");
-        let has_trials =
-            || cluster.server.log().iter().any(|asked| asked.path.contains("multibeam-checkup-"));
+        let has_started_checks = || {
+            cluster.server.log().iter().any(|request| request.path.contains("multibeam-checkup-"))
+        };
         let gate = format!("--env=SHAPED_GATE={}", scratch.path().join("gate").display());
         let flags = ["--focus", focus, &gate, "--env=SHAPED_EXTRA=1", "--env=SHAPED_FAIL=."];
         let _run = start(&scratch, &cluster, ready_node(), &suite, AGNHOST, &flags);
         if !is_conformance {
             wait_for("the probe of the network", || has_probed(&cluster).then_some(()));
-            assert!(!has_trials());
+            assert!(!has_started_checks());
             scratch.open_gate();
         }
-        wait_for("the trials", || has_trials().then_some(()));
+        wait_for("the trials", || has_started_checks().then_some(()));
     }
 }
 
 #[test]
-fn slow_a_suspicion_that_fits_a_failed_spec_is_shown_before_it_is_proven() {
+fn slow_a_likely_cause_of_a_failed_spec_is_shown_before_it_is_confirmed() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("west");
-    // Without this, no trial would begin.
-    cluster.server.on(|asked, _| {
-        asked.path.ends_with("/kube-root-ca.crt").then(|| Reply::json(200, &json!({})))
+    // Without this ConfigMap, no check would start.
+    cluster.server.on(|request, _| {
+        request.path.ends_with("/kube-root-ca.crt").then(|| Reply::json(200, &json!({})))
     });
     let focus = "ResourceQuota should create a ResourceQuota and ensure its status";
     let flags = ["--focus", focus, "--env=SHAPED_FAIL=."];
@@ -125,7 +126,7 @@ fn slow_a_suspicion_that_fits_a_failed_spec_is_shown_before_it_is_proven() {
 }
 
 #[test]
-fn a_required_probe_that_cannot_be_made_is_named() {
+fn a_required_probe_that_cannot_run_is_reported() {
     let lab = Lab::new();
     let (cluster, suite) = (lab.cluster("west"), suites::quirks(suites::NEWEST));
     let stdout =
@@ -136,14 +137,14 @@ fn a_required_probe_that_cannot_be_made_is_named() {
 #[test]
 fn a_run_waits_for_a_node_that_is_starting_and_says_so() {
     let lab = Lab::new();
-    let (cluster, looks) = (lab.cluster("west"), AtomicU32::new(0));
+    let (cluster, polls) = (lab.cluster("west"), AtomicU32::new(0));
     let status = json!({"conditions": [{"type": "Ready", "status": "True"}]});
     let taint = json!({"key": "node.cilium.io/agent-not-ready", "effect": "NoSchedule"});
     let node = json!({"spec": {"taints": [taint]}, "status": status});
-    // Only the wait lists these pods without watching them.
-    cluster.server.on(move |asked, objects| {
-        let is_look = asked.path.ends_with("/kube-system/pods") && asked.method == "GET";
-        if is_look && looks.fetch_add(1, Ordering::Relaxed) == 4 {
+    // Only the wait for starting nodes lists these pods without watching them.
+    cluster.server.on(move |request, objects| {
+        let is_poll = request.path.ends_with("/kube-system/pods") && request.method == "GET";
+        if is_poll && polls.fetch_add(1, Ordering::Relaxed) == 4 {
             objects.put("/api/v1/nodes/west-1", json!({"status": status}));
         }
         None

@@ -7,13 +7,13 @@ use std::path::PathBuf;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::nights::assert_has;
+use crate::nightly_runs::assert_has;
 use crate::support::generated::{GeneratedSuite, it, node};
 use crate::support::matrix::NightlyRun;
-use crate::support::processes::wait_until_gone;
+use crate::support::processes::wait_for_suites_to_exit;
 use crate::support::storage::Storage;
 
-const STRICT: &str = "grid history --gate --strict";
+const STRICT_GATE: &str = "grid history --gate --strict";
 
 /// A matrix of the cells `ceph` and `nfs`.
 fn matrix() -> GeneratedSuite {
@@ -23,10 +23,10 @@ fn matrix() -> GeneratedSuite {
 }
 
 /// Changes what `TestMain` does first, and what the only spec does.
-fn behave(suite: &GeneratedSuite, main: &str, spec: &str) {
+fn set_behavior(suite: &GeneratedSuite, main: &str, spec: &str) {
     let node = json!({"id": 1, "line": 1, "kind": "It", "text": "mounts", "does": [spec]});
-    let described = json!({"main": {"before": main}, "nodes": [node]});
-    suite.scratch.write("suite.json", &described.to_string());
+    let description = json!({"main": {"before": main}, "nodes": [node]});
+    suite.scratch.write("suite.json", &description.to_string());
     let _ = fs::remove_file(suite.scratch.path().join("suite/paused"));
 }
 
@@ -34,17 +34,17 @@ fn behave(suite: &GeneratedSuite, main: &str, spec: &str) {
 fn runs_in(suite: &GeneratedSuite, results: &str) -> Vec<PathBuf> {
     let entries = fs::read_dir(suite.scratch.path().join(results)).unwrap();
     let mut runs =
-        Vec::from_iter(entries.map(|entry| entry.unwrap().path()).filter(|of| of.is_dir()));
+        Vec::from_iter(entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir()));
     runs.sort();
     runs
 }
 
-fn newest(suite: &GeneratedSuite, results: &str) -> String {
+fn newest_run_id(suite: &GeneratedSuite, results: &str) -> String {
     runs_in(suite, results).pop().unwrap().file_name().unwrap().to_string_lossy().into_owned()
 }
 
 /// The state and the verdict of the newest run, as `runs` lists it.
-fn listed(suite: &GeneratedSuite, results: &str) -> Value {
+fn state_and_verdict(suite: &GeneratedSuite, results: &str) -> Value {
     let rows = suite.start(&format!("runs --json --results {results}")).wait().expect(0).stdout;
     let row = serde_json::from_str::<Vec<Value>>(&rows).unwrap().pop().unwrap();
     json!([row["state"], row["verdict"]])
@@ -63,12 +63,12 @@ fn archive(suite: &GeneratedSuite, directory: &str, to: &str) {
 fn a_run_that_cannot_start_blocks_the_gate_but_is_skipped_by_other_commands() {
     let suite = matrix();
     suite.output("run -f run.yaml --results history", 0);
-    let passed = newest(&suite, "history");
-    behave(&suite, "exit=2", "pass");
+    let passed = newest_run_id(&suite, "history");
+    set_behavior(&suite, "exit=2", "pass");
     suite.output("run -f run.yaml --results history", 3);
-    let failed = newest(&suite, "history");
-    assert_has(&suite.output(STRICT, 2), &[&format!("run {failed} did not start: ")]);
-    assert_eq!(listed(&suite, "history"), json!(["ended", "incomplete"]));
+    let failed = newest_run_id(&suite, "history");
+    assert_has(&suite.output(STRICT_GATE, 2), &[&format!("run {failed} did not start: ")]);
+    assert_eq!(state_and_verdict(&suite, "history"), json!(["ended", "incomplete"]));
     let status = suite.output("status --results history", 0);
     assert_has(&status, &[&passed, &format!("run {failed} is passed over")]);
     for command in ["status", "results", "report", "run --resume"] {
@@ -78,9 +78,9 @@ fn a_run_that_cannot_start_blocks_the_gate_but_is_skipped_by_other_commands() {
     let github = suite.output("GITHUB_STEP_SUMMARY=job.md report --github --results history", 0);
     assert_has(&github, &["::error", "did not start"]);
     assert_has(&suite.read("job.md"), &["The run is incomplete (not started)"]);
-    behave(&suite, "", "pass");
+    set_behavior(&suite, "", "pass");
     suite.output("run -f run.yaml --results history", 0);
-    suite.output(STRICT, 0);
+    suite.output(STRICT_GATE, 0);
 }
 
 #[test]
@@ -96,24 +96,24 @@ fn a_missing_file_is_recorded_and_a_mistake_without_targets_is_not() {
         file.set(&["suite", "binary"], "./missing.test")
     });
     suite.output("run -f run.yaml --target nfs --results history", 3);
-    assert_has(&suite.output(STRICT, 2), &["nfs: run ", "did not start: "]);
-    suite.output(&format!("{STRICT} --target ceph"), 0);
+    assert_has(&suite.output(STRICT_GATE, 2), &["nfs: run ", "did not start: "]);
+    suite.output(&format!("{STRICT_GATE} --target ceph"), 0);
 }
 
 #[test]
-fn without_a_run_file_a_missing_suite_stands_for_the_targets_of_the_run_before() {
+fn without_a_run_file_a_missing_suite_is_recorded_for_the_targets_of_the_previous_run() {
     let (suite, run) = (matrix(), "run --results history --suite");
     suite.output(&format!("{run} ./missing.test"), 3);
     assert!(!suite.scratch.path().join("history").exists());
     suite.output(&format!("{run} ./s.test"), 0);
     suite.output(&format!("{run} ./s.test --mode quick --focus mounts"), 3);
-    suite.output(STRICT, 0);
+    suite.output(STRICT_GATE, 0);
     suite.output(&format!("{run} ./missing.test"), 3);
-    assert_has(&suite.output(STRICT, 2), &["did not start: expected a suite binary"]);
+    assert_has(&suite.output(STRICT_GATE, 2), &["did not start: expected a suite binary"]);
 }
 
 #[test]
-fn a_run_that_cannot_be_read_is_not_passed_over() {
+fn an_unreadable_run_is_not_ignored() {
     let suite = matrix();
     for _ in 0..2 {
         suite.output("run -f run.yaml", 0);
@@ -145,16 +145,16 @@ fn a_stop_in_a_suite_node_is_no_failure() {
 fn a_run_can_be_ended_while_it_lists_its_specs() {
     for how in ["stop", "cancel", "SIGTERM"] {
         let suite = matrix();
-        behave(&suite, "pause", "pass");
+        set_behavior(&suite, "pause", "pass");
         let run = suite.start_paused("run -f run.yaml");
-        assert_eq!(listed(&suite, "results"), json!(["running", null]));
+        assert_eq!(state_and_verdict(&suite, "results"), json!(["running", null]));
         if how == "SIGTERM" {
             run.signal(Signal::SIGTERM);
         } else {
             assert!(!suite.output(how, 0).contains("--resume"));
         }
         assert_has(&run.wait().expect(2).stderr, &["interrupted before the first spec"]);
-        wait_until_gone(suite.scratch.path());
+        wait_for_suites_to_exit(suite.scratch.path());
         assert!(suite.runs_of("It").is_empty() && suite.scratch.runs().is_empty(), "{how}");
         assert_has(&suite.output("grid --gate", 2), &["did not start: interrupted"]);
     }
@@ -165,28 +165,28 @@ fn a_job_without_results_makes_a_merge_incomplete_until_it_is_tried_again() {
     let suite = matrix();
     let (job, merge) = ("run -f run.yaml --results artifacts --target", "merge artifacts");
     suite.output(&format!("{job} ceph"), 0);
-    behave(&suite, "", "pause");
+    set_behavior(&suite, "", "pause");
     let run = suite.start_paused(&format!("{job} nfs"));
     run.signal(Signal::SIGKILL);
     let _ = run.wait();
-    wait_until_gone(suite.scratch.path());
-    let killed = newest(&suite, "artifacts");
+    wait_for_suites_to_exit(suite.scratch.path());
+    let killed = newest_run_id(&suite, "artifacts");
     assert_has(&suite.output(merge, 2), &[&killed, "was its job killed?"]);
     for run in runs_in(&suite, "artifacts") {
         fs::remove_dir_all(run.join(".multibeam")).unwrap();
     }
     assert_has(&suite.output(merge, 2), &[&killed, "was its job killed?"]);
-    assert_eq!(listed(&suite, "artifacts"), json!(["unknown", null]));
+    assert_eq!(state_and_verdict(&suite, "artifacts"), json!(["unknown", null]));
     assert_has(&suite.output("status --results artifacts", 3), &["killed, or is still running"]);
     let record = format!("artifacts/{killed}/expected.json");
-    let whole = suite.read(&record);
+    let original = suite.read(&record);
     suite.scratch.write(&record, "");
     assert_has(&suite.output(merge, 2), &[&killed]);
-    suite.scratch.write(&record, &whole);
-    behave(&suite, "exit=2", "pass");
+    suite.scratch.write(&record, &original);
+    set_behavior(&suite, "exit=2", "pass");
     suite.output(&format!("{job} nfs"), 3);
     assert_has(&suite.output(merge, 2), &["it did not start: "]);
-    behave(&suite, "", "pass");
+    set_behavior(&suite, "", "pass");
     suite.output(&format!("{job} nfs"), 0);
     suite.output(merge, 0);
 }
@@ -208,9 +208,9 @@ fn the_cluster_table_of_a_merge_has_every_target() {
 fn a_shard_that_did_not_start_is_replaced_by_its_retry() {
     let suite = matrix();
     let job = "run -f run.yaml --target nfs --results artifacts --shard";
-    behave(&suite, "exit=2", "pass");
+    set_behavior(&suite, "exit=2", "pass");
     suite.output(&format!("{job} 2/2"), 3);
-    behave(&suite, "", "pass");
+    set_behavior(&suite, "", "pass");
     suite.output(&format!("{job} 1/2"), 0);
     assert_has(&suite.output("merge artifacts", 2), &["shard 2/2", "it did not start: "]);
     suite.output(&format!("{job} 2/2"), 0);
@@ -218,7 +218,7 @@ fn a_shard_that_did_not_start_is_replaced_by_its_retry() {
 }
 
 #[test]
-fn a_leftover_of_an_earlier_pipeline_does_not_stand_in_for_a_cell() {
+fn results_of_an_earlier_pipeline_do_not_count_for_a_cell() {
     for flags in ["", "--shard 1/1"] {
         let suite = matrix();
         let job = |pipeline: u32, cell: &str| {
@@ -235,10 +235,10 @@ fn a_leftover_of_an_earlier_pipeline_does_not_stand_in_for_a_cell() {
         );
         job(2, "ceph");
         assert_has(&suite.output(merge, 2), &["it ran in pipeline 1, not in 2"]);
-        suite.output(STRICT, 2);
+        suite.output(STRICT_GATE, 2);
         job(2, "nfs");
         suite.output(merge, 0);
-        suite.output(STRICT, 0);
+        suite.output(STRICT_GATE, 0);
     }
 }
 
@@ -248,7 +248,7 @@ fn archived_runs_give_the_same_verdict_as_their_directories() {
     for (night, (letters, status)) in
         [("P", 0), ("FP", 0), ("FP", 0), ("FP", 1)].into_iter().enumerate()
     {
-        NightlyRun::of(&[letters]).run(&suite);
+        NightlyRun::from_letters(&[letters]).run(&suite);
         archive(&suite, "history", &format!("nights/night-{night}.tar.gz"));
         let output = suite.output("grid nights --gate --strict", status);
         assert!(!output.contains("history/"), "{output}");
@@ -260,7 +260,7 @@ fn archived_runs_give_the_same_verdict_as_their_directories() {
 #[test]
 fn an_archive_that_cannot_be_read_does_not_pass() {
     let suite = GeneratedSuite::new(&[]);
-    NightlyRun::of(&["P"]).run(&suite);
+    NightlyRun::from_letters(&["P"]).run(&suite);
     archive(&suite, "history", "nights/a.tar.gz");
     for (name, content) in [("b.tar.gz", ""), ("b.zip", ""), ("night-2.tar.xz", "packed")] {
         suite.output("grid nights --gate --strict", 0);
@@ -274,7 +274,7 @@ fn an_archive_that_cannot_be_read_does_not_pass() {
 fn an_archived_run_that_was_killed_is_inconclusive() {
     let suite = GeneratedSuite::new(&[]);
     for (night, status) in [0, 2].into_iter().enumerate() {
-        NightlyRun { is_killed: status == 2, ..NightlyRun::of(&["P"]) }.run(&suite);
+        NightlyRun { is_killed: status == 2, ..NightlyRun::from_letters(&["P"]) }.run(&suite);
         let _ = fs::remove_file(runs_in(&suite, "history")[0].join(".multibeam/control.sock"));
         archive(&suite, "history", &format!("nights/night-{night}.tar.gz"));
         suite.output("grid nights --gate --strict", status);
@@ -288,14 +288,14 @@ fn a_resume_without_an_id_refuses_only_a_run_that_was_replaced() {
         [("", "", 1, 3), ("exit=2", "", 3, 3), ("", "--focus mounts", 1, 0)]
     {
         let suite = GeneratedSuite::new(&[]);
-        behave(&suite, "", "pause");
+        set_behavior(&suite, "", "pause");
         let old = suite.start_paused(run);
         old.signal(Signal::SIGTERM);
         let _ = old.wait().expect(2);
-        let stopped = newest(&suite, "results");
-        behave(&suite, main, "fail");
+        let stopped = newest_run_id(&suite, "results");
+        set_behavior(&suite, main, "fail");
         suite.output(&format!("{run} {flags}"), status);
-        behave(&suite, "", "pass");
+        set_behavior(&suite, "", "pass");
         let output = suite.output("run --resume", resumed);
         if resumed != 0 {
             assert_has(&output, &[&format!("run --resume {stopped}")]);

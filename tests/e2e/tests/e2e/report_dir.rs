@@ -1,4 +1,4 @@
-//! Flags in place of a run file, `--report-dir`, and files on their way to and from workers.
+//! Flags instead of a run file, `--report-dir`, and file transfer to and from workers.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -47,20 +47,21 @@ fn read(directory: &Path, name: &str) -> String {
 }
 
 #[test]
-fn flags_say_everything_and_the_report_directory_gets_the_files_of_all_processes() {
+fn flags_replace_a_run_file_and_the_report_directory_gets_the_files_of_all_processes() {
     let scratch = Scratch::new();
     writing_suite(&scratch);
     let line = "run --plain --suite ./writing.test --processes 2 --name nightly --label cni=none \
                 --label-filter b --timeout 1h30m --flake-attempts 2 --fail-fast --report-dir out \
                 --report-prefix a. --env API_TOKEN=hunter2hunter2 --env LARGE=1 -- \
                 --ginkgo.skip two --ginkgo.focus= --report-complete-ginkgo";
-    let ended = scratch.run(line.split(' ')).expect(0);
+    let output = scratch.run(line.split(' ')).expect(0);
     let (results, out) = (scratch.results(), scratch.path().join("out"));
     assert_eq!(results.target("nightly")["labels"], json!({"cni": "none"}));
     assert_eq!(read(&out, "junit_a.01.xml"), results.read("nightly/junit_01.xml"));
     assert_eq!(Report::read(&out.join("ginkgo/report.json")).count("passed"), 2);
-    let whole: serde_json::Value = serde_json::from_str(&read(&out, "ginkgo/report.json")).unwrap();
-    let config = ["Timeout", "FlakeAttempts", "FailFast"].map(|key| &whole[0]["SuiteConfig"][key]);
+    let report: serde_json::Value =
+        serde_json::from_str(&read(&out, "ginkgo/report.json")).unwrap();
+    let config = ["Timeout", "FlakeAttempts", "FailFast"].map(|key| &report[0]["SuiteConfig"][key]);
     assert_eq!(json!(config), json!([5_400_000_000_000_i64, 2, true]));
     let cases = Junit::read(&out.join("ginkgo/report.xml")).cases;
     assert!(cases.iter().any(|case| case.name == "[It] reports after one [b, size: big]"));
@@ -69,8 +70,8 @@ fn flags_say_everything_and_the_report_directory_gets_the_files_of_all_processes
     for absent in ["junit_01.xml", "link", "large.bin"] {
         assert!(fs::symlink_metadata(out.join(absent)).is_err(), "{absent}");
     }
-    let said = ended.stdout + &ended.stderr;
-    assert!(said.contains("large.bin: it is larger than 32 MiB"), "{said}");
+    let printed = output.stdout + &output.stderr;
+    assert!(printed.contains("large.bin: it is larger than 32 MiB"), "{printed}");
 }
 
 #[test]

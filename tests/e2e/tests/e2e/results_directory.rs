@@ -5,15 +5,15 @@ use std::fs;
 use multibeam_e2e::{Program, ProgramOutput, RunFile, Scratch, suites, zoo};
 
 /// A run with one spec, which can be made to hang.
-fn one() -> RunFile {
+fn one_spec_run() -> RunFile {
     zoo(suites::KUBERNETES)
         .set(&["suite", "focus"], serde_json::json!(["hangs and listens"]))
         .processes(1)
         .target("zoo", &["a"])
 }
 
-/// Runs the program in a different directory than that of the run file.
-fn apart(scratch: &Scratch, args: &[&str], results: Option<&str>) -> ProgramOutput {
+/// Runs `multibeam` in a different directory than that of the run file.
+fn run_elsewhere(scratch: &Scratch, args: &[&str], results: Option<&str>) -> ProgramOutput {
     let mut command = scratch.multibeam(args);
     command.current_dir(scratch.path().join("here"));
     if let Some(results) = results {
@@ -28,34 +28,39 @@ fn results_are_next_to_the_run_file_unless_a_directory_is_given() {
     for name in ["here", "there"] {
         fs::create_dir(scratch.path().join(name)).unwrap();
     }
-    let _ = scratch.run_file("there/run.yaml", one());
+    let _ = scratch.run_file("there/run.yaml", one_spec_run());
     let run = ["run", "--plain", "-f", "../there/run.yaml"];
-    let runs = |place: &str| {
-        let entries = fs::read_dir(scratch.path().join(place).join("results"));
+    let runs = |location: &str| {
+        let entries = fs::read_dir(scratch.path().join(location).join("results"));
         // The same directory has a file with their durations.
         let runs =
             entries.into_iter().flatten().filter(|entry| entry.as_ref().unwrap().path().is_dir());
         runs.count()
     };
 
-    let ended = apart(&scratch, &run, None).expect(0);
+    let output = run_elsewhere(&scratch, &run, None).expect(0);
     assert_eq!((runs("there"), runs("here")), (1, 0));
-    let place = format!("results in {}/there/results/", scratch.path().display());
-    assert!(ended.stdout.contains(&place), "{}", ended.stdout);
-    let lost = apart(&scratch, &["status"], None).expect(3);
-    assert!(lost.stderr.contains("next to the run file; use --results"), "{}", lost.stderr);
-    let _ = apart(&scratch, &["status", "--results", "../there/results"], None).expect(0);
+    let location = format!("results in {}/there/results/", scratch.path().display());
+    assert!(output.stdout.contains(&location), "{}", output.stdout);
+    let not_found = run_elsewhere(&scratch, &["status"], None).expect(3);
+    assert!(
+        not_found.stderr.contains("next to the run file; use --results"),
+        "{}",
+        not_found.stderr
+    );
+    let _ = run_elsewhere(&scratch, &["status", "--results", "../there/results"], None).expect(0);
 
     // The default name also works if it is given explicitly.
-    let _ = apart(&scratch, &[&run[..], &["--results", "results"]].concat(), None).expect(0);
-    let _ = apart(&scratch, &run, Some("results")).expect(0);
+    let _ =
+        run_elsewhere(&scratch, &[&run[..], &["--results", "results"]].concat(), None).expect(0);
+    let _ = run_elsewhere(&scratch, &run, Some("results")).expect(0);
     assert_eq!((runs("there"), runs("here")), (1, 2));
 }
 
 #[test]
 fn a_file_cannot_be_the_results_directory() {
     let scratch = Scratch::new();
-    let file = scratch.run_file("run.yaml", one());
+    let file = scratch.run_file("run.yaml", one_spec_run());
     let file = file.to_str().unwrap();
     let _ = scratch.write("taken", "");
     let refused = scratch.run(["run", "--plain", "-f", file, "--results", "taken"]).expect(3);
@@ -68,16 +73,16 @@ fn a_file_cannot_be_the_results_directory() {
 #[test]
 fn a_renamed_directory_causes_no_panic() {
     let scratch = Scratch::new();
-    let (ended, results) = scratch.run_to_end(one());
-    let _ = ended.expect(0);
+    let (output, results) = scratch.run_to_end(one_spec_run());
+    let _ = output.expect(0);
     fs::rename(results.path(), results.path().with_file_name("other")).unwrap();
-    // The panic would come at the end of the program, and not every time.
+    // The panic would come when the process exits, and not every time.
     for _ in 0..5 {
         for args in [&["status", "other"][..], &["results", "other"], &["run", "--resume", "other"]]
         {
-            let ended = scratch.run(args).expect(3);
-            assert!(ended.stderr.contains("do not rename"), "{}", ended.stderr);
-            assert!(!ended.stderr.contains("panicked"), "{}", ended.stderr);
+            let output = scratch.run(args).expect(3);
+            assert!(output.stderr.contains("do not rename"), "{}", output.stderr);
+            assert!(!output.stderr.contains("panicked"), "{}", output.stderr);
         }
     }
 }
@@ -85,7 +90,7 @@ fn a_renamed_directory_causes_no_panic() {
 #[test]
 fn a_run_under_way_cannot_be_resumed() {
     let scratch = Scratch::new();
-    let file = scratch.run_file("run.yaml", one().env("ZOO_HANG_POLITE", "1"));
+    let file = scratch.run_file("run.yaml", one_spec_run().env("ZOO_HANG_POLITE", "1"));
     let program = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
     scratch.wait_for_a_hang("a");
     let refused = scratch.run(["run", "--resume", &scratch.results().run()]).expect(3);
@@ -97,15 +102,15 @@ fn a_run_under_way_cannot_be_resumed() {
 #[test]
 fn results_that_cannot_be_written_can_go_elsewhere() {
     let scratch = Scratch::new();
-    let file = scratch.run_file("run.yaml", one().env("ZOO_HANG_POLITE", "1"));
+    let file = scratch.run_file("run.yaml", one_spec_run().env("ZOO_HANG_POLITE", "1"));
     let program = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
     scratch.wait_for_a_hang("a");
     let results = scratch.results();
     fs::write(results.path().join("zoo"), "where a directory should be").unwrap();
     let _ = scratch.run(["cancel"]).expect(0);
-    let ended = program.wait().expect(4);
+    let output = program.wait().expect(4);
     let hint = format!("multibeam results {} --to DIR", results.run());
-    assert!(ended.stderr.contains(&hint), "{}", ended.stderr);
+    assert!(output.stderr.contains(&hint), "{}", output.stderr);
     let _ = scratch.run(["results", "--to", "elsewhere"]).expect(0);
     assert!(scratch.path().join("elsewhere/zoo/e2e.log").is_file());
 }

@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use multibeam_e2e::wait_for;
 
-use crate::nights::assert_has;
+use crate::nightly_runs::assert_has;
 use crate::support::generated::{GeneratedSuite, it};
 use crate::support::plain::PlainServices;
 
@@ -20,17 +20,17 @@ fn suite() -> GeneratedSuite {
 /// The output of `logs`, once the coordinator knows that the spec runs.
 fn logs(suite: &GeneratedSuite, flags: &str) -> String {
     wait_for("the running spec", || {
-        let shown = suite.output(&format!("logs --spec resolves {flags}"), 0);
-        shown.contains("[t] running resolves names [").then_some(shown)
+        let output = suite.output(&format!("logs --spec resolves {flags}"), 0);
+        output.contains("[t] running resolves names [").then_some(output)
     })
 }
 
 #[track_caller]
-fn assert_shows_progress(shown: &str) {
+fn assert_shows_progress(output: &str) {
     let parts =
         ["  on cluster east\n", "s: waiting for DNS\n", "  in [It]", "logging in with [redacted]"];
-    assert_has(shown, &parts);
-    assert!(!shown.contains(SECRET) && !shown.contains("has run"), "{shown}");
+    assert_has(output, &parts);
+    assert!(!output.contains(SECRET) && !output.contains("has run"), "{output}");
 }
 
 #[test]
@@ -42,19 +42,19 @@ fn a_running_spec_shows_its_step_and_its_output_without_secrets() {
     assert!(!suite.output("logs --spec counts", 0).contains("running"));
     let follower = suite.start("logs --follow");
     follower.wait_for_text("1 spec running");
-    suite.go_on();
+    suite.unpause();
     let _ = run.wait().expect(0);
     assert_has(&follower.wait().expect(0).stdout, &["[t] passed resolves names"]);
     assert_eq!(suite.runs_of("It").len(), 2);
 }
 
 #[test]
-fn a_spec_on_services_shows_the_same() {
+fn a_running_spec_on_services_shows_its_progress() {
     let suite = suite();
     let services = PlainServices::start(&suite.scratch, &[("east", 2)]);
     let run = suite.start_paused(&format!("run -f run.yaml {}", services.flags));
     assert_shows_progress(&logs(&suite, &services.flags));
-    suite.go_on();
+    suite.unpause();
     let _ = run.wait().expect(0);
 }
 
@@ -69,7 +69,7 @@ fn slow_a_wrapper_script_survives_a_request_for_logs() {
     std::fs::set_permissions(script, std::fs::Permissions::from_mode(0o755)).unwrap();
     let run = suite.start_paused("run -f run.yaml");
     assert_has(&logs(&suite, ""), &["no step or output: the suite has not answered"]);
-    suite.go_on();
+    suite.unpause();
     let _ = run.wait().expect(0);
     assert_eq!(suite.runs_of("It").len(), 2);
 }

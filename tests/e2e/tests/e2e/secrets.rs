@@ -13,22 +13,22 @@ use serde_json::json;
 use crate::support::collector::Collector;
 use crate::support::lab::{Lab, mode, target};
 use crate::support::processes;
-use crate::support::told::{HARMLESS, Plan, PlannedOutput, Spec};
+use crate::support::redaction::{HARMLESS, Plan, PlannedOutput, Spec};
 
 /// Every planted secret has this in it.
-const MARK: &str = "Sesame";
+const SECRET_MARKER: &str = "Sesame";
 
 /// The zoo behind a script that needs its secrets, and fails without them.
 fn guarded_zoo(scratch: &Scratch) -> RunFile {
     let script = format!(
         r#"#!/bin/sh
 case " $* " in *parallel.process=*)
-  case " $* " in *" --api-token={MARK}-1 -password {MARK}-2 --repo=https://me:{MARK}-3@"*) ;; *) exit 9 ;; esac
-  [ "$DB_PASSWORD" = {MARK}-4 ] || exit 9 ;;
+  case " $* " in *" --api-token={SECRET_MARKER}-1 -password {SECRET_MARKER}-2 --repo=https://me:{SECRET_MARKER}-3@"*) ;; *) exit 9 ;; esac
+  [ "$DB_PASSWORD" = {SECRET_MARKER}-4 ] || exit 9 ;;
 esac
 for word; do
   shift
-  case $word in -password|*{MARK}*) ;; *) set -- "$@" "$word" ;; esac
+  case $word in -password|*{SECRET_MARKER}*) ;; *) set -- "$@" "$word" ;; esac
 done
 exec {} "$@"
 "#,
@@ -39,32 +39,32 @@ exec {} "$@"
     let suite = scratch.path().join("own/suite");
     multibeam_e2e::copy_program(&source, &suite);
     let args = [
-        format!("--api-token={MARK}-1"),
+        format!("--api-token={SECRET_MARKER}-1"),
         "-password".to_owned(),
-        format!("{MARK}-2"),
-        format!("--repo=https://me:{MARK}-3@git.example/x"),
+        format!("{SECRET_MARKER}-2"),
+        format!("--repo=https://me:{SECRET_MARKER}-3@git.example/x"),
     ];
     zoo(suites::KUBERNETES)
         .set(&["suite", "binary"], suite.to_str())
         .set(&["suite", "args"], json!(args))
-        .env("DB_PASSWORD", &format!("{MARK}-4"))
-        .env("PROXY", &format!("http://me:{MARK}-5@proxy.example"))
+        .env("DB_PASSWORD", &format!("{SECRET_MARKER}-4"))
+        .env("PROXY", &format!("http://me:{SECRET_MARKER}-5@proxy.example"))
 }
 
-/// All files below a directory, without the user's own.
+/// All files below a directory, except for the user's input files in `own`.
 fn files(directory: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
     let entries = entries.filter(|path| !path.ends_with("own"));
     entries.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
 }
 
-fn with_secrets(directory: &Path, secrets: &[&str]) -> Vec<PathBuf> {
-    let has_one = |path: &PathBuf| {
+fn files_with_secrets(directory: &Path, secrets: &[&str]) -> Vec<PathBuf> {
+    let has_secret = |path: &PathBuf| {
         let bytes = fs::read(path).unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
         secrets.iter().any(|secret| text.contains(secret))
     };
-    files(directory).into_iter().filter(has_one).collect()
+    files(directory).into_iter().filter(has_secret).collect()
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn planted_secrets_are_nowhere() {
     let [certificate, key] = [certificate, key].map(|pem| BASE64_STANDARD.encode(pem));
     let user = format!("{{client-certificate-data: {certificate}, client-key-data: {key}}}");
     by_key.kubeconfig = by_key.server.kubeconfig(&user);
-    let secrets = [MARK, "sesame-open", &key];
+    let secrets = [SECRET_MARKER, "sesame-open", &key];
     let file = guarded_zoo(&scratch)
         .env("ZOO_SLOW_MS", "300")
         .target_json(target("t", &[&by_token, &by_key]));
@@ -95,14 +95,18 @@ fn planted_secrets_are_nowhere() {
     let mut printed: Vec<ProgramOutput> = Vec::new();
     let program = Program::start(command(&["run", "--json", "-f", file]));
     scratch.wait_for_a_spec("a");
-    wait_for("both kubeconfigs", || (with_secrets(&temporary, &secrets).len() == 2).then_some(()));
+    wait_for("both kubeconfigs", || {
+        (files_with_secrets(&temporary, &secrets).len() == 2).then_some(())
+    });
     program.signal(Signal::SIGSTOP);
     let results = scratch.path().join("results");
-    assert_eq!(with_secrets(&results, &secrets), [""; 0].map(PathBuf::from), "while it runs");
+    assert_eq!(files_with_secrets(&results, &secrets), [""; 0].map(PathBuf::from), "while it runs");
     program.signal(Signal::SIGKILL);
     printed.push(program.wait());
-    processes::wait_until_gone(scratch.path());
-    wait_for("the copies to go", || with_secrets(&temporary, &secrets).is_empty().then_some(()));
+    processes::wait_for_suites_to_exit(scratch.path());
+    wait_for("the copies to go", || {
+        files_with_secrets(&temporary, &secrets).is_empty().then_some(())
+    });
     let run = scratch.results().run();
     assert_eq!(mode(&scratch.results().path().join(".multibeam")), 0o700);
     assert_eq!(mode(&scratch.path().join("state/multibeam/key")), 0o600);
@@ -128,7 +132,7 @@ fn planted_secrets_are_nowhere() {
     let first = &scratch.runs().into_iter().find(|results| results.run() == run).unwrap();
     let arguments = first.target("t")["suite"]["arguments"].to_string();
     assert!(arguments.contains(r#""--api-token=[redacted]","-password","[redacted]""#));
-    assert_eq!(with_secrets(scratch.path(), &secrets), [""; 0].map(PathBuf::from));
+    assert_eq!(files_with_secrets(scratch.path(), &secrets), [""; 0].map(PathBuf::from));
     let spans = collector.spans();
     assert!(!spans.is_empty());
     for text in [format!("{printed:?}"), format!("{spans:?}")] {
@@ -139,21 +143,21 @@ fn planted_secrets_are_nowhere() {
 }
 
 #[test]
-fn what_a_suite_prints_of_its_secrets_is_redacted() {
+fn secrets_that_a_suite_prints_are_redacted() {
     let scratch = Scratch::new();
     let file = RunFile::new(&suites::quirks(suites::KUBERNETES))
         .env("QUIRK", "tells")
-        .env("DB_PASSWORD", &format!("<{MARK}>"))
+        .env("DB_PASSWORD", &format!("<{SECRET_MARKER}>"))
         .target("t", &["a"]);
-    let (ended, results) = scratch.run_to_end(file);
-    let printed = ended.expect(1).stdout;
+    let (output, results) = scratch.run_to_end(file);
+    let printed = output.expect(1).stdout;
     assert!(printed.contains("cannot log in with [redacted]"), "{printed}");
     assert!(results.log("t").contains("the password is [redacted]"));
-    assert_eq!(with_secrets(results.path(), &[MARK]), [""; 0].map(PathBuf::from));
+    assert_eq!(files_with_secrets(results.path(), &[SECRET_MARKER]), [""; 0].map(PathBuf::from));
 }
 
 #[test]
-fn what_an_earlier_version_left_is_removed_once() {
+fn credentials_left_by_an_earlier_version_are_removed_once() {
     let scratch = Scratch::new();
     let (_, results) = scratch.run_to_end(zoo(suites::KUBERNETES).target("t", &["a"]));
     let hidden = results.path().join(".multibeam");
@@ -161,11 +165,11 @@ fn what_an_earlier_version_left_is_removed_once() {
     let plant = || {
         fs::set_permissions(&hidden, fs::Permissions::from_mode(0o755)).unwrap();
         for name in ["kubeconfig", "token"] {
-            fs::write(hidden.join("workers/a-1").join(name), MARK).unwrap();
+            fs::write(hidden.join("workers/a-1").join(name), SECRET_MARKER).unwrap();
         }
-        for (file, between) in [("run.json", "\",\""), ("index.html", " ")] {
-            let old = results.read(file).replace(&format!("{between}--token=[redacted]"), "");
-            let new = old.replace(&seed, &format!("{seed}{between}--token={MARK}"));
+        for (file, separator) in [("run.json", "\",\""), ("index.html", " ")] {
+            let old = results.read(file).replace(&format!("{separator}--token=[redacted]"), "");
+            let new = old.replace(&seed, &format!("{seed}{separator}--token={SECRET_MARKER}"));
             assert_ne!(old, new, "{file}");
             fs::write(results.path().join(file), new).unwrap();
         }
@@ -174,27 +178,28 @@ fn what_an_earlier_version_left_is_removed_once() {
     plant();
     let first = scratch.run(["status"]).expect(0);
     assert!(first.stderr.contains("removed credentials"), "{}", first.stderr);
-    assert_eq!(with_secrets(results.path(), &[MARK]), [""; 0].map(PathBuf::from));
+    assert_eq!(files_with_secrets(results.path(), &[SECRET_MARKER]), [""; 0].map(PathBuf::from));
     assert_eq!(mode(&hidden), 0o700);
     assert_eq!(scratch.run(["status"]).expect(0).stderr, "");
     for args in [&["grid", "results"][..], &["verify", &format!("{path}/t")], &["runs"]] {
-        fs::write(hidden.join("workers/a-1/token"), MARK).unwrap();
+        fs::write(hidden.join("workers/a-1/token"), SECRET_MARKER).unwrap();
         assert!(scratch.run(args).stderr.contains("removed credentials"), "{args:?}");
     }
 }
 
-/// One spec that ends in `state`, after it has said each text in some forms to some place.
-fn plan(secret: &str, state: &'static str, says: &[(&str, &[&'static str], &str)]) -> Plan {
-    let says = says.iter().map(|(text, forms, to)| saying(text, forms, to)).collect();
+/// A plan with one spec that writes `outputs` and ends in `state`. Each output is a text, its encodings, and its
+/// destination.
+fn plan(secret: &str, state: &'static str, outputs: &[(&str, &[&'static str], &str)]) -> Plan {
+    let outputs = outputs.iter().map(|(text, forms, to)| planned_output(text, forms, to)).collect();
     Plan {
         word: "postgres".to_owned(),
-        specs: vec![Spec { name: "uses postgres".to_owned(), state, says }],
+        specs: vec![Spec { name: "uses postgres".to_owned(), state, says: outputs }],
         env: vec![("DB_PASSWORD".to_owned(), secret.to_owned())],
         ..Plan::default()
     }
 }
 
-fn saying(text: &str, forms: &[&'static str], to: &str) -> PlannedOutput {
+fn planned_output(text: &str, forms: &[&'static str], to: &str) -> PlannedOutput {
     PlannedOutput { text: text.to_owned(), forms: forms.to_vec(), to: to.to_owned() }
 }
 
@@ -208,15 +213,15 @@ fn a_date_as_a_secret_leaves_the_times_of_reports_alone() {
 }
 
 #[test]
-fn an_archive_is_whole_or_left_out_with_a_warning() {
+fn an_archive_is_kept_intact_or_left_out_with_a_warning() {
     let [harmless, secret] = [HARMLESS, "postgres"];
-    let says = [
+    let outputs = [
         (harmless, &[][..], "a.zip"),
         (harmless, &[], "a.tar"),
         (secret, &[], "b.zip"),
         (secret, &[], "b.tar.gz"),
     ];
-    plan(secret, "passed", &says).check(None);
+    plan(secret, "passed", &outputs).check(None);
 }
 
 #[test]
@@ -227,16 +232,18 @@ fn each_line_of_a_secret_and_the_password_of_a_url_are_redacted() {
 }
 
 #[test]
-fn no_original_stays_among_the_results_even_after_a_stop() {
+fn no_unredacted_file_stays_in_the_results_even_after_a_stop() {
     let secret = "Swordfish99";
     for stop in [None, Some(Signal::SIGINT), Some(Signal::SIGKILL)] {
         let state = if stop.is_some() { "waits" } else { "passed" };
         let plan = plan(secret, state, &[(secret, &[], "plain.yaml")]);
-        let [outside, shared] = [(); 2].map(|()| vec![saying(secret, &[], "")]);
+        let [outside, shared] = [(); 2].map(|()| vec![planned_output(secret, &[], "")]);
         let scratch = Plan { outside, shared, stop, ..plan }.check(None);
         let has_output = |path: &PathBuf| path.ends_with("output");
         assert!(
-            with_secrets(scratch.results().path(), &["said [redacted]"]).iter().any(has_output)
+            files_with_secrets(scratch.results().path(), &["said [redacted]"])
+                .iter()
+                .any(has_output)
         );
     }
 }
@@ -245,14 +252,14 @@ fn no_original_stays_among_the_results_even_after_a_stop() {
 fn the_credentials_of_a_kubeconfig_are_secrets() {
     let lab = Lab::new();
     let mut cluster = lab.cluster("a");
-    let says = [("sesame-open", &[][..], "end"), ("sesame-open", &["base64+1"], "a.json")];
-    Plan { env: Vec::new(), ..plan("", "failed", &says) }.check(Some(&cluster));
+    let outputs = [("sesame-open", &[][..], "end"), ("sesame-open", &["base64+1"], "a.json")];
+    Plan { env: Vec::new(), ..plan("", "failed", &outputs) }.check(Some(&cluster));
 
     let (certificate, key) = cluster.server.client_certificate(2099);
     let [certificate_data, key_data] = [&certificate, &key].map(|pem| BASE64_STANDARD.encode(pem));
     let user =
         format!("{{client-certificate-data: {certificate_data}, client-key-data: {key_data}}}");
     cluster.kubeconfig = cluster.server.kubeconfig(&user);
-    let says = [(&*key, &["indented"][..], "end"), (&*key, &["base64"], "plain.yaml")];
-    Plan { env: Vec::new(), ..plan("", "failed", &says) }.check(Some(&cluster));
+    let outputs = [(&*key, &["indented"][..], "end"), (&*key, &["base64"], "plain.yaml")];
+    Plan { env: Vec::new(), ..plan("", "failed", &outputs) }.check(Some(&cluster));
 }

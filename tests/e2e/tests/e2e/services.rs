@@ -22,28 +22,28 @@ fn shaped(scale: u32) -> RunFile {
 }
 
 #[test]
-fn the_same_as_in_one_process() {
+fn services_give_the_same_results_as_a_local_run() {
     let scratch = Scratch::new();
     let system = System::start(&scratch);
     let file = || zoo(VERSION).set(&["seed"], 5).target("t", &["a", "b"]);
     let path = scratch.run_file("run.yaml", file());
     let _ = system.run(&["run", "--plain", "-f", path.to_str().unwrap()]).expect(1);
     // The results are in the directory where the command was called.
-    let apart = scratch.results();
-    let executions = trace::of_target(&scratch, &["a", "b"]);
-    assert_plain_zoo(&apart.report("t"), &executions);
-    assert_rendered_as_by_ginkgo(VERSION, &apart.target_dir("t"));
+    let on_services = scratch.results();
+    let executions = trace::target_executions(&scratch, &["a", "b"]);
+    assert_plain_zoo(&on_services.report("t"), &executions);
+    assert_rendered_as_by_ginkgo(VERSION, &on_services.target_dir("t"));
 
-    let elsewhere = Scratch::new();
-    let (ended, together) = elsewhere.run_to_end(file());
-    let _ = ended.expect(1);
+    let local_scratch = Scratch::new();
+    let (output, local) = local_scratch.run_to_end(file());
+    let _ = output.expect(1);
     let outcomes = |results: &Results| Outcome::all(&results.report("t"));
-    assert_same("outcomes", outcomes(&together), outcomes(&apart));
+    assert_same("outcomes", outcomes(&local), outcomes(&on_services));
 
     assert_refusals(&scratch, &system);
     let runs = system.run(&["runs"]).expect(0);
     assert!(
-        runs.stdout.contains(&apart.run()) && runs.stdout.contains("failed"),
+        runs.stdout.contains(&on_services.run()) && runs.stdout.contains("failed"),
         "{}",
         runs.stdout
     );
@@ -53,11 +53,11 @@ fn the_same_as_in_one_process() {
 fn assert_refusals(scratch: &Scratch, system: &System<'_>) {
     let path = scratch.path().join("run.yaml");
     let submit = ["run", "--detach", "-f", path.to_str().unwrap()];
-    let worker = scratch.run(system.holder("worker-a", &submit)).expect(3);
+    let worker = scratch.run(system.args_as("worker-a", &submit)).expect(3);
     assert!(worker.stderr.contains("role may not call"), "{}", worker.stderr);
 
-    let stranger = system.worker("b", "a", "stranger").wait().expect(3);
-    assert!(stranger.stderr.contains("may not act for cluster b"), "{}", stranger.stderr);
+    let wrong_cluster = system.worker("b", "a", "stranger").wait().expect(3);
+    assert!(wrong_cluster.stderr.contains("may not act for cluster b"), "{}", wrong_cluster.stderr);
 
     for unknown in [&["results", "nope"][..], &["run", "--rerun-failed", "nope"]] {
         let unknown = system.run(unknown).expect(3);
@@ -69,12 +69,13 @@ fn assert_refusals(scratch: &Scratch, system: &System<'_>) {
     assert_eq!(plain.code(), 4, "{}", plain.stdout);
     let port = ClosedPort::new();
     let address = format!("http://{}", port.address());
-    let nobody = scratch.run(["runs", "--endpoint", &address, "--plaintext"]).expect(4);
-    let says = nobody.stderr.contains(&format!("no coordinator at {address}: Connection refused"));
-    assert!(says, "{}", nobody.stderr);
-    let open = ["coordinator", "--listen", "0.0.0.0:0", "--plaintext"];
-    let open = scratch.run(open).expect(3);
-    assert!(open.stderr.contains("not a loopback address"), "{}", open.stderr);
+    let unreachable = scratch.run(["runs", "--endpoint", &address, "--plaintext"]).expect(4);
+    let has_message =
+        unreachable.stderr.contains(&format!("no coordinator at {address}: Connection refused"));
+    assert!(has_message, "{}", unreachable.stderr);
+    let non_loopback = ["coordinator", "--listen", "0.0.0.0:0", "--plaintext"];
+    let non_loopback = scratch.run(non_loopback).expect(3);
+    assert!(non_loopback.stderr.contains("not a loopback address"), "{}", non_loopback.stderr);
 }
 
 #[test]
@@ -106,22 +107,22 @@ fn slow_failures_are_rerun_on_the_same_system() {
         grid(&["fetched", "results"])["tests"],
         "the ledger has what the files have"
     );
-    let again = scratch.results();
-    assert_eq!(again.summary()["rerunOf"], run.as_str());
-    assert_eq!(again.target("t")["specs"]["selected"], first.len());
-    assert_same("failures", first, failures(&again));
+    let rerun = scratch.results();
+    assert_eq!(rerun.summary()["rerunOf"], run.as_str());
+    assert_eq!(rerun.target("t")["specs"]["selected"], first.len());
+    assert_same("failures", first, failures(&rerun));
 }
 
 #[test]
-fn slow_a_worker_with_another_suite_does_not_decide_what_a_run_is() {
+fn slow_a_worker_with_a_different_suite_is_refused() {
     let scratch = Scratch::new();
     let mut system = System::start(&scratch);
-    let others = system.workers.pop().unwrap();
-    others.signal(Signal::SIGTERM);
-    let _ = others.wait();
+    let old_worker = system.workers.pop().unwrap();
+    old_worker.signal(Signal::SIGTERM);
+    let _ = old_worker.wait();
     let zoo = suites::zoo(VERSION);
-    let other = ["--suite", zoo.to_str().unwrap()];
-    system.workers.push(system.worker_with("b", "b", "b-2", &other));
+    let suite_flags = ["--suite", zoo.to_str().unwrap()];
+    system.workers.push(system.worker_with("b", "b", "b-2", &suite_flags));
     let file = RunFile::new(&suites::quirks(VERSION));
     let run = system.submit(file.target("both", &["a", "b"]).target("alone", &["b"]));
     let results = system.finish(&run, 4);
@@ -129,7 +130,7 @@ fn slow_a_worker_with_another_suite_does_not_decide_what_a_run_is() {
     assert_eq!(results.target("alone")["verdict"], "environment");
     assert_eq!(results.target("both")["verdict"], "passed");
     assert_eq!(results.report("both").count("passed"), 7);
-    let shown = [
+    let outputs = [
         system.run(&["status", &run]).expect(0).stdout,
         system.run(&["results", &run, "--to", "again"]).expect(0).stdout,
     ];
@@ -139,7 +140,7 @@ fn slow_a_worker_with_another_suite_does_not_decide_what_a_run_is() {
     assert_eq!(refused[0]["cluster"], "b");
     let reason = refused[0]["reason"].as_str().unwrap();
     assert!(reason.contains("its suite has the SHA-256"), "{reason}");
-    for text in &shown {
+    for text in &outputs {
         assert!(text.contains(reason), "{text}");
     }
 }
@@ -162,11 +163,11 @@ fn slow_detached_and_cancelled() {
     let summary = results.summary();
     assert_eq!(summary["verdict"], "incomplete");
     assert!(results.log("t").contains("the run was cancelled"));
-    processes::wait_until_gone(scratch.path());
+    processes::wait_for_suites_to_exit(scratch.path());
 }
 
 /// Checks the results after a worker was lost.
-fn assert_whole(scratch: &Scratch, results: &Results) {
+fn assert_complete(scratch: &Scratch, results: &Results) {
     let report = results.report("t");
     assert!(report.suite_succeeded);
     assert_eq!(report.count("passed"), quarter::SPECS);
@@ -184,17 +185,17 @@ fn slow_a_worker_is_killed() {
     let system = System::start(&scratch);
     let run = system.submit(shaped(16));
     wait_for("specs to run on b", || {
-        (processes::suites(scratch.path()).iter().filter(|p| p.is_of("b")).count() >= 2
+        (processes::suites(scratch.path()).iter().filter(|p| p.belongs_to("b")).count() >= 2
             && scratch.trace("b").len() > 4)
             .then_some(())
     });
     system.workers[2].signal(Signal::SIGKILL);
     wait_for("the end of its suite processes", || {
-        processes::suites(scratch.path()).iter().all(|p| !p.is_of("b")).then_some(())
+        processes::suites(scratch.path()).iter().all(|p| !p.belongs_to("b")).then_some(())
     });
     assert!(system.status(&run)["verdict"].is_null());
     let results = system.finish(&run, 0);
-    assert_whole(&scratch, &results);
+    assert_complete(&scratch, &results);
 }
 
 #[test]
@@ -203,24 +204,24 @@ fn slow_a_worker_is_stopped() {
     let system = System::start(&scratch);
     let run = system.submit(shaped(16));
     wait_for("specs to run on b", || {
-        (processes::suites(scratch.path()).iter().filter(|p| p.is_of("b")).count() >= 2
+        (processes::suites(scratch.path()).iter().filter(|p| p.belongs_to("b")).count() >= 2
             && scratch.trace("b").len() > 4)
             .then_some(())
     });
     system.workers[2].signal(Signal::SIGSTOP);
     // Its guards notice the end of the lease without it.
     wait_for("the end of its suite processes", || {
-        processes::suites(scratch.path()).iter().all(|p| !p.is_of("b")).then_some(())
+        processes::suites(scratch.path()).iter().all(|p| !p.belongs_to("b")).then_some(())
     });
-    let seen = scratch.trace("b").len();
+    let trace_length = scratch.trace("b").len();
     let results = system.finish(&run, 0);
-    assert_eq!(scratch.trace("b").len(), seen, "something ran on b after the lease");
+    assert_eq!(scratch.trace("b").len(), trace_length, "something ran on b after the lease");
     assert!(scratch.trace("b").iter().all(|line| !line.serial), "a serial spec began on b");
-    assert_whole(&scratch, &results);
+    assert_complete(&scratch, &results);
     // It comes back under a new id, for other runs.
     system.workers[2].signal(Signal::SIGCONT);
     let next = system.submit(scratch.gated(shaped(300)));
-    wait_for("a new worker on b", || (scratch.trace("b").len() > seen).then_some(()));
+    wait_for("a new worker on b", || (scratch.trace("b").len() > trace_length).then_some(()));
     scratch.open_gate();
     let _ = system.finish(&next, 0);
 }
@@ -231,7 +232,7 @@ fn slow_a_worker_that_is_restarted_is_not_waited_for() {
     let mut system = System::start(&scratch);
     let long = json!({"grace": "2s", "lease": "10m", "heartbeat": "1s"});
     let run = system.submit(shaped(16).set(&["limits"], long));
-    let on_b = || processes::suites(scratch.path()).iter().filter(|p| p.is_of("b")).count();
+    let on_b = || processes::suites(scratch.path()).iter().filter(|p| p.belongs_to("b")).count();
     wait_for("specs to run on b", || (on_b() >= 2 && scratch.trace("b").len() > 4).then_some(()));
     let old = system.workers.pop().unwrap();
     old.signal(Signal::SIGTERM);
@@ -253,14 +254,14 @@ fn slow_a_new_coordinator_waits_for_unreachable_processes() {
     let scratch = Scratch::new();
     let mut system = System::start(&scratch);
     let run = system.submit(shaped(8));
-    let on_b = || processes::suites(scratch.path()).iter().filter(|p| p.is_of("b")).count();
+    let on_b = || processes::suites(scratch.path()).iter().filter(|p| p.belongs_to("b")).count();
     wait_for("specs to run on b", || (on_b() >= 2 && scratch.trace("b").len() > 4).then_some(()));
     // Its guards keep its suite processes alive until the lease is over.
     system.workers[2].signal(Signal::SIGSTOP);
     system.replace_coordinator();
     let results = system.finish(&run, 0);
     assert_eq!(on_b(), 0);
-    assert_whole(&scratch, &results);
+    assert_complete(&scratch, &results);
     system.workers[2].signal(Signal::SIGCONT);
 }
 
@@ -269,16 +270,16 @@ fn slow_ctrl_c_without_a_ledger() {
     let scratch = Scratch::new();
     let system = System::start(&scratch);
     let path = scratch.run_file("run.yaml", shaped(7));
-    let run = system.user(&["run", "--plain", "-f", path.to_str().unwrap()]);
+    let run = system.user_args(&["run", "--plain", "-f", path.to_str().unwrap()]);
     let run = scratch.start(run);
     wait_for("specs to run", || (scratch.trace("b").len() > 4).then_some(()));
     system.aggregator_program.signal(Signal::SIGSTOP);
     run.signal(Signal::SIGINT);
     run.wait_for_output("the ledger cannot be reached");
     run.signal(Signal::SIGINT);
-    processes::wait_until_gone(scratch.path());
-    let ended = run.wait().expect(4);
-    assert!(ended.stderr.contains("the ledger cannot be reached"), "{}", ended.stderr);
+    processes::wait_for_suites_to_exit(scratch.path());
+    let output = run.wait().expect(4);
+    assert!(output.stderr.contains("the ledger cannot be reached"), "{}", output.stderr);
     system.aggregator_program.signal(Signal::SIGCONT);
 }
 
@@ -296,12 +297,14 @@ fn slow_a_worker_removes_old_output_once_it_knows_its_runs() {
         file.set_modified(std::time::SystemTime::now() - age).unwrap();
     }
     let port = ClosedPort::new();
-    let nobody = format!("http://{}", port.address());
+    let closed_url = format!("http://{}", port.address());
     let args = ["worker", "--plaintext", "--cluster", "a", "--data", "w", "--keep-days", "1"];
-    let alone =
-        scratch.start([&args[..], &["--coordinator", &nobody, "--aggregator", &nobody]].concat());
-    wait_for("two tries", || (alone.stderr().matches("trying again").count() >= 2).then_some(()));
-    drop(alone);
+    let disconnected_worker = scratch
+        .start([&args[..], &["--coordinator", &closed_url, "--aggregator", &closed_url]].concat());
+    wait_for("two tries", || {
+        (disconnected_worker.stderr().matches("trying again").count() >= 2).then_some(())
+    });
+    drop(disconnected_worker);
     assert!(old.exists(), "its run may be in progress");
     let system = System::start(&scratch);
     let _worker = system.worker_with("a", "a", "w", &["--keep-days", "1"]);
@@ -311,7 +314,7 @@ fn slow_a_worker_removes_old_output_once_it_knows_its_runs() {
 }
 
 #[test]
-fn slow_the_log_includes_what_the_storage_engine_says() {
+fn slow_the_log_includes_messages_of_the_storage_engine() {
     let scratch = Scratch::new();
     let args = ["aggregator", "--plaintext", "--listen", "127.0.0.1:0", "--log", "info,sled=trace"];
     let aggregator = scratch.start(args);

@@ -17,7 +17,7 @@ use crate::support::lab::{Lab, shaped, target};
 const VERSION: &str = suites::KUBERNETES;
 
 /// A job with a directory and a cache of its own.
-fn job(file: RunFile, args: &[&str]) -> (Scratch, Program) {
+fn start_job(file: RunFile, args: &[&str]) -> (Scratch, Program) {
     let scratch = Scratch::new();
     scratch.run_file("run.yaml", file);
     let program = scratch.start([&["run", "--plain", "-f", "run.yaml"], args].concat());
@@ -43,7 +43,7 @@ fn cause(results: &Results) -> String {
 
 #[test]
 fn shards_of_the_zoo_give_the_results_of_one_run() {
-    let (here, mut executions) = (Scratch::new(), Vec::new());
+    let (merge_job, mut executions) = (Scratch::new(), Vec::new());
     let jobs =
         [("1/3", "1", 1), ("2/3", "7", 2), ("3/3", "1", 3)].map(|(shard, seed, processes)| {
             let file = zoo(VERSION)
@@ -51,51 +51,51 @@ fn shards_of_the_zoo_give_the_results_of_one_run() {
                 .env("ZOO_NOISE_BYTES", "100")
                 .set(&["results", "matrixJUnit"], true)
                 .target("t", &["a"]);
-            let (scratch, program) = job(file, &["--shard", shard, "--seed", seed]);
+            let (scratch, program) = start_job(file, &["--shard", shard, "--seed", seed]);
             assert!(program.wait().code() <= 1);
-            let own = trace::executions(&scratch.trace("a"));
-            trace::assert_serial_alone("a", &own);
-            assert!(!own.is_empty());
-            executions.extend(own);
-            upload(&scratch, &here, &format!("{}.tgz", &shard[..1]));
+            let shard_executions = trace::executions(&scratch.trace("a"));
+            trace::assert_serial_alone("a", &shard_executions);
+            assert!(!shard_executions.is_empty());
+            executions.extend(shard_executions);
+            upload(&scratch, &merge_job, &format!("{}.tgz", &shard[..1]));
             scratch
         });
     assert_rendered_as_by_ginkgo(VERSION, &jobs[0].results().target_dir("t"));
     let third = jobs[2].path().to_str().unwrap();
-    let (ended, results) =
-        merge(&here, &[third, "2.tgz", "1.tgz", "3.tgz", "--durations", "next.csv"], 1);
+    let (output, results) =
+        merge(&merge_job, &[third, "2.tgz", "1.tgz", "3.tgz", "--durations", "next.csv"], 1);
     assert_plain_zoo(&results.report("t"), &executions);
     assert_rendered_as_by_ginkgo(VERSION, &results.target_dir("t"));
     assert_eq!(results.target("t")["clusters"], json!(["a-shard-1", "a-shard-2", "a-shard-3"]));
-    let rows = ended.stdout.lines().filter(|line| line.starts_with("a-shard-"));
-    assert_eq!(rows.count(), 3, "each job has a row:\n{}", ended.stdout);
+    let rows = output.stdout.lines().filter(|line| line.starts_with("a-shard-"));
+    assert_eq!(rows.count(), 3, "each job has a row:\n{}", output.stdout);
     assert_eq!(results.target("t")["labels"], json!({}));
     assert!(results.read("junit_matrix.xml").contains("[t] "));
-    let page = results.read("index.html");
+    let html = results.read("index.html");
     assert!(
-        page.contains("a-shard-3")
-            && ended.stdout.contains(&format!("--rerun-failed {} --", results.run()))
+        html.contains("a-shard-3")
+            && output.stdout.contains(&format!("--rerun-failed {} --", results.run()))
     );
     assert_eq!(
-        fs::read_to_string(here.path().join("next.csv")).unwrap(),
+        fs::read_to_string(merge_job.path().join("next.csv")).unwrap(),
         results.read("durations.csv")
     );
 
-    let mut report = here.multibeam(["report", "--github"]);
+    let mut report = merge_job.multibeam(["report", "--github"]);
     report.env("GITHUB_STEP_SUMMARY", "summary.md");
     let annotations = Program::start(report).wait().expect(0).stdout;
     assert!(
         annotations.lines().count() > 1
             && annotations.lines().all(|line| line.starts_with("::error title="))
     );
-    let summary = fs::read_to_string(here.path().join("summary.md")).unwrap();
+    let summary = fs::read_to_string(merge_job.path().join("summary.md")).unwrap();
     assert!(
         summary.starts_with("## The run failed\n\n### ") && summary.contains("states.go:"),
         "{summary}"
     );
 
-    let (ended, results) = merge(&here, &["1.tgz", "3.tgz"], 2);
-    assert!(ended.stdout.contains("shard 2/3 is missing"), "{}", ended.stdout);
+    let (output, results) = merge(&merge_job, &["1.tgz", "3.tgz"], 2);
+    assert!(output.stdout.contains("shard 2/3 is missing"), "{}", output.stdout);
     assert_rendered_as_by_ginkgo(VERSION, &results.target_dir("t"));
     assert_eq!(
         results.target("t")["specs"]["notRun"],
@@ -104,60 +104,64 @@ fn shards_of_the_zoo_give_the_results_of_one_run() {
 
     let report = jobs[2].results().target_dir("t").join("report.json");
     fs::File::options().write(true).open(report).unwrap().set_len(2000).unwrap();
-    let cause = cause(&merge(&here, &["1.tgz", "2.tgz", third], 2).1);
+    let cause = cause(&merge(&merge_job, &["1.tgz", "2.tgz", third], 2).1);
     assert!(cause.starts_with("shard 3/3 ") && cause.contains("t/report.json"), "{cause}");
 }
 
 #[test]
-fn slow_what_a_job_lists_and_plans_is_what_it_runs_and_an_empty_shard_is_fine() {
-    let (lab, here) = (Lab::new(), Scratch::new());
+fn slow_list_plan_and_run_agree_on_each_shard_even_an_empty_one() {
+    let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("a");
     let file = || {
         shaped(5000)
             .set(&["suite", "focus"], json!(["FlowSchema API"]))
             .target_json(target("t", &[&cluster]))
     };
-    here.run_file("run.yaml", file());
+    scratch.run_file("run.yaml", file());
     let json = |args: &[&str]| -> Value {
         serde_json::from_str(
-            &here.run([args, &["-f", "run.yaml", "--json"]].concat()).expect(0).stdout,
+            &scratch.run([args, &["-f", "run.yaml", "--json"]].concat()).expect(0).stdout,
         )
         .unwrap()
     };
     let planned = json(&["plan", "--shards", "2"]);
     let run = |shard: &str, name: &str| {
-        let mut command = here.multibeam(["run", "--plain", "-f", "run.yaml", "--results", name]);
+        let mut command =
+            scratch.multibeam(["run", "--plain", "-f", "run.yaml", "--results", name]);
         command.env("MULTIBEAM_SHARD", shard);
         let _ = Program::start(command).wait().expect(0);
     };
-    for (at, (shard, specs)) in [("1/2", 1), ("2/2", 0)].into_iter().enumerate() {
-        assert_eq!(planned["shards"][at]["specs"], specs);
-        let listed = here.run(["list", "-f", "run.yaml", "--shard", shard]).expect(0).stdout;
+    for (index, (shard, specs)) in [("1/2", 1), ("2/2", 0)].into_iter().enumerate() {
+        assert_eq!(planned["shards"][index]["specs"], specs);
+        let listed = scratch.run(["list", "-f", "run.yaml", "--shard", shard]).expect(0).stdout;
         assert!(listed.contains(&format!(" {specs} of ")), "{listed}");
-        run(shard, &format!("jobs/{}", at + 1));
+        run(shard, &format!("jobs/{}", index + 1));
     }
-    let (_, results) = merge(&here, &["jobs"], 0);
+    let (_, results) = merge(&scratch, &["jobs"], 0);
     assert_eq!(results.report("t").count("passed"), 1);
-    let _ = here.run(["merge", "jobs", "results"]).expect(0);
+    let _ = scratch.run(["merge", "jobs", "results"]).expect(0);
 
-    let (ended, _) = merge(&here, &["jobs", "--targets", "2"], 2);
-    assert!(ended.stdout.contains("expected 2 targets, found 1: t"), "{}", ended.stdout);
-    here.write("newer.zip", "PK cut");
+    let (output, _) = merge(&scratch, &["jobs", "--targets", "2"], 2);
+    assert!(output.stdout.contains("expected 2 targets, found 1: t"), "{}", output.stdout);
+    scratch.write("newer.zip", "PK cut");
     assert!(
-        cause(&merge(&here, &["jobs", "newer.zip"], 2).1).starts_with("cannot read newer.zip: ")
+        cause(&merge(&scratch, &["jobs", "newer.zip"], 2).1).starts_with("cannot read newer.zip: ")
     );
     cluster.server.objects(|objects| objects.git_version = "v1.36.3".to_owned());
     run("2/2", "other");
-    let cause = cause(&merge(&here, &["jobs/1", "other"], 2).1);
+    let cause = cause(&merge(&scratch, &["jobs/1", "other"], 2).1);
     assert!(cause.contains("has the version v1.36.2, not v1.36.3"), "{cause}");
 
-    let refused = |args: &[&str], words: &str| {
-        let ended = here.run(args).expect(3);
-        assert!(ended.stderr.contains(words), "{}", ended.stderr);
+    let assert_refused = |args: &[&str], message: &str| {
+        let output = scratch.run(args).expect(3);
+        assert!(output.stderr.contains(message), "{}", output.stderr);
     };
-    refused(&["merge", "nothing"], "found no run");
-    refused(&["run", "-f", "run.yaml", "--shard", "1/2", "--durations", "none.csv"], "none.csv");
-    refused(
+    assert_refused(&["merge", "nothing"], "found no run");
+    assert_refused(
+        &["run", "-f", "run.yaml", "--shard", "1/2", "--durations", "none.csv"],
+        "none.csv",
+    );
+    assert_refused(
         &[
             "run",
             "-f",
@@ -173,42 +177,43 @@ fn slow_what_a_job_lists_and_plans_is_what_it_runs_and_an_empty_shard_is_fine() 
 }
 
 #[test]
-fn slow_a_shard_in_pods_is_resumed_and_divides_as_one_on_a_host() {
+fn slow_a_shard_in_pods_is_resumed_and_splits_specs_like_a_local_shard() {
     let lab = Lab::new();
     let [a, b] = ["a", "b"].map(|name| lab.cluster(name));
     a.server.run_pods();
-    let here = Scratch::new();
+    let merge_job = Scratch::new();
     let focus = json!([r"\[sig-(auth|instrumentation|scheduling)\]"]);
-    let durations = here.write("durations.csv", "spec,seconds\n[sig-auth] unknown,3\n");
+    let durations = merge_job.write("durations.csv", "spec,seconds\n[sig-auth] unknown,3\n");
     let shared = ["--durations", durations.to_str().unwrap(), "--shard"];
     let file =
         || shaped(2000).set(&["suite", "focus"], focus.clone()).set(&["limits", "grace"], "2s");
     let pods = json!({"suite": suites::shaped(VERSION)});
-    let in_pods = with_launcher(&here, here.gated(file().without_binary()).set(&["pods"], pods));
+    let in_pods =
+        with_launcher(&merge_job, merge_job.gated(file().without_binary()).set(&["pods"], pods));
     let (first, running) =
-        job(in_pods.target_json(target("t", &[&a])), &[&shared[..], &["1/2"]].concat());
+        start_job(in_pods.target_json(target("t", &[&a])), &[&shared[..], &["1/2"]].concat());
     let (second, program) =
-        job(file().target_json(target("t", &[&b])), &[&shared[..], &["2/2"]].concat());
+        start_job(file().target_json(target("t", &[&b])), &[&shared[..], &["2/2"]].concat());
     let _ = program.wait().expect(0);
     first.wait_for_a_spec("a");
     running.signal(Signal::SIGTERM);
     let _ = running.wait().expect(2);
     let jobs = [&first, &second].map(|job| job.path().to_str().unwrap());
-    assert!(cause(&merge(&here, &jobs, 2).1).contains("stopped"));
+    assert!(cause(&merge(&merge_job, &jobs, 2).1).contains("stopped"));
 
     fs::remove_file(durations).unwrap();
-    here.open_gate();
+    merge_job.open_gate();
     let _ = first.run(["run", "--resume", "--shard", "2/2"]).expect(3);
     let _ = first.run(["run", "--plain", "--resume", "--shard", "1/2"]).expect(0);
-    let (_, results) = merge(&here, &jobs, 0);
-    let ran = |job: &Scratch, cluster| {
+    let (_, results) = merge(&merge_job, &jobs, 0);
+    let specs_run = |job: &Scratch, cluster| {
         BTreeSet::from_iter(
             trace::executions(&job.trace(cluster))
                 .into_iter()
                 .map(|execution| execution.start.text),
         )
     };
-    let (in_pods, on_host) = (ran(&first, "a"), ran(&second, "b"));
+    let (in_pods, on_host) = (specs_run(&first, "a"), specs_run(&second, "b"));
     assert!(in_pods.is_disjoint(&on_host) && !on_host.is_empty());
     assert_eq!(results.report("t").count("passed"), in_pods.len() + on_host.len());
     assert_eq!(results.target("t")["specs"]["selected"], in_pods.len() + on_host.len());

@@ -1,5 +1,5 @@
-//! `multibeam deploy` writes a site, and `--endpoint` takes one. tests/real-cluster/services
-//! applies it to a cluster.
+//! `multibeam deploy` writes a site (a directory of manifests and certificates), which `--endpoint` accepts.
+//! tests/real-cluster/services applies a site to a cluster.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -19,7 +19,7 @@ use crate::support::lab::{Lab, mode};
 const TOKEN: &str = "{token: sesame-open}";
 
 /// Writes `NAME.yaml`, whose current context is not its only one. Nothing connects to its server.
-fn kubeconfig(scratch: &Scratch, name: &str, cluster: &str, user: &str) {
+fn write_kubeconfig(scratch: &Scratch, name: &str, cluster: &str, user: &str) {
     let text = format!(
         "current-context: admin\n\
          contexts: [{{name: admin, context: {{cluster: {name}, user: me}}}},\n  \
@@ -32,11 +32,11 @@ fn kubeconfig(scratch: &Scratch, name: &str, cluster: &str, user: &str) {
 }
 
 /// A directory with the kubeconfigs of three clusters.
-fn clusters() -> Scratch {
+fn scratch_with_kubeconfigs() -> Scratch {
     let scratch = Scratch::new();
     for name in ["east", "west", "North_1.36"] {
         let server = format!("{{server: 'https://{}.invalid'}}", &name[..4]);
-        kubeconfig(&scratch, name, &server, TOKEN);
+        write_kubeconfig(&scratch, name, &server, TOKEN);
     }
     scratch
 }
@@ -53,8 +53,9 @@ fn read(scratch: &Scratch, file: &str) -> String {
 /// All files of the site, by their paths in it.
 fn files(scratch: &Scratch) -> BTreeMap<PathBuf, String> {
     let site = scratch.path().join("site");
-    let folders = ["", "pki", "generated"].map(|folder| fs::read_dir(site.join(folder)).unwrap());
-    let paths = folders.into_iter().flatten().map(|entry| entry.unwrap().path());
+    let directories =
+        ["", "pki", "generated"].map(|directory| fs::read_dir(site.join(directory)).unwrap());
+    let paths = directories.into_iter().flatten().map(|entry| entry.unwrap().path());
     let named = |path: PathBuf| {
         (path.strip_prefix(&site).unwrap().to_owned(), fs::read_to_string(&path).unwrap())
     };
@@ -65,7 +66,7 @@ fn kustomization(scratch: &Scratch) -> Value {
     serde_saphyr::from_str(&read(scratch, "site/generated/kustomization.yaml")).unwrap()
 }
 
-/// What kubectl would apply, by `KIND/NAME`.
+/// The objects that kubectl would apply, by `KIND/NAME`.
 fn objects(scratch: &Scratch) -> BTreeMap<String, Value> {
     let mut objects = BTreeMap::new();
     for file in kustomization(scratch)["resources"].as_array().unwrap() {
@@ -94,7 +95,7 @@ fn container<'a>(objects: &BTreeMap<String, Value>, pod: &'a Value) -> &'a Value
     }
     let args = pod["containers"][0]["args"].as_array().unwrap();
     let line = ["multibeam"].into_iter().chain(args.iter().map(|arg| arg.as_str().unwrap()));
-    multibeam::args::parse_line(line.map(Into::into).collect()).unwrap();
+    multibeam::args::parse_command_line(line.map(Into::into).collect()).unwrap();
     &pod["containers"][0]
 }
 
@@ -104,7 +105,7 @@ fn has_arg(container: &Value, arg: &str) -> bool {
 
 #[test]
 fn a_site_has_a_worker_for_each_cluster() {
-    let scratch = clusters();
+    let scratch = scratch_with_kubeconfigs();
     let printed = deploy(&scratch, "--kubeconfig west.yaml --kubeconfig North_1.36.yaml").expect(0);
     for command in ["kubectl apply -k site", "multibeam run -f site/run.yaml --endpoint site"] {
         assert!(printed.stdout.contains(&format!("\n  {command}\n")), "{}", printed.stdout);
@@ -129,7 +130,7 @@ fn a_site_has_a_worker_for_each_cluster() {
 
 #[test]
 fn an_image_may_have_a_tag_and_a_digest() {
-    let scratch = clusters();
+    let scratch = scratch_with_kubeconfigs();
     for (image, expected) in [
         ("r:5000/mb", json!({"name": "multibeam", "newName": "r:5000/mb"})),
         ("r:5000/mb:1.10", json!({"name": "multibeam", "newName": "r:5000/mb", "newTag": "1.10"})),
@@ -147,7 +148,7 @@ fn a_worker_gets_only_its_context_with_the_content_of_its_files() {
         scratch.write(name, &format!("the {name}\n"));
     }
     let cluster = "{server: 'https://east.invalid', certificate-authority: ca}";
-    kubeconfig(
+    write_kubeconfig(
         &scratch,
         "east",
         cluster,
@@ -166,7 +167,7 @@ fn a_worker_gets_only_its_context_with_the_content_of_its_files() {
 
 #[test]
 fn secrets_are_private_and_ignored_by_git() {
-    let scratch = clusters();
+    let scratch = scratch_with_kubeconfigs();
     let printed = deploy(&scratch, "--kubeconfig east.yaml --schedule @daily").expect(0);
     assert!(!(printed.stdout + &printed.stderr).contains("sesame"));
     let site = scratch.path().join("site");
@@ -176,16 +177,16 @@ fn secrets_are_private_and_ignored_by_git() {
         String::from_utf8(output.stdout).unwrap()
     };
     git(&["init", "--quiet"]);
-    let seen = git(&["ls-files", "--others", "--exclude-standard"]);
-    assert!(seen.contains("generated/worker-east.yaml"), "{seen}");
+    let unignored = git(&["ls-files", "--others", "--exclude-standard"]);
+    assert!(unignored.contains("generated/worker-east.yaml"), "{unignored}");
     let mut private = files(&scratch);
-    let signs = ["PRIVATE KEY", "sesame", "\"Secret\""];
-    private.retain(|_, text| signs.iter().any(|sign| text.contains(sign)));
+    let markers = ["PRIVATE KEY", "sesame", "\"Secret\""];
+    private.retain(|_, text| markers.iter().any(|marker| text.contains(marker)));
     assert_eq!(private.len(), 7, "six keys, and the Secrets: {:?}", private.keys());
     for path in private.keys() {
-        let (file, folder) = (site.join(path), site.join(path.parent().unwrap()));
-        assert_eq!((mode(&file), mode(&folder)), (0o600, 0o700), "{path:?}");
-        assert!(!seen.contains(path.to_str().unwrap()), "{path:?}");
+        let (file, directory) = (site.join(path), site.join(path.parent().unwrap()));
+        assert_eq!((mode(&file), mode(&directory)), (0o600, 0o700), "{path:?}");
+        assert!(!unignored.contains(path.to_str().unwrap()), "{path:?}");
     }
     let key = read(&scratch, "site/pki/ca.key");
     for object in objects(&scratch).values().filter(|object| object["kind"] == "Secret") {
@@ -196,7 +197,7 @@ fn secrets_are_private_and_ignored_by_git() {
 
 #[test]
 fn redeploying_keeps_valid_files_and_adds_and_removes_workers() {
-    let scratch = clusters();
+    let scratch = scratch_with_kubeconfigs();
     let _ = deploy(&scratch, "--kubeconfig east.yaml").expect(0);
     for name in ["site/kustomization.yaml", "site/endpoint.yaml"] {
         scratch.write(name, &(read(&scratch, name) + "# mine\n"));
@@ -205,40 +206,40 @@ fn redeploying_keeps_valid_files_and_adds_and_removes_workers() {
     let _ = deploy(&scratch, "--kubeconfig east.yaml").expect(0);
     assert!(files(&scratch) == first);
 
-    let more = "--kubeconfig east.yaml --kubeconfig North_1.36.yaml --schedule @daily";
-    assert!(!deploy(&scratch, more).expect(0).stdout.contains("delete"));
+    let flags = "--kubeconfig east.yaml --kubeconfig North_1.36.yaml --schedule @daily";
+    assert!(!deploy(&scratch, flags).expect(0).stdout.contains("delete"));
     assert!(objects(&scratch).contains_key("Deployment/worker-north-1-36"));
 
-    // Nothing has to be issued, so the authority's key may be elsewhere.
-    let (key, away) = (scratch.path().join("site/pki/ca.key"), scratch.path().join("away"));
-    fs::rename(&key, &away).unwrap();
+    // No certificate has to be issued, so the CA key is not needed.
+    let (key, moved_key) = (scratch.path().join("site/pki/ca.key"), scratch.path().join("away"));
+    fs::rename(&key, &moved_key).unwrap();
     let printed = deploy(&scratch, "--kubeconfig east.yaml").expect(0).stdout;
     for objects in ["deployment,secret --selector 'multibeam.dev/cluster=North_1.36'", "cronjob/"] {
         assert!(printed.contains(&format!("--namespace multibeam delete {objects}")), "{printed}");
     }
-    assert!(deploy(&scratch, more).expect(3).stderr.contains("expected site/pki/ca.key"));
-    fs::rename(&away, &key).unwrap();
+    assert!(deploy(&scratch, flags).expect(3).stderr.contains("expected site/pki/ca.key"));
+    fs::rename(&moved_key, &key).unwrap();
     assert!(files(&scratch) == first);
 }
 
 #[test]
 fn certificates_that_are_damaged_or_expire_soon_are_renewed() {
-    let scratch = clusters();
-    let folder = scratch.path().join("site/pki");
+    let scratch = scratch_with_kubeconfigs();
+    let directory = scratch.path().join("site/pki");
     let day = Duration::from_secs(24 * 3600);
-    pki::make_ca(&folder, day * 1000).unwrap();
+    pki::make_ca(&directory, day * 1000).unwrap();
     for (name, days) in [("east", 179), ("west", 181)] {
         let holder = Identity { role: Role::Worker, name: name.to_owned() };
-        pki::issue(&folder, &holder, &[], day * days).unwrap();
+        pki::issue(&directory, &holder, &[], day * days).unwrap();
     }
     scratch.write("site/pki/user-default.pem", "damaged");
-    let all = || {
+    let certificates = || {
         ["ca", "worker-east", "worker-west", "user-default"]
             .map(|name| read(&scratch, &format!("site/pki/{name}.pem")))
     };
-    let before = all();
+    let before = certificates();
     let _ = deploy(&scratch, "--kubeconfig east.yaml --kubeconfig west.yaml").expect(0);
-    let kept: Vec<bool> = before.iter().zip(all()).map(|(old, new)| *old == new).collect();
+    let kept: Vec<bool> = before.iter().zip(certificates()).map(|(old, new)| *old == new).collect();
     assert_eq!(kept, [true, false, true, false]);
 }
 
@@ -253,7 +254,7 @@ fn run_file(scratch: &Scratch, keys: &str, clusters: &str) {
 
 #[test]
 fn a_run_file_sets_up_the_workers_and_the_scheduled_runs() {
-    let scratch = clusters();
+    let scratch = scratch_with_kubeconfigs();
     let notes = "# none yet\n";
     scratch.write("known.txt", notes);
     let keys = "notes: known.txt\nimages: {mirror: mirror.invalid/k8s}";
@@ -284,33 +285,33 @@ fn a_run_file_sets_up_the_workers_and_the_scheduled_runs() {
 
 #[track_caller]
 fn assert_refused(scratch: &Scratch, flags: &str, reason: &str) {
-    let said = deploy(scratch, flags).expect(3).stderr;
-    assert!(said.contains(reason) && !said.contains("sesame"), "{said}");
+    let stderr = deploy(scratch, flags).expect(3).stderr;
+    assert!(stderr.contains(reason) && !stderr.contains("sesame"), "{stderr}");
     assert!(!scratch.path().join("site/pki").exists(), "{reason}");
     assert!(!scratch.path().join("site/endpoint.yaml").exists(), "{reason}");
 }
 
 #[test]
 fn kubeconfigs_that_cannot_work_in_a_pod_are_refused_before_anything_is_written() {
-    let scratch = clusters();
-    let far = "{server: 'https://bad.invalid'}";
+    let scratch = scratch_with_kubeconfigs();
+    let remote = "{server: 'https://bad.invalid'}";
     let exec = "{exec: {apiVersion: client.authentication.k8s.io/v1, command: login}}";
     let proxied = "{server: 'https://bad.invalid', proxy-url: 'socks5://me:sesame@127.0.0.1:1'}";
     for (cluster, user, reason) in [
-        (far, exec, "it runs an exec plugin"),
+        (remote, exec, "it runs an exec plugin"),
         (
-            far,
+            remote,
             "{auth-provider: {name: oidc, config: {id-token: sesame}}}",
             "it has an `auth-provider`",
         ),
-        (far, "{tokenFile: missing}", "it names "),
+        (remote, "{tokenFile: missing}", "it names "),
         ("{server: 'https://127.0.0.1:6443'}", TOKEN, "its `server` is at 127.0.0.1"),
         ("{server: 'https://0.0.0.0:6443'}", TOKEN, "its `server` is at 0.0.0.0"),
         ("{server: 'https://[::1]:6443'}", TOKEN, "its `server` is at [::1]"),
         ("{server: 'https://api.LOCALHOST.'}", TOKEN, "its `server` is at api.LOCALHOST."),
         (proxied, TOKEN, "its `proxy-url` is at 127.0.0.1"),
     ] {
-        kubeconfig(&scratch, "bad", cluster, user);
+        write_kubeconfig(&scratch, "bad", cluster, user);
         let reason = format!("cluster `bad`: its kubeconfig cannot work in a pod: {reason}");
         assert_refused(&scratch, "--kubeconfig east.yaml --kubeconfig bad.yaml", &reason);
     }
@@ -319,7 +320,7 @@ fn kubeconfigs_that_cannot_work_in_a_pod_are_refused_before_anything_is_written(
 
 #[test]
 fn other_mistakes_are_refused_before_anything_is_written() {
-    let scratch = clusters();
+    let scratch = scratch_with_kubeconfigs();
     let east = "{name: east, kubeconfig: east.yaml}";
     assert_refused(&scratch, "", "--kubeconfig");
     assert_refused(&scratch, "--kubeconfig east.yaml --image 'a b'", "expected an image");
@@ -344,28 +345,28 @@ fn other_mistakes_are_refused_before_anything_is_written() {
 
 #[test]
 fn an_endpoint_says_when_its_site_was_not_applied() {
-    let (scratch, lab) = (clusters(), Lab::new());
+    let (scratch, lab) = (scratch_with_kubeconfigs(), Lab::new());
     let hub = lab.cluster("hub");
     let _ = deploy(&scratch, "--kubeconfig east.yaml").expect(0);
-    let place = format!("namespace: mine\nkubeconfig: {}\n", hub.kubeconfig.display());
-    scratch.write("site/endpoint.yaml", &place);
-    let said = scratch.run(["runs", "--endpoint", "site"]).expect(4).stderr;
-    assert!(said.contains("no coordinator in the namespace mine at https://127."), "{said}");
-    assert!(said.contains("`kubectl apply -k site` starts them"), "{said}");
-    let said = scratch.run(["runs", "--endpoint", "site/pki"]).expect(3).stderr;
-    assert!(said.contains("a directory that `multibeam deploy` has written"), "{said}");
+    let endpoint = format!("namespace: mine\nkubeconfig: {}\n", hub.kubeconfig.display());
+    scratch.write("site/endpoint.yaml", &endpoint);
+    let stderr = scratch.run(["runs", "--endpoint", "site"]).expect(4).stderr;
+    assert!(stderr.contains("no coordinator in the namespace mine at https://127."), "{stderr}");
+    assert!(stderr.contains("`kubectl apply -k site` starts them"), "{stderr}");
+    let stderr = scratch.run(["runs", "--endpoint", "site/pki"]).expect(3).stderr;
+    assert!(stderr.contains("a directory that `multibeam deploy` has written"), "{stderr}");
 }
 
 #[test]
 fn credentials_do_not_expire_unnoticed() {
     let now = jiff::Timestamp::now().as_second();
-    for (claims, status, said) in [
+    for (claims, status, message) in [
         (json!({"exp": now - 60}), 3, Some("its token expired at")),
         (json!({"exp": now + 48 * 3600}), 0, Some("its token expires at")),
         (json!({"sub": "lasting"}), 0, None),
     ] {
         let (scratch, claims) = (Scratch::new(), URL_SAFE_NO_PAD.encode(claims.to_string()));
-        kubeconfig(
+        write_kubeconfig(
             &scratch,
             "east",
             "{server: 'https://east.invalid'}",
@@ -373,15 +374,22 @@ fn credentials_do_not_expire_unnoticed() {
         );
         let ProgramOutput { stdout, stderr, .. } =
             deploy(&scratch, "--kubeconfig east.yaml").expect(status);
-        assert!(stderr.contains(said.unwrap_or_default()) && !stderr.contains(&claims), "{stderr}");
-        assert_eq!(stderr.contains("long-lived service account token"), said.is_some(), "{stderr}");
+        assert!(
+            stderr.contains(message.unwrap_or_default()) && !stderr.contains(&claims),
+            "{stderr}"
+        );
+        assert_eq!(
+            stderr.contains("long-lived service account token"),
+            message.is_some(),
+            "{stderr}"
+        );
         assert_eq!(stdout.contains("Its certificates expire on 2"), status == 0, "{stdout}");
     }
 }
 
 #[test]
 fn a_worker_gets_memory_for_its_processes() {
-    let scratch = clusters();
+    let scratch = scratch_with_kubeconfigs();
     let target = "{name: t, processes: 25, clusters: [{name: east, kubeconfig: east.yaml}]}";
     scratch.write("run.yaml", &format!("apiVersion: multibeam.dev/v1\nkind: Run\nsuite: {{focus: [a]}}\nimages: {{mirror: mirror.invalid}}\ntargets: [{target}]"));
     assert!(

@@ -12,7 +12,7 @@ use crate::support::lab::{Cluster, Lab};
 
 /// Gives a cluster two nodes, of which `open` offers its journal, a system pod, and secrets in several places. Widgets
 /// may not be listed. A journal pod ends at once, unless its image is `missing`.
-pub(crate) fn furnish(cluster: &Cluster<'_>) {
+pub(crate) fn populate_cluster(cluster: &Cluster<'_>) {
     cluster.server.objects(|objects| {
         let status = json!({"conditions": [{"type": "Ready", "status": "True"}]});
         for node in ["open", "closed"] {
@@ -25,8 +25,8 @@ pub(crate) fn furnish(cluster: &Cluster<'_>) {
         objects.put("/api/v1/namespaces/kube-system/pods/dns", pod);
         objects.put("/api/v1/namespaces/a/secrets/s", json!({"data": {"a": "hunter2"}}));
     });
-    cluster.server.on(|asked, objects| {
-        let path = asked.path.as_str();
+    cluster.server.on(|request, objects| {
+        let path = request.path.as_str();
         let is_journal_pod = path.contains("/multibeam-journal-") && path.contains("/pods/");
         Some(match path.rsplit('/').find(|part| !part.is_empty())? {
             "widgets" => Reply::failure(403, "Forbidden", "not for you"),
@@ -34,7 +34,7 @@ pub(crate) fn furnish(cluster: &Cluster<'_>) {
             "configz" => {
                 Reply::json(200, &json!({"kubeletconfig": {"enableSystemLogQuery": path.contains("/open/")}}))
             }
-            "logs" => Reply::text(200, &format!("from the kubelet {}\n", asked.query)),
+            "logs" => Reply::text(200, &format!("from the kubelet {}\n", request.query)),
             "log" if is_journal_pod => Reply::text(200, "TIME from a pod, password=hunter2\n"),
             "log" => Reply::text(200, "login with password=hunter2\n"),
             _ if is_journal_pod => {
@@ -70,61 +70,65 @@ fn add_pods(cluster: &Cluster<'_>, numbers: std::ops::Range<usize>, pod: &Value)
 fn a_snapshot_has_no_secrets_and_names_what_it_lacks() {
     let lab = Lab::new();
     let (east, scratch) = (lab.cluster("east"), Scratch::new());
-    furnish(&east);
+    populate_cluster(&east);
     add_pods(&east, 0..600, &json!({"status": {"phase": "Running"}}));
     east.server.objects(|objects| {
         let lease = json!({"metadata": {"name": "l", "namespace": "../../../out"}});
         objects.all.insert("/apis/coordination.k8s.io/v1/namespaces/x/leases/l".to_owned(), lease);
     });
-    let ended = doctor(&scratch, &east, &["s"]);
-    let here = scratch.path().join("s");
+    let output = doctor(&scratch, &east, &["s"]);
+    let snapshot_dir = scratch.path().join("s");
     let text = |name: &str| {
-        fs::read_to_string(here.join(name)).unwrap_or_else(|_| panic!("{name}: {}", ended.stderr))
+        fs::read_to_string(snapshot_dir.join(name))
+            .unwrap_or_else(|_| panic!("{name}: {}", output.stderr))
     };
     assert!(
         text("podlogs/kube-system/dns/logs/dns.previous.txt").starts_with("login with password=")
     );
     assert!(text("hosts/closed/configz.json").contains("kubeletconfig"));
     assert!(text("servergroups.json").contains("vendor.example/v1"));
-    // The second namespace goes on in the second page.
-    let pods = json_in(&here.join("resources/ns/n1/core_v1_pods.json"));
+    // The pods of the second namespace continue on the second page of the list.
+    let pods = json_in(&snapshot_dir.join("resources/ns/n1/core_v1_pods.json"));
     assert_eq!(
         (pods["kind"].as_str(), pods["items"].as_array().unwrap().len()),
         (Some("PodList"), 300)
     );
-    assert_eq!(json_in(&here.join("meta/clusterhealth.json"))["pod_health"]["healthy_nodes"], 601);
+    assert_eq!(
+        json_in(&snapshot_dir.join("meta/clusterhealth.json"))["pod_health"]["healthy_nodes"],
+        601
+    );
 
-    let index = json_in(&here.join("meta/snapshot.json"));
+    let index = json_in(&snapshot_dir.join("meta/snapshot.json"));
     let second = |time: &str| time.trim().parse::<jiff::Timestamp>().unwrap().as_second();
-    let asked = second(text("hosts/open/journal.txt").rsplit_once("sinceTime=").unwrap().1);
+    let requested = second(text("hosts/open/journal.txt").rsplit_once("sinceTime=").unwrap().1);
     let [since, taken] = ["since", "taken"].map(|key| second(index[key].as_str().unwrap()));
-    assert!(since <= asked && asked < taken, "{asked}: {index}");
+    assert!(since <= requested && requested < taken, "{requested}: {index}");
     let missing = Vec::from_iter(
         index["missing"].as_array().unwrap().iter().map(|entry| entry["what"].as_str().unwrap()),
     );
     let leases = "resources/ns/../../../out/coordination.k8s.io_v1_leases.json";
     assert_eq!(missing, [leases, "the journals of closed", "widgets of vendor.example/v1"]);
-    assert!(ended.stderr.contains("it lacks widgets") && !scratch.path().join("out").exists());
+    assert!(output.stderr.contains("it lacks widgets") && !scratch.path().join("out").exists());
     assert_eq!(
-        Command::new("grep").args(["-r", "hunter2"]).arg(&here).status().unwrap().code(),
+        Command::new("grep").args(["-r", "hunter2"]).arg(&snapshot_dir).status().unwrap().code(),
         Some(1)
     );
     assert!(
         east.server
             .log()
             .iter()
-            .all(|asked| asked.method == "GET" || asked.path.ends_with("reviews"))
+            .all(|requested| requested.method == "GET" || requested.path.ends_with("reviews"))
     );
 
     assert!(doctor(&scratch, &east, &["s"]).expect(3).stderr.contains("s is not empty"));
 }
 
 #[test]
-fn a_journal_that_is_cut_is_named() {
+fn a_truncated_journal_is_reported() {
     let lab = Lab::new();
     let (east, scratch) = (lab.cluster("east"), Scratch::new());
     east.server.objects(|objects| objects.put("/api/v1/nodes/n", json!({})));
-    east.server.on(|asked, _| match asked.path.split_once("/proxy/")?.1 {
+    east.server.on(|request, _| match request.path.split_once("/proxy/")?.1 {
         "configz" => {
             Some(Reply::json(200, &json!({"kubeletconfig": {"enableSystemLogQuery": true}})))
         }
@@ -138,27 +142,28 @@ fn a_journal_that_is_cut_is_named() {
 fn a_pod_reads_the_journals_that_kubelets_do_not_offer() {
     let lab = Lab::new();
     let (east, scratch) = (lab.cluster("east"), Scratch::new());
-    furnish(&east);
+    populate_cluster(&east);
     let _ = doctor(&scratch, &east, &["s", "--journal-pod"]);
     let journal = fs::read_to_string(scratch.path().join("s/hosts/closed/journal.txt")).unwrap();
     assert_eq!(journal, "from a pod, password=[redacted]\n");
-    let ended = doctor(&scratch, &east, &["t", "--journal-pod=missing"]);
+    let output = doctor(&scratch, &east, &["t", "--journal-pod=missing"]);
     assert!(
-        ended.stderr.contains("closed/journal.txt: its pod cannot start: no such image"),
+        output.stderr.contains("closed/journal.txt: its pod cannot start: no such image"),
         "{}",
-        ended.stderr
+        output.stderr
     );
 
-    let made = east
+    let created_pods = east
         .server
         .log()
         .into_iter()
-        .filter(|asked| asked.method == "POST" && asked.path.ends_with("/pods"));
-    let made =
-        Vec::from_iter(made.map(|asked| (asked.path, asked.body["spec"]["nodeName"].clone())));
-    assert_eq!(made.len(), 2);
-    for (path, node) in made {
-        assert!(node == "closed" && !east.has(path.split('/').nth(4).unwrap()), "{path}");
+        .filter(|request| request.method == "POST" && request.path.ends_with("/pods"));
+    let created_pods = Vec::from_iter(
+        created_pods.map(|request| (request.path, request.body["spec"]["nodeName"].clone())),
+    );
+    assert_eq!(created_pods.len(), 2);
+    for (path, node) in created_pods {
+        assert!(node == "closed" && !east.has_namespace(path.split('/').nth(4).unwrap()), "{path}");
     }
 }
 
@@ -175,7 +180,7 @@ fn memory_does_not_grow_with_the_cluster() {
     let peaks = [0..1_000, 1_000..10_000].map(|numbers| {
         let directory = numbers.end.to_string();
         add_pods(&east, numbers, &pod);
-        // A child of this program would start with the peak of this program, which has all the pods.
+        // A direct child would inherit the peak memory of this test process, which holds all the pods.
         let mut command = Command::new("time");
         command
             .args(["-f", "%M", "-qo", "peak"])
@@ -199,10 +204,10 @@ fn memory_does_not_grow_with_the_cluster() {
 }
 
 #[test]
-fn a_snapshot_of_openshift_has_its_logs_and_not_its_logins() {
+fn a_snapshot_of_openshift_has_its_logs_and_not_its_credentials() {
     let lab = Lab::new();
     let (east, scratch) = (lab.cluster("east"), Scratch::new());
-    furnish(&east);
+    populate_cluster(&east);
     east.server.objects(|objects| {
         let mut pod = objects.all["/api/v1/namespaces/kube-system/pods/dns"].clone();
         let files = json!([

@@ -39,7 +39,7 @@ fn stop(program: Program) -> String {
 /// Pauses a program until the guards have killed the suite processes, because their lease is over.
 fn pause(scratch: &Scratch, program: &Program, until: impl Fn() -> bool) {
     program.signal(Signal::SIGSTOP);
-    processes::wait_until_gone(scratch.path());
+    processes::wait_for_suites_to_exit(scratch.path());
     wait_for("the end of the pause", || until().then_some(()));
     program.signal(Signal::SIGCONT);
 }
@@ -90,10 +90,10 @@ fn one_of_two_resumes_continues_and_the_other_is_refused() {
 fn the_embedded_worker_joins_again_after_a_pause() {
     let scratch = Scratch::new();
     let program = start_with(&scratch, scratch.gated(file()));
-    // The coordinator gives a worker up a heartbeat and a tenth of the lease after its end. It is paused as well, so
-    // nothing shows when that is. A longer pause does no harm.
-    let begun = std::time::Instant::now();
-    pause(&scratch, &program, || begun.elapsed().as_secs() >= 13);
+    // The coordinator declares a worker lost one heartbeat plus a tenth of the lease after the lease expires. It is
+    // paused as well, so the test cannot observe that moment. A longer pause does no harm.
+    let started = std::time::Instant::now();
+    pause(&scratch, &program, || started.elapsed().as_secs() >= 13);
     scratch.open_gate();
     let _ = program.wait().expect(0);
     assert_eq!(scratch.results().report("t").count("passed"), 40);
@@ -118,7 +118,7 @@ fn read_only_results_can_be_read() {
     wait_for("a result", || program.stdout().contains("spec-done").then_some(()));
     program.signal(Signal::SIGKILL);
     let _ = program.wait();
-    processes::wait_until_gone(scratch.path());
+    processes::wait_for_suites_to_exit(scratch.path());
     let copy = scratch.path().join("multibeam");
     copy_program(&program_path(), &copy);
     let shell = |line: &str| {
@@ -138,8 +138,11 @@ fn read_only_results_can_be_read() {
         if let Some(nobody) = nobody {
             command.uid(nobody).gid(nobody);
         }
-        let ended = Program::start(command).wait().expect(0);
-        assert!(format!("{}{}", ended.stdout, ended.stderr).contains(text), "{args:?}: {ended:?}");
+        let output = Program::start(command).wait().expect(0);
+        assert!(
+            format!("{}{}", output.stdout, output.stderr).contains(text),
+            "{args:?}: {output:?}"
+        );
     }
     assert!(scratch.path().join("out/run/t/junit_01.xml").is_file());
     shell("chmod -R u+w results");

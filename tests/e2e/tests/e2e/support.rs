@@ -1,5 +1,6 @@
 //! Helpers for several tests: clusters, services, networks, and processes.
 
+pub(crate) mod aggregator_group;
 pub(crate) mod collector;
 pub(crate) mod disk;
 pub(crate) mod generated;
@@ -11,12 +12,11 @@ pub(crate) mod pipes;
 pub(crate) mod plain;
 pub(crate) mod processes;
 pub(crate) mod quarter;
+pub(crate) mod redaction;
 pub(crate) mod relay;
 pub(crate) mod storage;
 pub(crate) mod stored;
 pub(crate) mod system;
-pub(crate) mod told;
-pub(crate) mod trio;
 pub(crate) mod units;
 pub(crate) mod vendor;
 pub(crate) mod witness;

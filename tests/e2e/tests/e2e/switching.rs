@@ -10,12 +10,13 @@ use std::path::Path;
 use multibeam_e2e::{Program, ProgramOutput, Scratch, program_path, suites};
 use serde_json::{Value, json};
 
-use crate::snapshot::furnish;
+use crate::snapshot::populate_cluster;
 use crate::support::lab::{Cluster, Lab};
 
-/// A directory with both names, and with the suite of the cluster's release, which notes its list of registries.
-fn prepared(cluster: &Cluster<'_>) -> Scratch {
-    furnish(cluster);
+/// Creates a directory with `sonobuoy` and `hydrophone` links to Multibeam, and with a suite for the cluster's release.
+/// The suite records the registry list that it gets.
+fn scratch_with_tools(cluster: &Cluster<'_>) -> Scratch {
+    populate_cluster(cluster);
     let scratch = Scratch::new();
     fs::create_dir(scratch.path().join("bin")).unwrap();
     for name in ["sonobuoy", "hydrophone"] {
@@ -47,10 +48,10 @@ fn sh(scratch: &Scratch, cluster: &Cluster<'_>, script: &str) -> ProgramOutput {
 }
 
 #[test]
-fn the_lines_of_the_guides_work_in_their_order() {
+fn the_commands_from_the_guides_work_in_order() {
     let lab = Lab::new();
     let east = lab.cluster("east");
-    let scratch = prepared(&east);
+    let scratch = scratch_with_tools(&east);
     let script = "
         sonobuoy gen default-image-config | sed 's|registry.k8s.io|localhost:1/mine|' > custom-repo-config.yaml
         sonobuoy images pull --dry-run
@@ -103,12 +104,12 @@ fn the_lines_of_the_guides_work_in_their_order() {
     assert_eq!(text("sum"), format!("{sum}  {name}\n"));
 }
 
-/// As the scripts of Antrea, k0s, and k3s find their verdicts.
+/// The scripts of Antrea, k0s, and k3s find their verdicts this way.
 #[test]
 fn slow_failed_tests_are_found_where_scripts_look() {
     let lab = Lab::new();
     let east = lab.cluster("east");
-    let scratch = prepared(&east);
+    let scratch = scratch_with_tools(&east);
     let script = r#"
         export SHAPED_FAIL='Kubectl diff'
         sonobuoy delete --wait=10
@@ -136,7 +137,7 @@ fn slow_failed_tests_are_found_where_scripts_look() {
 fn a_run_that_does_not_reach_its_end_never_seems_to_have_passed() {
     let lab = Lab::new();
     let east = lab.cluster("east");
-    let scratch = prepared(&east);
+    let scratch = scratch_with_tools(&east);
     let script = r#"
         SHAPED_SCALE=0.001 sonobuoy run -p e2e --mode quick
         sonobuoy run --mode quick || echo "second $?"
@@ -154,14 +155,14 @@ fn a_run_that_does_not_reach_its_end_never_seems_to_have_passed() {
         "{stdout}"
     );
     assert!(stdout.ends_with("\nthe run is incomplete\n"), "{stdout}");
-    assert_eq!(east.holder(), None);
+    assert_eq!(east.lock_holder(), None);
 }
 
 #[test]
 fn a_script_follows_a_run_of_its_own_plugin() {
     let lab = Lab::new();
     let east = lab.cluster("east");
-    let scratch = prepared(&east);
+    let scratch = scratch_with_tools(&east);
     east.server.run_pods();
     let gate = scratch.path().join("go").display().to_string();
     let command =
@@ -199,10 +200,10 @@ fn a_script_follows_a_run_of_its_own_plugin() {
 }
 
 #[test]
-fn a_full_disk_does_not_cut_what_was_retrieved_before() {
+fn a_full_disk_does_not_truncate_files_retrieved_earlier() {
     let lab = Lab::new();
     let east = lab.cluster("east");
-    let scratch = prepared(&east);
+    let scratch = scratch_with_tools(&east);
     fs::create_dir(scratch.path().join("small")).unwrap();
     let Some(_disk) = multibeam_fixtures::SmallDisk::mount(&scratch.path().join("small"), "8m")
     else {
@@ -229,7 +230,9 @@ fn a_wait_with_closed_output_exits_with_a_failure() {
         bash -c 'exec 3> >(:); wait $!; sonobuoy wait >&3' || echo ended with $?
         touch gate.parallel gate.serial
         sonobuoy wait";
-    assert!(sh(&prepared(&east), &east, script).expect(0).stdout.contains("ended with 1"));
+    assert!(
+        sh(&scratch_with_tools(&east), &east, script).expect(0).stdout.contains("ended with 1")
+    );
 }
 
 #[test]
@@ -244,6 +247,6 @@ fn a_log_with_closed_output_exits_before_its_run_ends() {
         touch gate.serial
         sonobuoy logs -f
         sonobuoy retrieve";
-    let stdout = sh(&prepared(&east), &east, script).expect(0).stdout;
+    let stdout = sh(&scratch_with_tools(&east), &east, script).expect(0).stdout;
     assert!(stdout.contains("Sonobuoy is still running"), "{stdout}");
 }

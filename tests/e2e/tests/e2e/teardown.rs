@@ -29,7 +29,7 @@ fn suite(after_each: &[&str], change: impl FnOnce(RunFile) -> RunFile) -> Genera
     suite
 }
 
-fn here(file: RunFile) -> RunFile {
+fn local_target(file: RunFile) -> RunFile {
     file.processes(2).target("t", &["a"])
 }
 
@@ -49,7 +49,7 @@ fn has_database(suite: &GeneratedSuite) -> bool {
     suite.scratch.path().join("suite/database-a").exists()
 }
 
-/// Each process has cleaned up after its spec and its suite, and after that process 1 for all.
+/// Asserts that each process cleaned up after its spec and its suite, and that process 1 then ran the shared teardown.
 #[track_caller]
 fn assert_torn_down(suite: &GeneratedSuite) {
     let mut ids =
@@ -78,7 +78,7 @@ fn assert_resumable(suite: &GeneratedSuite) {
     assert_eq!(suite.events("fault"), [Value::Null; 0]);
 }
 
-fn check(suite: &GeneratedSuite, stop: impl FnOnce(&GeneratedSuite, &Program)) {
+fn check_stop_and_resume(suite: &GeneratedSuite, stop: impl FnOnce(&GeneratedSuite, &Program)) {
     let run = start(suite);
     stop(suite, &run);
     let summary = run.wait().expect(2).stdout;
@@ -94,14 +94,14 @@ fn check(suite: &GeneratedSuite, stop: impl FnOnce(&GeneratedSuite, &Program)) {
 #[test]
 fn the_command_stops_several_workers() {
     let target = json!({"name": "t", "clusters": [{"name": "a", "workers": 2}]});
-    check(&suite(&["tidy"], |file| file.target_json(target)), |suite, _| {
+    check_stop_and_resume(&suite(&["tidy"], |file| file.target_json(target)), |suite, _| {
         drop(suite.output("stop", 0))
     });
 }
 
 #[test]
 fn a_ctrl_c_that_arrives_twice_counts_once() {
-    check(&suite(&["tidy"], here), |_, run| {
+    check_stop_and_resume(&suite(&["tidy"], local_target), |_, run| {
         // The kernel would merge two equal signals.
         SignalScope::Group.send(run, SIGINT);
         run.signal(SIGTERM);
@@ -110,14 +110,14 @@ fn a_ctrl_c_that_arrives_twice_counts_once() {
 
 #[test]
 fn every_process_gets_sigterm() {
-    for reach in [SignalScope::Tree, SignalScope::TreeFromBelow] {
-        check(&suite(&["tidy"], here), |_, run| reach.send(run, SIGTERM));
+    for scope in [SignalScope::Tree, SignalScope::TreeFromBelow] {
+        check_stop_and_resume(&suite(&["tidy"], local_target), |_, run| scope.send(run, SIGTERM));
     }
 }
 
 #[test]
 fn the_guards_get_sigterm_but_not_the_suite() {
-    check(&suite(&["tidy"], here), |suite, run| {
+    check_stop_and_resume(&suite(&["tidy"], local_target), |suite, run| {
         processes::guards(suite.scratch.path()).iter().for_each(|guard| guard.signal(SIGTERM));
         run.signal(SIGTERM);
     });
@@ -128,7 +128,7 @@ fn a_suite_in_pods_is_torn_down() {
     let lab = Lab::new();
     let cluster = lab.cluster("a");
     cluster.server.run_pods();
-    let suite = suite(&["tidy"], here);
+    let suite = suite(&["tidy"], local_target);
     suite.run_file(|file| {
         let file = file.processes(2).without_binary().target_json(target("t", &[&cluster]));
         with_launcher(
@@ -136,36 +136,36 @@ fn a_suite_in_pods_is_torn_down() {
             file.set(&["pods"], json!({"suite": suite.scratch.path().join("s.test")})),
         )
     });
-    check(&suite, |_, run| run.signal(SIGINT));
+    check_stop_and_resume(&suite, |_, run| run.signal(SIGINT));
 }
 
 #[test]
 fn a_service_tears_down_only_what_no_other_worker_uses() {
-    let suite = suite(&["tidy"], here);
+    let suite = suite(&["tidy"], local_target);
     let system = System::without_workers(&suite.scratch);
     let worker = |data| system.worker_with("a", "a", data, &["--processes", "1"]);
     let mut first = worker("first");
-    let run = system.submit(here(suite.file()));
-    assert!(suite.pauses(&mut first));
+    let run = system.submit(local_target(suite.file()));
+    assert!(suite.wait_for_pause(&mut first));
     let _second = worker("second");
     wait_for_both(&suite, "It");
     first.signal(SIGTERM);
     let _ = first.wait().expect(0);
     assert!(has_database(&suite));
-    suite.go_on();
+    suite.unpause();
     assert_eq!(system.finish(&run, 0).report("t").count("passed"), 2);
     assert!(!has_database(&suite));
 }
 
 #[test]
 fn a_second_ctrl_c_cancels_and_still_tears_down() {
-    let suite = suite(&["pause+tidy"], here);
+    let suite = suite(&["pause+tidy"], local_target);
     let run = start(&suite);
     run.signal(SIGINT);
     wait_for_both(&suite, "AfterEach");
     run.signal_again(SIGINT);
     run.wait_for_text("cancelling");
-    suite.go_on();
+    suite.unpause();
     let _ = run.wait().expect(2);
     assert_torn_down(&suite);
     assert_eq!(suite.results().report("t").count("interrupted"), 2);
@@ -175,8 +175,9 @@ fn a_second_ctrl_c_cancels_and_still_tears_down() {
 #[test]
 fn a_later_sigterm_or_the_time_limit_cuts_the_clean_up_short() {
     for grace in ["1h", "3s"] {
-        let suite =
-            suite(&["hang", "hang", "pass"], |file| here(file).set(&["limits", "grace"], grace));
+        let suite = suite(&["hang", "hang", "pass"], |file| {
+            local_target(file).set(&["limits", "grace"], grace)
+        });
         let run = start(&suite);
         run.signal(SIGINT);
         wait_for_both(&suite, "AfterEach");
@@ -208,7 +209,7 @@ fn a_before_suite_that_hangs_is_reported_until_the_resume() {
 
 #[test]
 fn the_report_of_an_earlier_run_does_not_outlive_a_new_one() {
-    let suite = suite(&[], here);
+    let suite = suite(&[], local_target);
     let reports = suite.scratch.path().join("reports");
     std::fs::create_dir_all(reports.join("u")).unwrap();
     let other = suite.scratch.write("reports/junit_other01.xml", "passed");
@@ -222,7 +223,7 @@ fn the_report_of_an_earlier_run_does_not_outlive_a_new_one() {
 
     let old = suite.scratch.write("reports/u/junit_01.xml", "passed");
     suite.run_file(|file| {
-        here(file)
+        local_target(file)
             .target("u", &["b"])
             .set(&["suite", "binary"], "gone.test")
             .set(&["reportDir"], "reports")

@@ -13,20 +13,22 @@ use crate::support::system::System;
 
 const CANNOT_TELL: &str = "cannot tell whether a TestMain would fail";
 
-fn with_known_failure(first: &str) -> GeneratedSuite {
-    let suite =
-        GeneratedSuite::new(&[it("starts a watch", &[first]), it("keeps affinity", &["fail"])]);
+fn with_known_failure(other_behavior: &str) -> GeneratedSuite {
+    let suite = GeneratedSuite::new(&[
+        it("starts a watch", &[other_behavior]),
+        it("keeps affinity", &["fail"]),
+    ]);
     suite.scratch.write("known.txt", "known keeps affinity\n");
     suite
 }
 
 #[test]
 fn a_resume_detects_a_failure_that_the_stop_masked() {
-    for (signal, does, status) in
+    for (signal, behavior, status) in
         [(Signal::SIGINT, "leak", 1), (Signal::SIGKILL, "leak", 1), (Signal::SIGINT, "pass", 0)]
     {
         let suite = GeneratedSuite::new(&[
-            it("starts a watch", &[does]),
+            it("starts a watch", &[behavior]),
             marked("Serial", it("is slow", &["pause", "pass"])),
         ]);
         let run = suite.start_paused(
@@ -44,7 +46,7 @@ fn a_resume_detects_a_failure_that_the_stop_masked() {
             );
             assert!(!printed.contains(CANNOT_TELL), "{printed}");
         }
-        // The failure is in all files, also when they are made again from the ledger.
+        // The failure is in all files, even when they are regenerated from the ledger.
         let verdict = if status == 0 { "passed" } else { "failed" };
         suite.output("results", 0);
         suite.output("results --to copies/run", 0);

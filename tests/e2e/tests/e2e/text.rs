@@ -7,17 +7,17 @@ use serde_json::{Value, json};
 fn no_command_of_a_suite_reaches_a_runner() {
     let scratch = Scratch::new();
     // A spec fails, because it cannot create this file, and names it.
-    let said = "/none/a\n::error::b ##[error]c\n ::stop-commands::d ##vso[task.complete] section_start:1:e";
+    let hostile_path = "/none/a\n::error::b ##[error]c\n ::stop-commands::d ##vso[task.complete] section_start:1:e";
     let file = zoo(suites::KUBERNETES)
         .set(&["suite", "focus"], json!([r"crashes once \[Dis"]))
-        .env("ZOO_CRASH_ONCE", said)
+        .env("ZOO_CRASH_ONCE", hostile_path)
         .target("t", &["a"]);
     let file = scratch.run_file("run.yaml", file);
     let run = ["run", "-f", file.to_str().unwrap()];
     let json = [&run[..], &["--json"]].concat();
     for args in [&run[..], &json, &["results"], &["logs"], &["compare"], &["grid", "--markdown"]] {
-        let ended = scratch.run(args);
-        let printed = format!("{}\n{}", ended.stdout, ended.stderr);
+        let output = scratch.run(args);
+        let printed = format!("{}\n{}", output.stdout, output.stderr);
         assert!(printed.contains("/none/a") || args[0] == "grid", "{args:?}: {printed}");
         for line in printed.lines() {
             let has_command =
@@ -26,7 +26,7 @@ fn no_command_of_a_suite_reaches_a_runner() {
         }
         if args == json {
             let events =
-                ended.stdout.lines().map(|line| line.parse::<Value>().unwrap().to_string());
+                output.stdout.lines().map(|line| line.parse::<Value>().unwrap().to_string());
             assert!(events.collect::<String>().contains("::error::b ##[error]c"));
         }
     }

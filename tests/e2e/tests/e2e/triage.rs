@@ -5,7 +5,7 @@ mod notes;
 mod options;
 mod outside;
 mod rerun;
-mod tries;
+mod retries;
 
 use std::process::Command;
 
@@ -32,11 +32,11 @@ fn three_specs(scratch: &Scratch) -> RunFile {
         .env("ZOO_CRASH_ONCE", scratch.path().join("crashed").to_str().unwrap())
 }
 
-fn words(line: &str) -> Vec<String> {
+fn split_args(line: &str) -> Vec<String> {
     shlex::split(line).unwrap()
 }
 
-/// Runs a command that makes a run. Gives all that it has printed, and the run.
+/// Runs a command that creates a run. Returns its output and the run's results.
 #[track_caller]
 fn new_run(scratch: &Scratch, line: &str, status: i32) -> (String, Results) {
     let before = Vec::from_iter(scratch.runs().iter().map(Results::run));
@@ -49,12 +49,12 @@ fn new_run(scratch: &Scratch, line: &str, status: i32) -> (String, Results) {
 
 #[track_caller]
 fn output(scratch: &Scratch, line: &str, status: i32) -> String {
-    let ended = scratch.run(words(line)).expect(status);
-    ended.stdout + &ended.stderr
+    let finished = scratch.run(split_args(line)).expect(status);
+    finished.stdout + &finished.stderr
 }
 
 #[track_caller]
-fn assert_has(text: &str, part: &str) {
+fn assert_contains(text: &str, part: &str) {
     assert!(text.contains(part), "no {part:?} in {text}");
 }
 
@@ -86,17 +86,17 @@ fn failed_specs_run_again_alone_on_their_cluster_and_change_no_result() {
     let scratch = Scratch::new();
     scratch.run_file("run.yaml", three_specs(&scratch).target("t", &["a", "b"]));
     let (printed, run) = new_run(&scratch, "run -f run.yaml --confirm-failures", 1);
-    // A small suite may be over before its second cluster begins, which then gets no try.
+    // A small suite may finish before its second cluster starts. That cluster then gets no retry.
     let sessions = run.target("t")["sessions"].as_array().unwrap().clone();
     let elsewhere =
-        usize::from(sessions.iter().any(|one| one["cluster"] != sessions[0]["cluster"]));
-    let steady = ["fails alone, 3 of 3", "fails everywhere: 3 of 3 on "][elsewhere];
-    assert_has(tally(&run, "alone", FAILS)["finding"].as_str().unwrap(), steady);
+        usize::from(sessions.iter().any(|entry| entry["cluster"] != sessions[0]["cluster"]));
+    let consistent_finding = ["fails alone, 3 of 3", "fails everywhere: 3 of 3 on "][elsewhere];
+    assert_contains(tally(&run, "alone", FAILS)["finding"].as_str().unwrap(), consistent_finding);
     assert_eq!(tally(&run, "alone", FLAKY)["finding"], "passed alone, 3 of 3");
     for (spec, times) in [(FAILS, [elsewhere, 4]), (FLAKY, [elsewhere, 4]), (PASSES, [0, 1])] {
         let mut counts = ["a", "b"].map(|cluster| {
             let executions = trace::executions(&scratch.trace(cluster));
-            executions.iter().filter(|one| one.start.text == spec).count()
+            executions.iter().filter(|entry| entry.start.text == spec).count()
         });
         counts.sort_unstable();
         assert_eq!(counts, times, "{spec}");
@@ -104,12 +104,12 @@ fn failed_specs_run_again_alone_on_their_cluster_and_change_no_result() {
     assert_eq!(run.target("t")["specs"]["states"]["passed"], 1);
     assert!(!output(&scratch, "durations export", 0).contains("crashes once"));
 
-    // `results` writes the files from the ledger, which knows nothing of the tries.
+    // `results` writes the files from the ledger, which does not record the retries.
     let files = || ["t/e2e.log", "t/junit_01.xml", "run.json"].map(|name| run.read(name));
-    let (before, page) = (files(), run.read("index.html"));
-    for shown in [printed, page, job_summary(&scratch, &run), output(&scratch, "results", 0)] {
-        assert_has(&shown, steady);
-        assert_has(&shown, "passed alone, 3 of 3");
+    let (before, html) = (files(), run.read("index.html"));
+    for text in [printed, html, job_summary(&scratch, &run), output(&scratch, "results", 0)] {
+        assert_contains(&text, consistent_finding);
+        assert_contains(&text, "passed alone, 3 of 3");
     }
     assert_eq!(files(), before);
     shell(
@@ -125,7 +125,7 @@ fn slow_retries_do_not_overlap_and_keep_to_their_budget() {
     let (_, run) = new_run(&scratch, "run -f run.yaml --confirm-failures --confirm-specs 2", 1);
     assert_eq!(triage(&run)["alone"][2]["finding"], "not run again: too many failures");
     let tries = trace::executions(&scratch.trace("a")).split_off(3);
-    assert_eq!((tries.len(), trace::most_at_once(tries.iter())), (6, 1));
+    assert_eq!((tries.len(), trace::peak_concurrency(tries.iter())), (6, 1));
 
     let (_, run) = new_run(&scratch, "run -f run.yaml --confirm-failures --confirm-timeout 1ms", 1);
     let slow = tally(&run, "alone", "[sig-zoo] States times out");
@@ -139,16 +139,17 @@ fn slow_the_findings_of_shards_survive_a_merge_without_secrets() {
         focused("Serial fails alone|States fails$").env("API_TOKEN", "nobody else was there");
     scratch.run_file("run.yaml", file.target("t", &["a"]));
     for shard in ["1/2", "2/2"] {
-        let mut job = scratch.multibeam(words("run -f run.yaml --confirm-failures --results jobs"));
+        let mut job =
+            scratch.multibeam(split_args("run -f run.yaml --confirm-failures --results jobs"));
         assert!(job.env("MULTIBEAM_SHARD", shard).output().unwrap().status.code() <= Some(1));
     }
     shell(&scratch, "tar -czf jobs.tgz --exclude .multibeam jobs");
     let (printed, merged) = new_run(&scratch, "merge jobs.tgz", 1);
-    for shown in [printed, merged.read("index.html"), job_summary(&scratch, &merged)] {
-        assert_eq!(shown.matches("fails alone, 3 of 3").count(), 2, "{shown}");
+    for text in [printed, merged.read("index.html"), job_summary(&scratch, &merged)] {
+        assert_eq!(text.matches("fails alone, 3 of 3").count(), 2, "{text}");
     }
     let dir = &tally(&merged, "alone", FAILS)["failures"][2]["dir"];
-    assert_has(&merged.read(&format!("{}/spec.log", dir.as_str().unwrap())), "[FAIL]");
+    assert_contains(&merged.read(&format!("{}/spec.log", dir.as_str().unwrap())), "[FAIL]");
     shell(&scratch, "! grep -r 'nobody else was there' results jobs");
 }
 
@@ -161,16 +162,16 @@ fn slow_a_stopped_run_gets_its_retries_when_it_is_resumed() {
         .set(&["suite", "focus"], json!(["sig-auth"]));
     scratch.run_file("run.yaml", scratch.gated(file).target_json(target("t", &[&cluster])));
     scratch.write("notes", "known sig-auth");
-    let first = scratch.start(words("run -f run.yaml --confirm-failures --notes notes"));
+    let first = scratch.start(split_args("run -f run.yaml --confirm-failures --notes notes"));
     scratch.wait_for_a_spec("a");
     first.signal(nix::sys::signal::Signal::SIGINT);
     assert!(!first.wait().expect(2).stderr.contains("in isolation"));
     scratch.open_gate();
-    assert_has(
+    assert_contains(
         &output(&scratch, "run --resume --confirm-failures --notes notes", 0),
         "fails alone, 3 of 3",
     );
-    assert_eq!(cluster.holder(), None);
+    assert_eq!(cluster.lock_holder(), None);
 }
 
 #[test]
@@ -184,21 +185,21 @@ fn slow_a_repeated_run_gives_rates_and_stays_out_of_histories() {
         (PASSES, "passed, 5 of 5"),
     ] {
         assert_eq!(tally(&run, "repeated", spec)["finding"], finding);
-        assert_has(&printed, finding);
-        assert_has(&run.read("index.html"), finding);
+        assert_contains(&printed, finding);
+        assert_contains(&run.read("index.html"), finding);
     }
     let [a, b] = ["a", "b"].map(|cluster| trace::executions(&scratch.trace(cluster)).len());
     assert!(a + b == 15 && a.min(b) >= 6, "{a} and {b}");
-    assert_has(&output(&scratch, "grid", 3), "do not count");
-    assert_has(&output(&scratch, "merge results", 3), "it is a run of --repeat");
-    let _ = scratch.run(words("durations import results"));
-    assert!(!scratch.run(words("durations export")).stdout.contains("States passes"));
+    assert_contains(&output(&scratch, "grid", 3), "do not count");
+    assert_contains(&output(&scratch, "merge results", 3), "it is a run of --repeat");
+    let _ = scratch.run(split_args("durations import results"));
+    assert!(!scratch.run(split_args("durations export")).stdout.contains("States passes"));
 
     let (_, again) = new_run(&scratch, &format!("run --rerun-failed {}", run.run()), 1);
     assert_eq!(again.summary()["targets"].as_array().unwrap().len(), 1);
     assert_eq!(again.target("t")["specs"]["selected"], 2);
-    assert_has(&output(&scratch, "run -f run.yaml --repeat 257", 3), "256 rounds");
-    assert_has(&output(&scratch, "run -f run.yaml --repeat 2 --shard 1/2", 3), "shards");
+    assert_contains(&output(&scratch, "run -f run.yaml --repeat 257", 3), "256 rounds");
+    assert_contains(&output(&scratch, "run -f run.yaml --repeat 2 --shard 1/2", 3), "shards");
 }
 
 #[test]
@@ -210,7 +211,7 @@ fn slow_a_repeated_run_of_all_conformance_specs_proves_nothing() {
         .set(&["suite", "focus"], json!([r"\[Conformance\]"]));
     scratch.run_file("run.yaml", file.target_json(target("t", &[&cluster])));
     let (_, run) = new_run(&scratch, "run -f run.yaml --repeat 2", 0);
-    assert_has(&run.summary()["notCertifiable"].to_string(), "each spec 2 times");
+    assert_contains(&run.summary()["notCertifiable"].to_string(), "each spec 2 times");
     let verify = format!("verify results/{}/t-round-1", run.run());
-    assert_has(&output(&scratch, &verify, 1), "cannot be used for certification");
+    assert_contains(&output(&scratch, &verify, 1), "cannot be used for certification");
 }

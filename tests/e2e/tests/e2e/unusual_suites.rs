@@ -38,16 +38,16 @@ fn a_process_that_fails_outside_of_its_specs_fails_its_target() {
         ("before-suite", "ended before its suite was over (exit status 5)", ""),
     ];
     let quirks: Vec<&str> = cases.iter().map(|(quirk, ..)| *quirk).chain(["none"]).collect();
-    let (ended, results) = scratch.run_to_end(targets(&quirks));
-    let ended = ended.expect(1);
+    let (finished, results) = scratch.run_to_end(targets(&quirks));
+    let finished = finished.expect(1);
     let again = scratch.run(["results"]).expect(0);
     for (quirk, reason, output) in cases {
         assert_eq!(results.target(quirk)["verdict"], "failed", "{quirk}");
         let processes = failed_processes(&results, quirk);
-        let process = processes.first().unwrap_or_else(|| panic!("{quirk}: {}", ended.stdout));
+        let process = processes.first().unwrap_or_else(|| panic!("{quirk}: {}", finished.stdout));
         assert!(process["reason"].as_str().unwrap().ends_with(reason), "{quirk}: {process:#}");
         assert!(process["output"].as_str().unwrap().contains(output), "{quirk}: {process:#}");
-        for text in [&ended.stdout, &again.stdout, &results.log(quirk)] {
+        for text in [&finished.stdout, &again.stdout, &results.log(quirk)] {
             assert!(text.contains(reason) && text.contains(output), "{quirk}: {text}");
         }
         let report = results.report(quirk);
@@ -69,7 +69,7 @@ fn fails_early(scratch: &Scratch) -> RunFile {
         .processes(2)
 }
 
-fn assert_remembered(results: &Results) {
+fn assert_process_failure_is_kept(results: &Results) {
     let target = results.target("t");
     assert_eq!(target["verdict"], "failed", "{target:#}");
     assert_eq!(failed_processes(results, "t").len(), 1, "{target:#}");
@@ -84,10 +84,10 @@ fn a_resume_does_not_forget_a_failed_process() {
     program.wait_for_output("failed: suite process");
     program.signal(Signal::SIGKILL);
     let _ = program.wait();
-    processes::wait_until_gone(scratch.path());
+    processes::wait_for_suites_to_exit(scratch.path());
     let resumed = scratch.run(["run", "--plain", "--resume", &scratch.results().run()]).expect(1);
     assert!(resumed.stdout.contains("ended before its suite was over"), "{}", resumed.stdout);
-    assert_remembered(&scratch.results());
+    assert_process_failure_is_kept(&scratch.results());
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn a_takeover_does_not_forget_a_failed_process() {
     let first = system.coordinator_programs[0].take().unwrap();
     first.signal(Signal::SIGTERM);
     let _ = first.wait().expect(0);
-    assert_remembered(&system.finish(&run, 1));
+    assert_process_failure_is_kept(&system.finish(&run, 1));
 }
 
 #[test]
@@ -111,8 +111,8 @@ fn a_suite_that_skips_itself_has_not_failed_but_certifies_nothing() {
     for certified in [false, true] {
         let scratch = Scratch::new();
         let file = targets(&quirks).set(&["certified"], certified);
-        let (ended, results) = scratch.run_to_end(file);
-        let ended = ended.expect(if certified { 2 } else { 0 });
+        let (finished, results) = scratch.run_to_end(file);
+        let finished = finished.expect(if certified { 2 } else { 0 });
         for quirk in quirks {
             let target = results.target(quirk);
             assert!(target["cause"].as_str().unwrap().contains("no such cloud"), "{target:#}");
@@ -126,8 +126,8 @@ fn a_suite_that_skips_itself_has_not_failed_but_certifies_nothing() {
             }
             assert_rendered_as_by_ginkgo(VERSION, &results.target_dir(quirk));
         }
-        let says_so = "a certified run has to run its specs";
-        assert_eq!(ended.stdout.contains(says_so), certified, "{}", ended.stdout);
+        let message = "a certified run has to run its specs";
+        assert_eq!(finished.stdout.contains(message), certified, "{}", finished.stdout);
     }
 }
 
@@ -139,8 +139,8 @@ fn a_process_with_another_suite_is_refused_at_once() {
         ("seed", "the suite must not set RandomSeed itself"),
         ("names", "should have run"),
     ];
-    let (ended, results) = scratch.run_to_end(targets(&cases.map(|(quirk, _)| quirk)));
-    let _ = ended.expect(2);
+    let (finished, results) = scratch.run_to_end(targets(&cases.map(|(quirk, _)| quirk)));
+    let _ = finished.expect(2);
     for (quirk, reason) in cases {
         let target = results.target(quirk);
         assert!(target["cause"].as_str().unwrap().contains(reason), "{target:#}");
@@ -160,10 +160,10 @@ fn settings_in_a_suites_code_are_listed_in_a_certified_run() {
         ("timeout-in-code", "sets its timeout to 600 s"),
     ];
     let quirks: Vec<&str> = cases.iter().map(|(quirk, _)| *quirk).chain(["none"]).collect();
-    let (ended, results) = scratch.run_to_end(targets(&quirks).set(&["certified"], true));
+    let (finished, results) = scratch.run_to_end(targets(&quirks).set(&["certified"], true));
     let notes = results.summary()["notes"].to_string();
     for (quirk, setting) in cases {
-        assert!(ended.stdout.contains(setting), "{setting}: {}", ended.stdout);
+        assert!(finished.stdout.contains(setting), "{setting}: {}", finished.stdout);
         assert!(
             notes.contains(&format!("{quirk}: its suite {}", setting.escape_default())),
             "{notes}"

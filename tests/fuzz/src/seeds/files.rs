@@ -53,7 +53,7 @@ const PRODUCT: &str = "vendor: V\nname: 'N'\nversion: \"1\"\ntype: installer\nli
 /// A submission, plain and compressed.
 pub(crate) fn archives() -> io::Result<Vec<Vec<u8>>> {
     let mut archive = tar::Builder::new(Vec::new());
-    let place = "v1.36/turbo";
+    let directory = "v1.36/turbo";
     for (name, text) in [
         ("PRODUCT.yaml", PRODUCT),
         ("README.md", "how to log in with hunter22"),
@@ -66,13 +66,13 @@ pub(crate) fn archives() -> io::Result<Vec<Vec<u8>>> {
         header.set_mode(0o644);
         archive.append_data(
             &mut header,
-            format!("{place}/{name}").trim_end_matches('/'),
+            format!("{directory}/{name}").trim_end_matches('/'),
             text.as_bytes(),
         )?;
     }
     let plain = archive.into_inner()?;
-    let packed = zstd::encode_all(&plain[..], 3)?;
-    Ok(vec![plain, packed])
+    let compressed = zstd::encode_all(&plain[..], 3)?;
+    Ok(vec![plain, compressed])
 }
 
 /// Archives, and texts that contain secrets.

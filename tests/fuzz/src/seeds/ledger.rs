@@ -7,9 +7,9 @@ use std::ops::Range;
 use multibeam_aggregator::store::{self, Disk as _, Identity};
 use multibeam_aggregator::{Member, Store, StoreError};
 use multibeam_ledger::Ledger;
-use multibeam_ledger::node::disk::{EntryKind, HardState, LogEntry, NodeId, Write};
-use multibeam_ledger::node::founding;
-use multibeam_model::attachment::{Attachment, AttachmentSubject, QuotaCategory};
+use multibeam_ledger::node::disk::{EntryKind, HardState, LogEntry, LogWrite, NodeId};
+use multibeam_ledger::node::initial_disk_contents;
+use multibeam_model::attachment::{Attachment, AttachmentKey, QuotaCategory};
 use multibeam_model::command::{Change, Command, Decision, Report, SuiteNode};
 use multibeam_model::incident::Incident;
 use multibeam_model::measurement::{Measurement, SpecTiming};
@@ -110,12 +110,13 @@ fn entries() -> Vec<Vec<u8>> {
     commands.push(Command::Witness { index: 3, hash: [0; 32] });
     commands.push(Command::Raise { format: 2 });
     let subjects = [
-        AttachmentSubject::Plan,
-        AttachmentSubject::Timeline { since: at },
-        AttachmentSubject::File { target, share: QuotaCategory::Causes, id: 7 },
-        AttachmentSubject::LeftOut { target, holder: 7 },
+        AttachmentKey::Plan,
+        AttachmentKey::Timeline { since: at },
+        AttachmentKey::File { target, category: QuotaCategory::Causes, id: 7 },
+        AttachmentKey::LeftOut { target, holder: 7 },
     ];
-    let attach = |subject| Attachment { run: run.clone(), subject, version: 1, payload: vec![7] };
+    let attach =
+        |subject| Attachment { run: run.clone(), key: subject, version: 1, payload: vec![7] };
     let mut entries: Vec<_> = commands.iter().map(Command::encode).collect();
     entries.extend(subjects.map(|subject| attach(subject).encode()));
     entries.push(Command::Expire { runs: vec![run] }.encode());
@@ -135,7 +136,7 @@ fn ledgers() -> impl Iterator<Item = Ledger> {
     })
 }
 
-/// States without their hashes.
+/// A snapshot of each ledger, without its hash.
 pub(crate) fn snapshots() -> Vec<Vec<u8>> {
     const HASH: Range<usize> = 1..33;
     let without_hash = |ledger: Ledger| {
@@ -149,23 +150,23 @@ pub(crate) fn snapshots() -> Vec<Vec<u8>> {
 pub(crate) fn run_records() -> Vec<Vec<u8>> {
     let mut records = Vec::new();
     for ledger in ledgers() {
-        records.extend(ledger.runs().flat_map(|run| [run.encode(), run.line().encode()]));
+        records.extend(ledger.runs().flat_map(|run| [run.encode(), run.list_entry().encode()]));
     }
     records
 }
 
-/// The frames of the backup of a ledger that was used.
+/// The frames of a backup of a ledger that has entries.
 pub(crate) fn backup() -> io::Result<Vec<u8>> {
-    /// The first line, what stands before a frame's body behind its kind, and what behind it.
-    const FRAME: (usize, usize, usize) = ("multibeam-backup 1\n".len(), 4, 8);
+    /// The lengths of a backup's first line, of a frame's length field, and of a frame's checksum.
+    const LAYOUT: (usize, usize, usize) = ("multibeam-backup 1\n".len(), 4, 8);
     let directory = tempfile::tempdir()?;
-    let failed = |error: StoreError| io::Error::other(error.to_string());
-    let mut store = Store::open(directory.path()).map_err(failed)?;
+    let to_io_error = |error: StoreError| io::Error::other(error.to_string());
+    let mut store = Store::open(directory.path()).map_err(to_io_error)?;
     let identity = Identity { node: NodeId(1), group: "east".to_owned() };
     let members = BTreeMap::from([(NodeId(1), Member { address: "http://a:1".to_owned() })]);
-    let founding = founding(&members);
-    store.found(&identity, &founding.base, &founding.state).map_err(failed)?;
-    let first = founding.base.index + 1;
+    let initial = initial_disk_contents(&members);
+    store.found(&identity, &initial.base, &initial.state).map_err(to_io_error)?;
+    let first = initial.base.index + 1;
     let entry = |(index, data): (u64, Vec<u8>)| LogEntry {
         index,
         term: 1,
@@ -175,17 +176,17 @@ pub(crate) fn backup() -> io::Result<Vec<u8>> {
     let entries: Vec<LogEntry> = (first..).zip(entries()).map(entry).collect();
     let commit = first + 2;
     let hard = HardState { term: 1, vote: 1, commit };
-    store.write(&Write { entries, hard: Some(hard), sync: true }).map_err(failed)?;
+    store.write(&LogWrite { entries, hard: Some(hard), sync: true }).map_err(to_io_error)?;
     drop(store);
     let mut backup = Vec::new();
-    store::backup(directory.path(), &mut backup).map_err(failed)?;
+    store::backup(directory.path(), &mut backup).map_err(to_io_error)?;
     let mut frames = Vec::new();
-    let mut rest = &backup[FRAME.0..];
-    while let Some((kind, behind)) = rest.split_first() {
-        let (length, behind) = behind.split_at(FRAME.1);
+    let mut rest = &backup[LAYOUT.0..];
+    while let Some((kind, tail)) = rest.split_first() {
+        let (length, tail) = tail.split_at(LAYOUT.1);
         let length = u32::from_le_bytes(length.try_into().expect("four bytes")) as usize;
-        frames.push([&[*kind][..], &behind[..length]].concat());
-        rest = &behind[length + FRAME.2..];
+        frames.push([&[*kind][..], &tail[..length]].concat());
+        rest = &tail[length + LAYOUT.2..];
     }
     Ok(join(frames.iter().map(Vec::as_slice)))
 }

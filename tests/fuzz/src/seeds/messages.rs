@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 
 use crate::parts::join;
 
-/// Messages as raft's library encodes them.
+/// Messages as the raft crate encodes them.
 pub(crate) fn raft_messages() -> Vec<Vec<u8>> {
     let body = |number: u8, body: &[u8]| {
         let mut field = vec![number << 3 | 2];
@@ -70,7 +70,7 @@ pub(crate) fn state_parts() -> Vec<u8> {
     [vec![0], join(parts.iter().map(Vec::as_slice))].concat()
 }
 
-/// A run of two targets that share a cluster, as it is submitted and by itself.
+/// A run of two targets that share a cluster, as plain JSON and as a submit request.
 pub(crate) fn submissions() -> Vec<Vec<u8>> {
     let suite = json!({
         "binary": "/e2e.test", "args": ["--x"], "env": {"A": "b"}, "workingDir": null,

@@ -7,8 +7,9 @@ use std::path::Path;
 
 const ARCHIVES: [&str; 2] = ["0.3.0/real-cluster.tar.zst", "0.4.0/data.tar.zst"];
 
-/// The ends of the names of the files that the target `records` reads.
-const RECORDS: [&str; 5] = ["shard.json", "merged.json", "triage.json", "evidence.json", ".job"];
+/// The file name suffixes that the fuzz target `records` reads.
+const RECORD_SUFFIXES: [&str; 5] =
+    ["shard.json", "merged.json", "triage.json", "evidence.json", ".job"];
 
 pub(crate) fn records() -> io::Result<Vec<Vec<u8>>> {
     let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("../compatibility/stored");
@@ -17,7 +18,8 @@ pub(crate) fn records() -> io::Result<Vec<Vec<u8>>> {
         let mut archive = tar::Archive::new(zstd::Decoder::new(File::open(stored.join(archive))?)?);
         for entry in archive.entries()? {
             let mut entry = entry?;
-            if RECORDS.iter().any(|end| entry.path_bytes().ends_with(end.as_bytes())) {
+            if RECORD_SUFFIXES.iter().any(|suffix| entry.path_bytes().ends_with(suffix.as_bytes()))
+            {
                 let mut record = Vec::new();
                 entry.read_to_end(&mut record)?;
                 records.insert(record);

@@ -3,17 +3,17 @@
 use std::io;
 
 use bytes::Bytes;
-use multibeam_ginkgo::admission::Admission;
+use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::catalog::{Catalog, GroupIndex, Placement, SerialIndex, Spec, SpecIndex};
 use multibeam_ginkgo::dryrun::{PreRunStats, Selection};
 use multibeam_ginkgo::sample;
 use multibeam_ginkgo::spec::CodeLocation;
 use serde_json::{Value, json};
 
-/// What process 1 of the suite `quirks` has sent to the real `ginkgo`.
+/// The RPC calls that process 1 of the suite `quirks` sent to the real `ginkgo`.
 pub(crate) const RPC_CALLS: &[u8] = include_bytes!("rpc-calls.gob");
 
-/// A suite's catalog and dry run, as they stand and packed.
+/// A suite's catalog and dry run, plain and compressed.
 pub(crate) fn admissions() -> io::Result<Vec<Vec<u8>>> {
     let spec = |index: u32, placement| Spec {
         containers: vec!["[sig-a] Pods".to_owned()],
@@ -38,29 +38,30 @@ pub(crate) fn admissions() -> io::Result<Vec<Vec<u8>>> {
     let dry_run = r#"[{"SuitePath": "/p", "SuiteConfig": {"RandomSeed": 7}, "SpecReports": [
         {"LeafNodeType": "BeforeSuite", "State": "passed"},
         {"LeafNodeType": "It", "LeafNodeText": "spec 0", "State": "passed"}]}]"#;
-    let plain = Admission::encode(&catalog, dry_run.as_bytes());
-    Admission::decode(&Bytes::from(plain.clone())).expect("the targets begin with a whole one");
-    let packed = zstd::encode_all(&plain[..], 3)?;
-    Ok(vec![plain, packed])
+    let plain = DiscoveryRecord::encode(&catalog, dry_run.as_bytes());
+    DiscoveryRecord::decode(&Bytes::from(plain.clone()))
+        .expect("the targets begin with a whole one");
+    let compressed = zstd::encode_all(&plain[..], 3)?;
+    Ok(vec![plain, compressed])
 }
 
 /// The report of a suite with a failed spec and a `BeforeSuite`.
 pub(super) fn suite_report() -> Value {
-    let place = json!({"FileName": "a_test.go", "LineNumber": 7, "FullStackTrace": "a\n\tb:7"});
-    let at = json!({"Order": 1, "Offset": 5, "Time": "2026-01-01T00:00:01.5+01:00"});
+    let location = json!({"FileName": "a_test.go", "LineNumber": 7, "FullStackTrace": "a\n\tb:7"});
+    let timeline_location = json!({"Order": 1, "Offset": 5, "Time": "2026-01-01T00:00:01.5+01:00"});
     let failure = json!({
-        "Message": "expected {{red}}1{{/}} to be 2", "Location": place, "ForwardedPanic": "boom",
-        "FailureNodeContext": "leaf-node", "FailureNodeType": "It", "FailureNodeLocation": place,
-        "FailureNodeContainerIndex": 0, "TimelineLocation": at,
+        "Message": "expected {{red}}1{{/}} to be 2", "Location": location, "ForwardedPanic": "boom",
+        "FailureNodeContext": "leaf-node", "FailureNodeType": "It", "FailureNodeLocation": location,
+        "FailureNodeContainerIndex": 0, "TimelineLocation": timeline_location,
     });
     let progress = json!({
         "Message": "stuck", "ParallelProcess": 1, "RunningInParallel": true,
-        "ContainerHierarchyTexts": ["a"], "LeafNodeText": "b", "LeafNodeLocation": place,
+        "ContainerHierarchyTexts": ["a"], "LeafNodeText": "b", "LeafNodeLocation": location,
         "SpecStartTime": "2026-01-01T00:00:00Z", "CurrentNodeType": "It",
-        "CurrentNodeText": "b", "CurrentNodeLocation": place,
+        "CurrentNodeText": "b", "CurrentNodeLocation": location,
         "CurrentNodeStartTime": "2026-01-01T00:00:00Z", "CurrentStepText": "c",
-        "CurrentStepLocation": place, "CurrentStepStartTime": "2026-01-01T00:00:00Z",
-        "TimelineLocation": at, "CapturedGinkgoWriterOutput": "w", "AdditionalReports": ["r"],
+        "CurrentStepLocation": location, "CurrentStepStartTime": "2026-01-01T00:00:00Z",
+        "TimelineLocation": timeline_location, "CapturedGinkgoWriterOutput": "w", "AdditionalReports": ["r"],
         "Goroutines": [{"ID": 1, "State": "running", "IsSpecGoroutine": true, "Stack": [
             {"Function": "f", "Filename": "a.go", "Line": 3, "Highlight": true,
              "Source": ["x", "y"], "SourceHighlight": 1},
@@ -68,26 +69,26 @@ pub(super) fn suite_report() -> Value {
     });
     let spec = json!({
         "ContainerHierarchyTexts": ["[sig-node]", "Pods"],
-        "ContainerHierarchyLocations": [place, place],
+        "ContainerHierarchyLocations": [location, location],
         "ContainerHierarchyLabels": [["slow"], null],
         "ContainerHierarchySemVerConstraints": [[">1"], []],
         "ContainerHierarchyComponentSemVerConstraints": [{"a": [">1"]}, null],
-        "LeafNodeType": "It", "LeafNodeLocation": place, "LeafNodeLabels": ["x"],
+        "LeafNodeType": "It", "LeafNodeLocation": location, "LeafNodeLabels": ["x"],
         "LeafNodeSemVerConstraints": ["<2"], "LeafNodeComponentSemVerConstraints": {"a": ["<2"]},
         "LeafNodeText": "works", "State": "failed", "StartTime": "2026-01-01T00:00:00Z",
         "EndTime": "2026-01-01T00:00:02Z", "RunTime": 2_000_000_000_i64, "ParallelProcess": 2,
         "Failure": failure, "NumAttempts": 2, "MaxFlakeAttempts": 2, "MaxMustPassRepeatedly": 0,
         "CapturedGinkgoWriterOutput": "one\ntwo\n", "CapturedStdOutErr": "out",
-        "ReportEntries": [{"Visibility": "", "Location": place, "Time": "2026-01-01T00:00:01Z",
-            "Name": "n", "TimelineLocation": at,
+        "ReportEntries": [{"Visibility": "", "Location": location, "Time": "2026-01-01T00:00:01Z",
+            "Name": "n", "TimelineLocation": timeline_location,
             "Value": {"Representation": "v", "AsJSON": "{\"a\":1}"}}],
         "ProgressReports": [progress],
         "AdditionalFailures": [{"State": "panicked", "Failure": failure}],
-        "SpecEvents": [{"SpecEventType": "By", "CodeLocation": place, "TimelineLocation": at,
+        "SpecEvents": [{"SpecEventType": "By", "CodeLocation": location, "TimelineLocation": timeline_location,
             "Message": "step", "Duration": 5, "NodeType": "It", "Attempt": 1}],
     });
     let passed = json!({
-        "LeafNodeType": "BeforeSuite", "LeafNodeLocation": place, "State": "passed",
+        "LeafNodeType": "BeforeSuite", "LeafNodeLocation": location, "State": "passed",
         "StartTime": "2026-01-01T00:00:00Z", "EndTime": "2026-01-01T00:00:02Z",
     });
     json!({

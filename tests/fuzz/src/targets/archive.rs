@@ -3,12 +3,13 @@
 use multibeam_conformance::{Request, input, report, verify};
 
 pub(crate) fn check(data: &[u8]) -> bool {
-    let Ok(Some(found)) = input::archive(data, "archive") else { return false };
-    assert!(!found.is_empty());
-    let all: Vec<_> = found.iter().map(|found| verify(found, &Request::default())).collect();
+    let Ok(Some(contents)) = input::read_archive(data, "archive") else { return false };
+    assert!(!contents.is_empty());
+    let verifications: Vec<_> =
+        contents.iter().map(|contents| verify(contents, &Request::default())).collect();
     let mut out = Vec::new();
     for format in [report::Format::Text(report::Paint::PLAIN), report::Format::Github] {
-        report::write(&mut out, format, &all).expect("memory takes everything");
+        report::write(&mut out, format, &verifications).expect("memory takes everything");
     }
     let text = String::from_utf8(out).expect("only text is written");
     assert!(text.chars().all(|c| c == '\n' || !c.is_control()), "{text:?}");

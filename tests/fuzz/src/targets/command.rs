@@ -8,24 +8,24 @@ use multibeam_model::reopen::ReopenEntry;
 pub(crate) fn check(data: &[u8]) -> bool {
     let mut ledger = Ledger::default();
     let entries = crate::parts::split(data);
-    let mut all_are_read = !entries.is_empty();
+    let mut all_decoded = !entries.is_empty();
     for entry in entries {
-        all_are_read &= apply(&mut ledger, entry);
+        all_decoded &= apply(&mut ledger, entry);
     }
-    let again = Ledger::from_snapshot(&ledger.snapshot()).expect("what was written is read");
-    assert_eq!(again.hash(), ledger.hash());
-    all_are_read
+    let restored = Ledger::from_snapshot(&ledger.snapshot()).expect("what was written is read");
+    assert_eq!(restored.hash(), ledger.hash());
+    all_decoded
 }
 
 /// Applies an entry of the log. Returns whether it could be read.
 pub(crate) fn apply(ledger: &mut Ledger, entry: &[u8]) -> bool {
-    let index = ledger.applied() + 1;
+    let index = ledger.applied_index() + 1;
     if let Ok((attachment, _)) = Attachment::decode(entry) {
-        let _ = ledger.attach(index, &attachment);
+        let _ = ledger.apply_attachment(index, &attachment);
         return true;
     }
     if let Ok(reopen) = ReopenEntry::decode(entry) {
-        let _ = ledger.reopen(index, &reopen);
+        let _ = ledger.apply_reopen_entry(index, &reopen);
         return true;
     }
     let Ok(command) = Command::decode(entry) else { return false };

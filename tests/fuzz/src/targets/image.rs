@@ -1,6 +1,6 @@
 //! Fuzzes reading container image archives, their manifests, and their layers.
 
 pub(crate) fn check(data: &[u8]) -> bool {
-    let folder = std::env::temp_dir().join("multibeam-fuzz");
-    multibeam_images::read_as_anything(data, &folder).contains(&true)
+    let directory = std::env::temp_dir().join("multibeam-fuzz");
+    multibeam_images::read_as_anything(data, &directory).contains(&true)
 }

@@ -9,7 +9,7 @@ pub(crate) fn check(data: &[u8]) -> bool {
             let lines = 1 + data.iter().filter(|byte| **byte == b'\n').count() as u64;
             for case in &junit.cases {
                 assert!((1..=lines).contains(&case.line));
-                let _ = (case.required_name(), case.is_spec());
+                let _ = (case.conformance_name(), case.is_spec());
             }
             let counted: u64 = junit.suites.iter().map(|suite| suite.counted.tests).sum();
             assert!(junit.cases.len() as u64 <= counted);

@@ -9,17 +9,17 @@ pub(crate) fn check(data: &[u8]) -> bool {
     if serde_json::from_slice::<Remark>(data).is_ok() {
         return true;
     }
-    let Some((&way, data)) = data.split_first() else { return false };
-    if way & 1 == 0 {
-        let Ok(read) = wire::WorkerMessage::decode(data) else { return false };
-        let Ok(message) = WorkerMessage::try_from(read) else { return false };
-        let again = wire::WorkerMessage::from(message.clone());
-        assert_eq!(WorkerMessage::try_from(again), Ok(message));
+    let Some((&direction, data)) = data.split_first() else { return false };
+    if direction & 1 == 0 {
+        let Ok(decoded) = wire::WorkerMessage::decode(data) else { return false };
+        let Ok(message) = WorkerMessage::try_from(decoded) else { return false };
+        let round_trip = wire::WorkerMessage::from(message.clone());
+        assert_eq!(WorkerMessage::try_from(round_trip), Ok(message));
     } else {
-        let Ok(read) = wire::CoordinatorMessage::decode(data) else { return false };
-        let Ok(message) = CoordinatorMessage::try_from(read) else { return false };
-        let again = wire::CoordinatorMessage::from(message.clone());
-        assert_eq!(CoordinatorMessage::try_from(again), Ok(message));
+        let Ok(decoded) = wire::CoordinatorMessage::decode(data) else { return false };
+        let Ok(message) = CoordinatorMessage::try_from(decoded) else { return false };
+        let round_trip = wire::CoordinatorMessage::from(message.clone());
+        assert_eq!(CoordinatorMessage::try_from(round_trip), Ok(message));
     }
     true
 }

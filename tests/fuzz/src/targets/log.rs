@@ -4,10 +4,10 @@ use std::io::{self, Read};
 use std::time::Duration;
 
 use multibeam_conformance::log::Log;
-use multibeam_probe::{CheckTracker, Node, ProbeTopology, diagnose, doubts};
+use multibeam_probe::{CheckTracker, Node, ProbeTopology, describe_inconclusive, diagnose};
 use serde_json::json;
 
-/// Gives one byte at a time.
+/// Yields one byte per read.
 struct OneByteReader<'a>(&'a [u8]);
 
 impl Read for OneByteReader<'_> {
@@ -17,33 +17,33 @@ impl Read for OneByteReader<'_> {
     }
 }
 
-/// Takes the data as the output of a probe's pod, and as the events of its other one.
+/// Parses the data as the output of the probe's client pod, and as pod events.
 fn probe(data: &[u8]) {
     let node = Node { name: "a".to_owned(), addresses: Vec::new(), service: Err(String::new()) };
     let api = ([10, 0, 0, 1], 443).into();
-    let site = ProbeTopology { nodes: vec![node], api, dns: None, domain: "d".to_owned() };
-    let mut board = CheckTracker::new(site, Duration::from_secs(1));
+    let topology = ProbeTopology { nodes: vec![node], api, dns: None, domain: "d".to_owned() };
+    let mut tracker = CheckTracker::new(topology, Duration::from_secs(1));
     let status =
         json!({"podIPs": [{"ip": "10.1.0.1"}], "containerStatuses": [{"state": {"running": {}}}]});
     let pods =
         ["client-0", "server-0"].map(|name| json!({"metadata": {"name": name}, "status": status}));
     let events = serde_json::from_slice(data).unwrap_or_default();
-    board.see_pods(&json!({"items": pods}), &events, &[]);
-    let round = board.round(0).expect("both pods run");
-    board.record_round_output(round, &String::from_utf8_lossy(data), Duration::from_secs(2));
-    let seen = board.observations();
-    let _ = (diagnose(&seen), doubts(&seen));
+    tracker.update_from_pods(&json!({"items": pods}), &events, &[]);
+    let round = tracker.next_round(0).expect("both pods run");
+    tracker.record_round_output(round, &String::from_utf8_lossy(data), Duration::from_secs(2));
+    let observations = tracker.observations();
+    let _ = (diagnose(&observations), describe_inconclusive(&observations));
 }
 
 pub(crate) fn check(data: &[u8]) -> bool {
     probe(data);
     let whole = Log::read(data);
-    let dripped = Log::read(OneByteReader(data));
+    let bytewise = Log::read(OneByteReader(data));
     let Ok(log) = whole else { return false };
     assert!(log.specs.values().all(|mention| (1..=log.lines).contains(&mention.line)));
-    // What a log begins with may come in pieces, too; only its first bytes tell the encoding.
-    if let Ok(dripped) = dripped {
-        assert_eq!(log, dripped);
+    // The first bytes of a log determine its encoding, and they too may arrive in separate reads.
+    if let Ok(bytewise) = bytewise {
+        assert_eq!(log, bytewise);
     }
     !log.specs.is_empty()
 }

@@ -1,12 +1,12 @@
 //! Fuzzes parsing Multibeam's own result files, which `merge` and `report` read.
 
-use multibeam_evidence::cause::{ReportedFailure, cause};
-use multibeam_evidence::message::fold;
+use multibeam_evidence::cause::{ReportedFailure, find_infrastructure_cause};
+use multibeam_evidence::message::condense_object_dumps;
 use multibeam_evidence::record;
 use multibeam_results::triage::Triage;
 use multibeam_shards::command::{LocatedCommandRecord, assess_commands};
 use multibeam_shards::merge::{Job, sort};
-use multibeam_shards::{MergeRecord, Record};
+use multibeam_shards::{MergeRecord, ShardRecord};
 use serde_json::Value;
 
 pub(crate) fn check(data: &[u8]) -> bool {
@@ -16,7 +16,7 @@ pub(crate) fn check(data: &[u8]) -> bool {
 }
 
 fn shard(data: &[u8]) -> bool {
-    let Ok(record) = Record::read(data) else { return false };
+    let Ok(record) = ShardRecord::read(data) else { return false };
     let job = Job {
         record: Some(record),
         summary: Err(String::new()),
@@ -33,8 +33,11 @@ fn evidence(data: &[u8]) -> bool {
     };
     let Some(spec) = &evidence.spec else { return false };
     let text = String::from_utf8_lossy(data);
-    let _ =
-        cause(ReportedFailure { message: &fold(&text), log: &text, at: spec.to }, spec, &evidence);
+    let _ = find_infrastructure_cause(
+        ReportedFailure { message: &condense_object_dumps(&text), log: &text, at: spec.to },
+        spec,
+        &evidence,
+    );
     true
 }
 

@@ -5,14 +5,14 @@ use std::sync::LazyLock;
 
 use multibeam_model::secrets::Redactor;
 use multibeam_model::secrets::internal::mask_text;
-use multibeam_redact::{Cleaner, Masks};
+use multibeam_redact::{MaskedValues, SecretCleaner};
 
 static REDACTOR: LazyLock<Redactor> = LazyLock::new(|| {
     Redactor::of_values(["hunter22", "postgres", "a: \"b\"\n<c>&d</c>"].map(str::to_owned).into())
 });
 
 pub(crate) fn check(data: &[u8]) -> bool {
-    let cleaner = Cleaner::new(&REDACTOR);
+    let cleaner = SecretCleaner::new(&REDACTOR);
     let mut has_secret = false;
     for name in ["a", "a.yaml", "a.log"] {
         let mut out = Vec::new();
@@ -20,8 +20,8 @@ pub(crate) fn check(data: &[u8]) -> bool {
         has_secret |= copied.expect("memory can be read").is_err() || out != data;
         assert!(!out.windows(8).any(|bytes| bytes == b"hunter22"));
     }
-    let _ = cleaner.report(data);
-    let mut masks = Masks::default();
+    let _ = cleaner.redact_ginkgo_report(data);
+    let mut masks = MaskedValues::default();
     masks.read_text(data);
     masks.read_report(data);
     let _ = REDACTOR.redact(&mask_text(&String::from_utf8_lossy(data)));

@@ -2,21 +2,21 @@
 //! that the process defined.
 
 use bytes::BytesMut;
-use multibeam_ginkgo::protocol::rpc::{Codec, NewerFields};
-use multibeam_ginkgo::protocol::{Answer, Peer};
+use multibeam_ginkgo::protocol::rpc::{Codec, NewerFieldsPolicy};
+use multibeam_ginkgo::protocol::{Answer, PeerProtocol};
 
 pub(crate) fn check(data: &[u8]) -> bool {
-    let mut codec = Codec::new(1 << 16, NewerFields::IfRecent);
+    let mut codec = Codec::new(1 << 16, NewerFieldsPolicy::IfRecent);
     let mut input = BytesMut::from(data);
-    let mut peer = Peer::default();
-    let mut all_are_read = !input.is_empty();
+    let mut peer = PeerProtocol::default();
+    let mut all_decoded = !input.is_empty();
     loop {
-        match codec.read(&mut input) {
+        match codec.decode_call(&mut input) {
             Ok(Some((call, body))) => {
-                all_are_read &= peer.read(call.method, call.path, body.bytes.clone()).is_ok();
-                let _ = codec.answer(call, Answer::Json(body.bytes));
+                all_decoded &= peer.read(call.method, call.path, body.bytes.clone()).is_ok();
+                let _ = codec.encode_answer(call, Answer::Json(body.bytes));
             }
-            Ok(None) => return all_are_read && input.is_empty(),
+            Ok(None) => return all_decoded && input.is_empty(),
             Err(_) => return false,
         }
     }

@@ -9,8 +9,8 @@ pub(crate) fn check(data: &[u8]) -> bool {
     let Some((format, state)) = data.split_at_checked(1) else { return false };
     let bytes = [format, &Sha256::digest(state), state].concat();
     let Ok(ledger) = Ledger::from_snapshot(&bytes) else { return false };
-    let _ = ledger.payloads(..);
-    let again = Ledger::from_snapshot(&ledger.snapshot()).expect("what was written is read");
-    assert_eq!(again.hash(), ledger.hash());
+    let _ = ledger.payload_log_indexes(..);
+    let restored = Ledger::from_snapshot(&ledger.snapshot()).expect("what was written is read");
+    assert_eq!(restored.hash(), ledger.hash());
     true
 }

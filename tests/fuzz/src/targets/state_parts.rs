@@ -3,8 +3,8 @@
 
 use bytes::Bytes;
 use multibeam_aggregator::peers::PeerConfig;
-use multibeam_aggregator::peers::assemble::{Assembler, Step};
-use multibeam_aggregator::peers::sum::Sum;
+use multibeam_aggregator::peers::assemble::{SnapshotAssembler, Step};
+use multibeam_aggregator::peers::sum::RunningChecksum;
 use multibeam_aggregator::store::PeerIdentities;
 use multibeam_ledger::node::disk::NodeId;
 use multibeam_proto::aggregator::v1::InstallRequest;
@@ -12,7 +12,7 @@ use prost::Message as _;
 
 pub(crate) fn check(data: &[u8]) -> bool {
     let Some((&flags, rest)) = data.split_first() else { return false };
-    let mut sum = Sum::default();
+    let mut sum = RunningChecksum::default();
     let mut requests = crate::parts::split(rest).into_iter().map_while(|part| {
         let mut request = InstallRequest::decode(part).ok()?;
         if let (true, Some(part)) = (flags & 1 == 0, &request.part) {
@@ -20,11 +20,11 @@ pub(crate) fn check(data: &[u8]) -> bool {
         }
         Some(request)
     });
-    let config = PeerConfig::new(NodeId(2), "east", "", PeerIdentities::unwritten(2));
+    let config = PeerConfig::new(NodeId(2), "east", "", PeerIdentities::in_memory(2));
     let Some(first) = requests.next() else { return false };
-    let Ok(mut assembler) = Assembler::begin(&config, first) else { return false };
+    let Ok(mut assembler) = SnapshotAssembler::from_header(&config, first) else { return false };
     let mut last = u64::from(flags >> 1);
-    assembler.set_has(last);
+    assembler.skip_entries_up_to(last);
     let mut check = |entries: Vec<multibeam_ledger::node::disk::LogEntry>| {
         for entry in entries {
             assert!(entry.index > last);
@@ -32,7 +32,7 @@ pub(crate) fn check(data: &[u8]) -> bool {
         }
     };
     for request in requests {
-        match assembler.take(request) {
+        match assembler.add_part(request) {
             Ok(Step::More) => {}
             Ok(Step::Stage(entries)) => check(entries),
             Ok(Step::All(whole)) => {

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// What a command of Cargo prints.
+/// Runs a Cargo command, and returns its stdout.
 pub(crate) fn cargo(args: &[&str]) -> String {
     output(Command::new(env!("CARGO")).args(args).arg("--locked"))
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::cargo::members;
 use crate::source::{children, find_paths, modules, tokens};
 
-fn folder(package: &Value) -> &Path {
+fn package_dir(package: &Value) -> &Path {
     Path::new(package["manifest_path"].as_str().unwrap()).parent().unwrap()
 }
 
@@ -17,10 +17,10 @@ fn library(package: &Value) -> Option<&Value> {
     package["targets"].as_array().unwrap().iter().find(|target| target["kind"][0] == "lib")
 }
 
-/// All Rust files below a folder, with their source.
-fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
-    let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let below = |path: PathBuf| {
+/// All Rust files below a directory, with their source.
+fn sources(directory: &Path) -> Vec<(PathBuf, String)> {
+    let entries = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let sources_at = |path: PathBuf| {
         if path.is_dir() {
             sources(&path)
         } else if path.extension().is_some_and(|extension| extension == "rs") {
@@ -30,14 +30,14 @@ fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
             Vec::new()
         }
     };
-    entries.flat_map(below).collect()
+    entries.flat_map(sources_at).collect()
 }
 
 /// The names that the root of a crate imports from its own modules.
 fn reexports(root: &str) -> Vec<String> {
     let tokens = tokens(root);
-    let mut own = children(&tokens);
-    own.extend(["crate", "self"].map(str::to_owned));
+    let mut local_modules = children(&tokens);
+    local_modules.extend(["crate", "self"].map(str::to_owned));
     let mut paths = Vec::new();
     let is_end = |token: &TokenTree| matches!(token, TokenTree::Punct(end) if end.as_char() == ';');
     let is_use = |token: &TokenTree| matches!(token, TokenTree::Ident(word) if word == "use");
@@ -46,12 +46,12 @@ fn reexports(root: &str) -> Vec<String> {
             find_paths(&item[at..], &mut paths);
         }
     }
-    let names = paths.into_iter().filter(|path| own.contains(&path[0]));
-    names.filter_map(|mut path| path.pop()).filter(|name| !own.contains(name)).collect()
+    let names = paths.into_iter().filter(|path| local_modules.contains(&path[0]));
+    names.filter_map(|mut path| path.pop()).filter(|name| !local_modules.contains(name)).collect()
 }
 
 /// The paths in a file that go through one of these re-exports.
-fn detours(text: &str, reexports: &[String]) -> Vec<String> {
+fn paths_via_reexports(text: &str, reexports: &[String]) -> Vec<String> {
     let mut paths = Vec::new();
     find_paths(&tokens(text), &mut paths);
     paths.retain(|path| path[0] == "crate" && reexports.contains(&path[1]));
@@ -71,7 +71,7 @@ fn a_library_with_tests_has_them_run() {
         if library(&package).is_none_or(|library| library["test"] == true) {
             continue;
         }
-        for (path, text) in sources(&folder(&package).join("src")) {
+        for (path, text) in sources(&package_dir(&package).join("src")) {
             let has_tests = text.contains("#[test]") || text.contains("#[tokio::test");
             assert!(!has_tests, "{} is never tested (hint: remove `test = false`)", path.display());
         }
@@ -81,11 +81,16 @@ fn a_library_with_tests_has_them_run() {
 #[test]
 fn no_module_comes_from_another_crate() {
     for package in members() {
-        for (path, text) in sources(folder(&package)) {
+        for (path, text) in sources(package_dir(&package)) {
             for line in text.lines().filter_map(|line| line.trim().strip_prefix("#[path = \"")) {
                 let module = path.with_file_name(line.trim_end_matches("\"]"));
-                let is_own = module.canonicalize().unwrap().starts_with(folder(&package));
-                assert!(is_own, "{} (hint: share it in tests/support/fixtures)", module.display());
+                let is_in_package =
+                    module.canonicalize().unwrap().starts_with(package_dir(&package));
+                assert!(
+                    is_in_package,
+                    "{} (hint: share it in tests/support/fixtures)",
+                    module.display()
+                );
             }
         }
     }
@@ -95,7 +100,7 @@ fn no_module_comes_from_another_crate() {
 fn imports_use_the_path_of_the_file() {
     let planted = reexports("mod a; mod b; pub use a::{inner, Item}; pub use other::Foreign;");
     let text = "use crate::{inner::x, a::Item, Foreign}; fn f(_: crate::Item) {}";
-    assert_eq!(detours(text, &planted), ["crate::inner::x", "crate::Item"]);
+    assert_eq!(paths_via_reexports(text, &planted), ["crate::inner::x", "crate::Item"]);
 
     for package in members() {
         let Some(library) = library(&package) else { continue };
@@ -103,7 +108,12 @@ fn imports_use_the_path_of_the_file() {
         let reexports = reexports(&modules[&Vec::new()]);
         for (module, text) in &modules {
             let name = &package["name"];
-            assert_eq!(detours(text, &reexports), [""; 0], "in {} of {name}", module.join("::"));
+            assert_eq!(
+                paths_via_reexports(text, &reexports),
+                [""; 0],
+                "in {} of {name}",
+                module.join("::")
+            );
         }
     }
 }

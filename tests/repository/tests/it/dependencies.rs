@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::cargo::{host, metadata};
 
 /// The crates of this workspace, and what each may use outside of its tests. All may use `text` and `files`.
-const TABLE: &[(&str, &[&str])] = &[
+const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("multibeam-text", &[]),
     ("multibeam-files", &[]),
     ("multibeam-model", &[]),
@@ -183,7 +183,7 @@ const CORES: &[&str] = &[
     "multibeam-report",
 ];
 
-/// What a core must not contain, not even indirectly. `getrandom` is what all randomness needs.
+/// Crates that a core must not depend on, even indirectly. All randomness needs `getrandom`.
 const NOT_IN_CORES: &[&str] = &[
     "tokio",
     "futures-executor",
@@ -197,8 +197,8 @@ const NOT_IN_CORES: &[&str] = &[
     "rand",
 ];
 
-/// Exceptions, and why.
-const EXCUSED: &[(&str, &str, &str)] = &[
+/// Exceptions to `NOT_IN_CORES`: the core, the dependency, and the reason.
+const EXCEPTIONS: &[(&str, &str, &str)] = &[
     ("multibeam-ledger", "rand", "raft randomises its election timeouts, and nothing else"),
     ("multibeam-ledger", "getrandom", "below rand"),
 ];
@@ -206,7 +206,7 @@ const EXCUSED: &[(&str, &str, &str)] = &[
 #[test]
 fn crates_use_only_what_the_table_allows() {
     let graph = Graph::read();
-    let table: BTreeMap<&str, &[&str]> = TABLE.iter().copied().collect();
+    let table: BTreeMap<&str, &[&str]> = ALLOWED_DEPENDENCIES.iter().copied().collect();
     let shipped: BTreeSet<&str> = graph.shipped.iter().map(|id| graph.name(id)).collect();
     let listed: BTreeSet<&str> = table.keys().copied().collect();
     assert_eq!(shipped, listed, "add new crates here and in the architecture page");
@@ -232,17 +232,17 @@ fn only_the_cli_parses_a_command_line() {
 #[test]
 fn cores_have_no_runtime_no_sockets_and_no_randomness() {
     let graph = Graph::read();
-    let mut seen = 0;
+    let mut checked = 0;
     for core in graph.shipped.iter().filter(|id| CORES.contains(&graph.name(id))) {
-        seen += 1;
+        checked += 1;
         for id in graph.tree(core) {
             let name = graph.name(id);
-            let excused = EXCUSED.iter().any(|(c, n, _)| (*c, *n) == (graph.name(core), name));
+            let excused = EXCEPTIONS.iter().any(|(c, n, _)| (*c, *n) == (graph.name(core), name));
             let refused = NOT_IN_CORES.contains(&name) && !excused;
             assert!(!refused, "{} contains {name}", graph.name(core));
         }
     }
-    assert_eq!(seen, CORES.len());
+    assert_eq!(checked, CORES.len());
 }
 
 /// The resolved dependencies on this platform, without those of tests and build scripts.
@@ -268,7 +268,7 @@ impl Graph {
             let manifest = text(&packages[*id]["manifest_path"]);
             !["tests", "tools"]
                 .iter()
-                .any(|folder| manifest.starts_with(&format!("{root}/{folder}/")))
+                .any(|directory| manifest.starts_with(&format!("{root}/{directory}/")))
         };
         let shipped = members.iter().filter(is_shipped).cloned().collect();
         let is_normal = |dependency: &&Value| {
@@ -287,13 +287,13 @@ impl Graph {
         self.packages[id]["name"].as_str().unwrap()
     }
 
-    /// A package and everything below it.
+    /// A package and its transitive dependencies.
     fn tree<'a>(&'a self, root: &'a String) -> BTreeSet<&'a String> {
         let mut visited = BTreeSet::new();
-        let mut open = vec![root];
-        while let Some(id) = open.pop() {
+        let mut pending = vec![root];
+        while let Some(id) = pending.pop() {
             if visited.insert(id) {
-                open.extend(&self.uses[id]);
+                pending.extend(&self.uses[id]);
             }
         }
         visited

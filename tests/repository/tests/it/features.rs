@@ -19,12 +19,12 @@ fn slow_every_crate_is_tested_with_the_features_of_the_workspace() {
             continue;
         }
         let name = package["name"].as_str().unwrap();
-        let own = crates(&format!("--package={name}"));
-        let Some(found) = own.difference(&workspace).next() else { continue };
-        let (dependency, _) = found.split_once(" with ").unwrap();
+        let package_crates = crates(&format!("--package={name}"));
+        let Some(mismatch) = package_crates.difference(&workspace).next() else { continue };
+        let (dependency, _) = mismatch.split_once(" with ").unwrap();
         let expected = Vec::from_iter(workspace.iter().filter(|line| line.starts_with(dependency)));
         panic!(
-            "`cargo test -p {name}` builds {found}, but the workspace builds {expected:?}\n\
+            "`cargo test -p {name}` builds {mismatch}, but the workspace builds {expected:?}\n\
              (hint: add a third-party crate or its feature to tests/support/features, and a feature of one of ours to \
              the dev-dependencies of {name})"
         );

@@ -7,19 +7,19 @@ use crate::limits_page::{constants, root};
 #[test]
 fn the_page_has_the_newest_number_of_each_format() {
     let page = fs::read_to_string(root().join("docs/compatibility.md")).unwrap();
-    let mut seen = 0;
+    let mut checked = 0;
     for row in page.lines().filter(|line| line.ends_with(".rs` |")) {
-        let [_, what, formats, place, _] = row.split('|').collect::<Vec<_>>()[..] else {
+        let [_, description, formats, location, _] = row.split('|').collect::<Vec<_>>()[..] else {
             panic!("{row}")
         };
-        let [_, name, _, path, _] = place.split('`').collect::<Vec<_>>()[..] else {
+        let [_, name, _, path, _] = location.split('`').collect::<Vec<_>>()[..] else {
             panic!("{row}")
         };
         let source = fs::read_to_string(root().join(path)).unwrap();
         let number = constants(&source).find(|(constant, ..)| *constant == name);
         let (.., number) = number.unwrap_or_else(|| panic!("no {name} in {path}"));
-        assert_eq!(formats.trim().rsplit(' ').next(), Some(number), "{}", what.trim());
-        seen += 1;
+        assert_eq!(formats.trim().rsplit(' ').next(), Some(number), "{}", description.trim());
+        checked += 1;
     }
-    assert!(seen >= 9, "the page has lost some of its rows");
+    assert!(checked >= 9, "the page has lost some of its rows");
 }

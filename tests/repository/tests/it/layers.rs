@@ -39,15 +39,15 @@ const LAYERS: &[(&str, &[&str])] = &[
 
 #[test]
 fn no_files_use_each_other() {
-    assert_eq!(Sources::of_the_program().circle(), None);
+    assert_eq!(Sources::read_cli().find_cycle(), None);
 }
 
 #[test]
 fn layers_use_only_what_the_table_allows() {
-    let sources = Sources::of_the_program();
+    let sources = Sources::read_cli();
     let listed: Vec<&str> = LAYERS.iter().map(|(layer, _)| *layer).collect();
-    let there: BTreeSet<&str> = sources.0.keys().filter_map(|module| layer(module)).collect();
-    assert_eq!(there, listed.iter().copied().collect(), "add new layers here");
+    let existing: BTreeSet<&str> = sources.0.keys().filter_map(|module| layer(module)).collect();
+    assert_eq!(existing, listed.iter().copied().collect(), "add new layers here");
     for (index, (layer, below)) in LAYERS.iter().enumerate() {
         let upwards = below.iter().find(|used| !listed[..index].contains(used));
         assert_eq!(upwards, None, "{layer} may only use layers above its row");
@@ -57,20 +57,20 @@ fn layers_use_only_what_the_table_allows() {
 
 #[test]
 fn a_planted_cycle_is_found() {
-    let planted = |file: [&str; 2], more: &str| {
-        let mut sources = Sources::of_the_program();
+    let planted = |file: [&str; 2], extra_code: &str| {
+        let mut sources = Sources::read_cli();
         let text = sources.0.get_mut(&file.map(str::to_owned)[..]).unwrap();
-        *text += more;
+        *text += extra_code;
         sources
     };
-    let text = |more: &str| planted(["terminal", "meter"], more);
-    for more in [
+    let text = |extra_code: &str| planted(["terminal", "meter"], extra_code);
+    for extra_code in [
         "use crate::error::CliError;",
         "use {super::Style, std::io};",
         "fn planted() { print(format!(\"{}\", crate::error::with_causes(&error))); }",
     ] {
-        let circle = text(more).circle().expect(more);
-        assert!(circle.contains("terminal::meter"), "{more}: {circle}");
+        let cycle = text(extra_code).find_cycle().expect(extra_code);
+        assert!(cycle.contains("terminal::meter"), "{extra_code}: {cycle}");
     }
     let upwards = text("use crate::commands::dispatch;").forbidden();
     assert_eq!(upwards, ["terminal::meter must not use commands"]);
@@ -78,7 +78,7 @@ fn a_planted_cycle_is_found() {
     assert_eq!(sideways, ["commands::plan must not use commands::list"]);
     for harmless in ["use std::error;", "#[cfg(test)] mod tests { use crate::error::Exit; }"] {
         let sources = text(harmless);
-        assert_eq!((sources.circle(), sources.forbidden()), (None, vec![]), "{harmless}");
+        assert_eq!((sources.find_cycle(), sources.forbidden()), (None, vec![]), "{harmless}");
     }
 }
 
@@ -88,7 +88,7 @@ struct Sources(BTreeMap<Module, String>);
 // === impl Sources ===
 
 impl Sources {
-    fn of_the_program() -> Self {
+    fn read_cli() -> Self {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates/cli/src/lib.rs");
         let sources = modules(&root);
         assert!(sources.len() > 80, "{} files", sources.len());
@@ -102,34 +102,35 @@ impl Sources {
         let mut paths = Vec::new();
         find_paths(&tokens, &mut paths);
         let resolved = paths.into_iter().filter_map(|path| {
-            let mut at = module.clone();
-            let is_here = |name: &str| name == "self" || children.iter().any(|child| child == name);
-            if !["crate", "super"].contains(&&*path[0]) && !is_here(&path[0]) {
+            let mut current = module.clone();
+            let is_local =
+                |name: &str| name == "self" || children.iter().any(|child| child == name);
+            if !["crate", "super"].contains(&&*path[0]) && !is_local(&path[0]) {
                 return None;
             }
             for name in path {
                 match name.as_str() {
-                    "crate" => at.clear(),
-                    "super" => drop(at.pop()),
+                    "crate" => current.clear(),
+                    "super" => drop(current.pop()),
                     "self" => {}
-                    _ => at.push(name),
+                    _ => current.push(name),
                 }
-                if !self.0.contains_key(&at) {
-                    at.pop();
+                if !self.0.contains_key(&current) {
+                    current.pop();
                     break;
                 }
             }
-            self.0.get_key_value(&at).map(|(used, _)| used)
+            self.0.get_key_value(&current).map(|(used, _)| used)
         });
         resolved.filter(|used| *used != module).collect()
     }
 
     /// A cycle of modules, each of which uses the next one.
-    fn circle(&self) -> Option<String> {
+    fn find_cycle(&self) -> Option<String> {
         let uses: BTreeMap<&Module, BTreeSet<&Module>> =
             self.0.keys().map(|module| (module, self.used_by(module))).collect();
         let mut done = BTreeSet::new();
-        uses.keys().find_map(|module| circle_from(module, &uses, &mut Vec::new(), &mut done))
+        uses.keys().find_map(|module| find_cycle_from(module, &uses, &mut Vec::new(), &mut done))
     }
 
     /// Uses that the table does not allow, and commands that use other commands.
@@ -160,22 +161,22 @@ impl Sources {
     }
 }
 
-fn circle_from<'a>(
+fn find_cycle_from<'a>(
     module: &'a Module,
     uses: &BTreeMap<&'a Module, BTreeSet<&'a Module>>,
-    way: &mut Vec<&'a Module>,
+    path: &mut Vec<&'a Module>,
     done: &mut BTreeSet<&'a Module>,
 ) -> Option<String> {
-    if let Some(begin) = way.iter().position(|visited| *visited == module) {
-        let names = way[begin..].iter().chain([&module]).map(|module| module.join("::"));
+    if let Some(start) = path.iter().position(|visited| *visited == module) {
+        let names = path[start..].iter().chain([&module]).map(|module| module.join("::"));
         return Some(names.collect::<Vec<_>>().join(" uses "));
     }
     if done.contains(module) {
         return None;
     }
-    way.push(module);
-    let cycle = uses[module].iter().find_map(|used| circle_from(used, uses, way, done));
-    way.pop();
+    path.push(module);
+    let cycle = uses[module].iter().find_map(|used| find_cycle_from(used, uses, path, done));
+    path.pop();
     done.insert(module);
     cycle
 }

@@ -16,26 +16,26 @@ pub(crate) fn constants(text: &str) -> impl Iterator<Item = (&str, &str, &str)> 
     let shipped = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
     shipped.lines().filter_map(|line| {
         let (visibility, rest) = line.trim_start().split_once("const ")?;
-        let own = visibility.is_empty() || visibility.starts_with("pub");
-        let (name, rest) = rest.split_once(": ").filter(|_| own)?;
-        let (of, expression) = rest.split_once(" = ")?;
-        Some((name, of, expression.split(';').next()?))
+        let is_declaration = visibility.is_empty() || visibility.starts_with("pub");
+        let (name, rest) = rest.split_once(": ").filter(|_| is_declaration)?;
+        let (type_name, expression) = rest.split_once(" = ")?;
+        Some((name, type_name, expression.split(';').next()?))
     })
 }
 
-/// All constants, by file.
+/// The source of each file, by path.
 struct Sources(BTreeMap<PathBuf, String>);
 
 impl Sources {
     /// Reads everything below some directories.
     fn read<'a>(directories: impl IntoIterator<Item = &'a str>) -> Self {
         let mut files = BTreeMap::new();
-        let mut open: Vec<PathBuf> = directories.into_iter().map(PathBuf::from).collect();
-        while let Some(directory) = open.pop() {
+        let mut pending: Vec<PathBuf> = directories.into_iter().map(PathBuf::from).collect();
+        while let Some(directory) = pending.pop() {
             for entry in fs::read_dir(root().join(&directory)).unwrap().flatten() {
                 let path = directory.join(entry.file_name());
                 if entry.path().is_dir() {
-                    open.extend((!path.ends_with("tests")).then_some(path));
+                    pending.extend((!path.ends_with("tests")).then_some(path));
                 } else if path.extension().is_some_and(|extension| extension == "rs")
                     && !path.ends_with("tests.rs")
                 {
@@ -48,7 +48,8 @@ impl Sources {
 
     /// The value of a constant in a file: a number, or a time in nanoseconds.
     fn value(&self, file: &Path, name: &str) -> Option<u128> {
-        let (_, _, expression) = constants(self.0.get(file)?).find(|found| found.0 == name)?;
+        let (_, _, expression) =
+            constants(self.0.get(file)?).find(|constant| constant.0 == name)?;
         Some(self.evaluate(file, expression))
     }
 
@@ -81,23 +82,23 @@ impl Sources {
             return number;
         }
         let name = expression.rsplit("::").next().unwrap();
-        let here = (name == expression).then(|| self.value(file, name)).flatten();
+        let in_this_file = (name == expression).then(|| self.value(file, name)).flatten();
         let anywhere = || {
             let mut candidates = self.0.keys().filter_map(|other| self.value(other, name));
             let value = candidates.next();
             assert_eq!(candidates.next(), None, "{name} in {} is not the only one", file.display());
             value
         };
-        here.or_else(anywhere).unwrap_or_else(|| panic!("{}: {expression}", file.display()))
+        in_this_file.or_else(anywhere).unwrap_or_else(|| panic!("{}: {expression}", file.display()))
     }
 }
 
 /// Splits an expression at an operator outside of parentheses.
 fn split<'a>(expression: &'a str, operator: &str) -> Option<(&'a str, &'a str)> {
     let depth = |text: &str| text.matches('(').count() - text.matches(')').count();
-    let mut places = expression.match_indices(operator).map(|(place, _)| place);
-    let place = places.find(|place| depth(&expression[..*place]) == 0)?;
-    Some((&expression[..place], &expression[place + operator.len()..]))
+    let mut offsets = expression.match_indices(operator).map(|(offset, _)| offset);
+    let offset = offsets.find(|offset| depth(&expression[..*offset]) == 0)?;
+    Some((&expression[..offset], &expression[offset + operator.len()..]))
 }
 
 /// The units of counts and sizes, from the smallest to the largest.
@@ -106,8 +107,8 @@ const SIZES: [(&str, u128); 4] = [("", 1), ("KiB", 1 << 10), ("MiB", 1 << 20), (
 const TIMES: [(&str, u128); 4] =
     [("ms", 1_000_000), ("s", 1_000_000_000), ("min", 60_000_000_000), ("h", 3_600_000_000_000)];
 
-/// Writes a value in the unit of its `old` text, or in a smaller unit if that one does not divide it.
-fn written(value: u128, old: &str) -> String {
+/// Formats a value in the unit of its `old` text, or in a smaller unit if it is not a whole multiple.
+fn format_value(value: u128, old: &str) -> String {
     let old_unit = old.split_once(' ').map_or("", |(_, unit)| unit);
     let (unit, factor) = [SIZES, TIMES]
         .into_iter()
@@ -115,8 +116,8 @@ fn written(value: u128, old: &str) -> String {
         .find(|(_, factor)| value.is_multiple_of(*factor))
         .unwrap_or_else(|| panic!("{old}: no unit for {value}"));
     let mut number = (value / factor).to_string();
-    for place in (1..number.len()).rev().skip(2).step_by(3) {
-        number.insert(place, ',');
+    for offset in (1..number.len()).rev().skip(2).step_by(3) {
+        number.insert(offset, ',');
     }
     format!("{number} {unit}").trim_end().to_owned()
 }
@@ -125,8 +126,8 @@ fn written(value: u128, old: &str) -> String {
 fn rows(page: &str) -> impl Iterator<Item = (&str, &str, &str)> {
     page.lines().filter_map(|line| {
         let cell = line.strip_suffix(" --> |")?.rsplit_once("| ").unwrap().1;
-        let (value, place) = cell.split_once(" <!-- ").unwrap();
-        place.split_once(' ').map(|(file, name)| (file, name, value))
+        let (value, location) = cell.split_once(" <!-- ").unwrap();
+        location.split_once(' ').map(|(file, name)| (file, name, value))
     })
 }
 
@@ -139,7 +140,7 @@ fn the_page_has_the_values_of_the_code() {
     let mut updated = page.clone();
     for (file, name, old) in rows(&page) {
         let value = sources.value(Path::new(file), name);
-        let new = written(value.unwrap_or_else(|| panic!("{file} has no {name}")), old);
+        let new = format_value(value.unwrap_or_else(|| panic!("{file} has no {name}")), old);
         assert!(
             may_update || new == old,
             "{name} of {file} is {new}, not {old} (hint: run `make reference`)"
@@ -154,8 +155,8 @@ fn the_page_has_the_values_of_the_code() {
 
 #[test]
 fn a_value_keeps_its_unit_if_it_can() {
-    assert_eq!(written(120_000_000_000, "60 s"), "120 s");
-    assert_eq!(written(90_000_000_000, "5 min"), "90 s");
-    assert_eq!(written(3 << 19, "1 MiB"), "1,536 KiB");
-    assert_eq!(written(1_000_000, "500"), "1,000,000");
+    assert_eq!(format_value(120_000_000_000, "60 s"), "120 s");
+    assert_eq!(format_value(90_000_000_000, "5 min"), "90 s");
+    assert_eq!(format_value(3 << 19, "1 MiB"), "1,536 KiB");
+    assert_eq!(format_value(1_000_000, "500"), "1,000,000");
 }

@@ -12,13 +12,13 @@ pub(crate) type Module = Vec<String>;
 /// The source of each module of a crate outside of tests.
 pub(crate) fn modules(root: &Path) -> BTreeMap<Module, String> {
     let mut modules = BTreeMap::new();
-    let mut open = vec![(Module::new(), root.to_owned())];
-    while let Some((module, file)) = open.pop() {
+    let mut pending = vec![(Module::new(), root.to_owned())];
+    while let Some((module, file)) = pending.pop() {
         let text = fs::read_to_string(file).unwrap();
         for child in children(&tokens(&text)) {
             let child = [&module[..], &[child]].concat();
             let file = root.with_file_name(child.join("/")).with_extension("rs");
-            open.push((child, file));
+            pending.push((child, file));
         }
         modules.insert(module, text);
     }
@@ -80,17 +80,19 @@ pub(crate) fn find_paths(tokens: &[TokenTree], paths: &mut Vec<Vec<String>>) {
     }
 }
 
-/// Reads the path that begins here and continues `before`, and returns the tokens after it.
+/// Reads the path at the start of `rest`, which continues `prefix`. Returns the tokens after it.
 fn find_path<'a>(
     mut rest: &'a [TokenTree],
-    before: &[String],
+    prefix: &[String],
     paths: &mut Vec<Vec<String>>,
 ) -> &'a [TokenTree] {
-    let is = |token: &TokenTree, sign| matches!(token, TokenTree::Punct(punct) if punct.as_char() == sign);
-    let mut path = before.to_vec();
+    let is_punct = |token: &TokenTree, sign| matches!(token, TokenTree::Punct(punct) if punct.as_char() == sign);
+    let mut path = prefix.to_vec();
     loop {
         match rest {
-            [TokenTree::Ident(name), one, two, after @ ..] if is(one, ':') && is(two, ':') => {
+            [TokenTree::Ident(name), first, second, after @ ..]
+                if is_punct(first, ':') && is_punct(second, ':') =>
+            {
                 path.push(name.to_string());
                 rest = after;
                 continue;
@@ -101,7 +103,7 @@ fn find_path<'a>(
             }
             [TokenTree::Group(group), after @ ..] if group.delimiter() == Delimiter::Brace => {
                 let parts: Vec<TokenTree> = group.stream().into_iter().collect();
-                for part in parts.split(|token| is(token, ',')) {
+                for part in parts.split(|token| is_punct(token, ',')) {
                     find_path(part, &path, paths);
                 }
                 return after;

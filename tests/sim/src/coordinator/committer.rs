@@ -4,26 +4,26 @@ use multibeam_model::command::{Change, Command, Decision, Refusal, Reply};
 use multibeam_model::{AttemptId, WorkerId};
 
 use super::Stage;
-use super::hub::Answers;
+use super::hub::CommitOutcome;
 use crate::client::Purpose;
 use crate::fault::Fault;
 use crate::message::{LedgerRequest, Order};
 use crate::rules::run_id;
 use crate::world::World;
 
-/// Something to be done, in order.
+/// Decisions to commit, and the orders to send once they are durable.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Effect {
     pub(crate) decisions: Vec<Decision>,
     pub(crate) sends: Vec<(WorkerId, Order)>,
-    pub(crate) ends: bool,
+    pub(crate) ends_run: bool,
 }
 
 /// The most decisions in one batch.
-const BATCH: usize = 64;
+const MAX_BATCH_DECISIONS: usize = 64;
 
 impl World {
-    pub(super) fn effect(&mut self, n: usize, mut effect: Effect) {
+    pub(super) fn queue_effect(&mut self, n: usize, mut effect: Effect) {
         if self.fault == Some(Fault::OrdersBeforeCommit) {
             for (worker, order) in std::mem::take(&mut effect.sends) {
                 self.send_order(n, &worker, order);
@@ -45,7 +45,7 @@ impl World {
                 return;
             }
             let mut decisions = 0;
-            while decisions < BATCH
+            while decisions < MAX_BATCH_DECISIONS
                 && let Some(effect) = run.effects.pop_front()
             {
                 decisions += effect.decisions.len();
@@ -58,17 +58,17 @@ impl World {
             let batch = run.committing.iter().flat_map(|effect| &effect.decisions);
             let commands: Vec<Command> = batch.map(decide).collect();
             if commands.is_empty() {
-                self.committed(n, Vec::new());
+                self.on_committed(n, Vec::new());
                 continue;
             }
             for command in &commands {
-                self.rules.proposes(command);
+                self.rules.record_proposal(command);
             }
             return self.call(host, Purpose::Commit, LedgerRequest::Propose(commands));
         }
     }
 
-    pub(crate) fn committed(&mut self, n: usize, replies: Vec<Reply>) {
+    pub(crate) fn on_committed(&mut self, n: usize, replies: Vec<Reply>) {
         let Some(active_state) = self.active_state(n) else { return };
         let Stage::Active(run) = &mut active_state.stage else { return };
         let batch = std::mem::take(&mut run.committing);
@@ -81,9 +81,11 @@ impl World {
             let before = refused.len();
             for decision in effect.decisions {
                 match (replies.next(), decision) {
-                    (Some(Reply::Refused(Refusal::OldEpoch { .. })), _) => return self.fenced(n),
-                    (Some(Reply::Refused(why)), Decision::HandOut { attempt, .. }) => {
-                        refused.push((attempt, why));
+                    (Some(Reply::Refused(Refusal::OldEpoch { .. })), _) => {
+                        return self.on_fenced(n);
+                    }
+                    (Some(Reply::Refused(refusal)), Decision::HandOut { attempt, .. }) => {
+                        refused.push((attempt, refusal));
                     }
                     (
                         Some(Reply::AlreadySealed),
@@ -93,8 +95,10 @@ impl World {
                     (Some(_), Decision::Lose { attempt, .. } | Decision::Return { attempt }) => {
                         taken.push(attempt);
                     }
-                    (Some(Reply::Refused(why)), decision) => {
-                        self.rules.breaks(format!("the ledger refused {decision:?}: {why}"));
+                    (Some(Reply::Refused(refusal)), decision) => {
+                        self.rules.record_violation(format!(
+                            "the ledger refused {decision:?}: {refusal}"
+                        ));
                     }
                     _ => {}
                 }
@@ -102,18 +106,18 @@ impl World {
             if refused.len() == before {
                 sends.extend(effect.sends);
             }
-            ends |= effect.ends;
+            ends |= effect.ends_run;
         }
         for (worker, order) in sends {
             self.send_order(n, &worker, order);
         }
-        self.take_answers(n, Answers { voided, taken, refused });
+        self.apply_commit_outcome(n, CommitOutcome { voided, taken, refused });
         if ends {
             self.release_workers(n);
             if let Some(active_state) = self.active_state(n) {
                 active_state.stage = Stage::Over;
             }
-            // At the end, it shows what the ledger has.
+            // The final status comes from the ledger.
             return self.read_run(n);
         }
         self.commit(n);

@@ -1,6 +1,6 @@
 //! The run in progress: worker events go to the scheduler, and the scheduler's output goes to the committer.
 
-mod begin;
+mod start;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -23,7 +23,7 @@ use crate::world::{Timer, World, note};
 
 /// Replies of the ledger that the scheduler needs to know.
 #[derive(Debug, Default)]
-pub(super) struct Answers {
+pub(super) struct CommitOutcome {
     /// Attempts whose loss or return came after their seal.
     pub(super) voided: Vec<AttemptId>,
     /// Attempts that were lost or returned.
@@ -32,7 +32,7 @@ pub(super) struct Answers {
     pub(super) refused: Vec<(AttemptId, Refusal)>,
 }
 
-/// The run.
+/// The coordinator's state for the run in progress.
 #[derive(Debug)]
 pub(crate) struct ActiveRun {
     scheduler: Scheduler,
@@ -41,7 +41,7 @@ pub(crate) struct ActiveRun {
     failed: BTreeSet<AttemptId>,
     /// Attempts whose loss had no effect, until the ledger's record was read.
     voided: BTreeSet<AttemptId>,
-    /// Assignments that were refused, perhaps because of such a seal.
+    /// Assignments that were refused, perhaps because an earlier attempt was sealed.
     refused: Vec<(AttemptId, Refusal)>,
     /// Targets whose catalog is in the ledger, and targets that the scheduler knows.
     admitted: BTreeSet<TargetId>,
@@ -54,7 +54,7 @@ pub(crate) struct ActiveRun {
 }
 
 impl World {
-    fn active(&mut self, n: usize) -> Option<&mut ActiveRun> {
+    fn active_run(&mut self, n: usize) -> Option<&mut ActiveRun> {
         match &mut self.active_state(n)?.stage {
             Stage::Active(run) => Some(run),
             _ => None,
@@ -66,7 +66,7 @@ impl World {
     pub(super) fn worker_joins(&mut self, n: usize, hello: &Hello, unready: bool) {
         let cluster = ClusterId(hello.cluster);
         let worker = hello.worker.clone();
-        let Some(run) = self.active(n) else { return };
+        let Some(run) = self.active_run(n) else { return };
         run.workers.insert(worker.clone(), cluster);
         if unready {
             self.cluster_ready(n, &worker, false);
@@ -81,17 +81,17 @@ impl World {
     }
 
     pub(super) fn worker_lost(&mut self, n: usize, worker: &WorkerId) {
-        let Some(run) = self.active(n) else { return };
+        let Some(run) = self.active_run(n) else { return };
         let Some(cluster) = run.workers.remove(worker) else { return };
         if run.unready.remove(worker) {
-            self.readiness(n, cluster);
+            self.update_readiness(n, cluster);
         }
         self.schedule(n, Input::WorkerLost { worker: worker.clone() });
     }
 
-    pub(super) fn prepared(&mut self, n: usize, worker: &WorkerId, target: TargetId) {
+    pub(super) fn on_worker_prepared(&mut self, n: usize, worker: &WorkerId, target: TargetId) {
         let plan = self.setting.plan(target);
-        let Some(run) = self.active(n).filter(|run| run.workers.contains_key(worker)) else {
+        let Some(run) = self.active_run(n).filter(|run| run.workers.contains_key(worker)) else {
             return;
         };
         if run.prepared.insert(target) {
@@ -102,7 +102,7 @@ impl World {
                     catalog: vec![0; 40],
                     at: Timestamp(1),
                 };
-                self.effect(n, Effect { decisions: vec![catalog], ..Effect::default() });
+                self.queue_effect(n, Effect { decisions: vec![catalog], ..Effect::default() });
             }
             self.schedule(n, Input::TargetPrepared(plan));
         }
@@ -110,18 +110,18 @@ impl World {
     }
 
     pub(super) fn cluster_ready(&mut self, n: usize, worker: &WorkerId, ready: bool) {
-        let Some(run) = self.active(n) else { return };
+        let Some(run) = self.active_run(n) else { return };
         let Some(cluster) = run.workers.get(worker).copied() else { return };
         if ready {
             run.unready.remove(worker);
         } else {
             run.unready.insert(worker.clone());
         }
-        self.readiness(n, cluster);
+        self.update_readiness(n, cluster);
     }
 
-    fn readiness(&mut self, n: usize, cluster: ClusterId) {
-        let Some(run) = self.active(n) else { return };
+    fn update_readiness(&mut self, n: usize, cluster: ClusterId) {
+        let Some(run) = self.active_run(n) else { return };
         let ready = !run.unready.iter().any(|worker| run.workers.get(worker) == Some(&cluster));
         self.schedule(n, Input::ClusterReady { cluster, ready });
     }
@@ -130,46 +130,46 @@ impl World {
         self.schedule(n, Input::CleanedUp { process });
     }
 
-    pub(super) fn process_news(&mut self, n: usize, process: ProcessId, news: ProcessEvent) {
+    pub(super) fn on_process_event(&mut self, n: usize, process: ProcessId, event: ProcessEvent) {
         let ignores_skips = self.fault == Some(Fault::SkipsNotOffered);
-        if let ProcessEvent::SpecDone { attempt, spec, state, .. } = &news
-            && let Some(run) = self.active(n)
+        if let ProcessEvent::SpecDone { attempt, spec, state, .. } = &event
+            && let Some(run) = self.active_run(n)
         {
             run.failed.extend(state.is_failure().then_some(*attempt));
             if *state == SpecState::Skipped && !ignores_skips {
                 run.scheduler.note_skip(*attempt, *spec);
             }
         }
-        self.show_news(n, process, &news);
-        self.schedule(n, Input::Process { process, news });
+        self.publish_process_event(n, process, &event);
+        self.schedule(n, Input::Process { process, news: event });
     }
 
-    /// Passes the ledger's replies to the scheduler. If an attempt was sealed, the ledger's record is read
-    /// first, because the news of its failed specs may have been lost together with the worker.
-    pub(super) fn take_answers(&mut self, n: usize, answers: Answers) {
-        let Answers { voided, taken, refused } = answers;
+    /// Passes the ledger's replies to the scheduler. If an attempt was sealed, the ledger's record is read first,
+    /// because the events of its failed specs may have been lost with the worker.
+    pub(super) fn apply_commit_outcome(&mut self, n: usize, outcome: CommitOutcome) {
+        let CommitOutcome { voided, taken, refused } = outcome;
         let host = self.coordinator_host(n);
-        self.show_losses(n, &taken);
+        self.publish_losses(n, &taken);
         if !taken.is_empty() {
             self.schedule(n, Input::EndsTaken { attempts: taken });
         }
         for _ in &voided {
-            self.seen.count("loss voided");
+            self.counts.count("loss voided");
         }
         for _ in &refused {
-            self.seen.count("assignment refused");
+            self.counts.count("assignment refused");
         }
-        let hearsay = self.fault == Some(Fault::SealByHearsay);
-        let Some(run) = self.active(n) else { return };
+        let trusts_worker_events = self.fault == Some(Fault::SealByHearsay);
+        let Some(run) = self.active_run(n) else { return };
         let sealed =
-            !voided.is_empty() || refused.iter().any(|(_, why)| *why == Refusal::GroupDone);
-        if sealed && !hearsay {
+            !voided.is_empty() || refused.iter().any(|(_, refusal)| *refusal == Refusal::GroupDone);
+        if sealed && !trusts_worker_events {
             run.voided.extend(voided);
             run.refused.extend(refused);
             return self.call(host, Purpose::Read, LedgerRequest::Read);
         }
         for attempt in voided {
-            let failed = self.active(n).is_some_and(|run| run.failed.contains(&attempt));
+            let failed = self.active_run(n).is_some_and(|run| run.failed.contains(&attempt));
             self.schedule(n, Input::LossVoided { attempt, failed });
         }
         if !refused.is_empty() {
@@ -177,20 +177,20 @@ impl World {
         }
     }
 
-    pub(super) fn seals_read(&mut self, n: usize, record: &RunRecord) {
-        let Some(run) = self.active(n) else { return };
+    pub(super) fn apply_recorded_seals(&mut self, n: usize, record: &RunRecord) {
+        let Some(run) = self.active_run(n) else { return };
         let mut sealed = std::mem::take(&mut run.voided);
         let refused = std::mem::take(&mut run.refused);
-        for (AttemptId { target, group, .. }, why) in &refused {
-            let known = record.group(*target, *group).filter(|_| *why == Refusal::GroupDone);
-            let attempts = known.iter().flat_map(|group| &group.attempts);
-            for known in attempts.filter(|of| of.state == AttemptState::Sealed) {
-                sealed.insert(AttemptId { target: *target, group: *group, number: known.number });
+        for (AttemptId { target, group, .. }, refusal) in &refused {
+            let stored = record.group(*target, *group).filter(|_| *refusal == Refusal::GroupDone);
+            let attempts = stored.iter().flat_map(|group| &group.attempts);
+            for stored in attempts.filter(|candidate| candidate.state == AttemptState::Sealed) {
+                sealed.insert(AttemptId { target: *target, group: *group, number: stored.number });
             }
         }
         for attempt in sealed {
             let failed = record.attempt(attempt).is_some_and(|attempt| attempt.has_failed());
-            if let Some((run, record)) = self.active(n).zip(record.attempt(attempt)) {
+            if let Some((run, record)) = self.active_run(n).zip(record.attempt(attempt)) {
                 run.scheduler.note_attempt_record(attempt, record);
             }
             self.schedule(n, Input::LossVoided { attempt, failed });
@@ -203,7 +203,7 @@ impl World {
     /// A user cancels the run.
     pub(crate) fn cancel(&mut self, n: usize, force: bool) {
         let host = self.coordinator_host(n);
-        if self.active(n).is_none() {
+        if self.active_run(n).is_none() {
             return;
         }
         let change = Change::Cancel { by: "user".to_owned(), force, at: Timestamp(2) };
@@ -212,41 +212,43 @@ impl World {
         self.call(host, Purpose::Cancel { force }, LedgerRequest::Propose(vec![cancel]));
     }
 
-    pub(crate) fn cancelled(&mut self, n: usize, force: bool) {
-        self.seen.count("cancelled");
+    pub(crate) fn on_cancel_committed(&mut self, n: usize, force: bool) {
+        self.counts.count("cancelled");
         self.schedule(n, Input::Cancel { force });
     }
 
     // === the scheduler ===
 
     pub(crate) fn scheduler_wakes(&mut self, n: usize, generation: u64) {
-        let Some(run) = self.active(n).filter(|run| run.generation == generation) else { return };
+        let Some(run) = self.active_run(n).filter(|run| run.generation == generation) else {
+            return;
+        };
         run.alarm = None;
         self.schedule(n, Input::Tick);
     }
 
     pub(super) fn schedule(&mut self, n: usize, input: Input) {
         let host = self.coordinator_host(n);
-        let now = self.local(host);
-        let Some(run) = self.active(n) else { return };
+        let now = self.local_time(host);
+        let Some(run) = self.active_run(n) else { return };
         let mut out = Vec::new();
         run.scheduler.handle(now, input, &mut out);
-        let puts_off = run.scheduler.has_deferred_pass();
+        let has_deferred = run.scheduler.has_deferred_pass();
         for notice in run.scheduler.take_notices() {
             let may_refuse = self.setting.has_old_ledger || self.fault.is_some();
             assert!(
                 may_refuse || notice != SchedulerNotice::SkipRetryRefused,
                 "this ledger takes offers"
             );
-            self.seen.count(match notice {
+            self.counts.count(match notice {
                 SchedulerNotice::SkipRetriesEnded { .. } => "offer ended",
                 SchedulerNotice::QuarantineLifted { .. } => "cluster restored",
                 SchedulerNotice::SetAside { .. } => "cluster set aside",
                 SchedulerNotice::SkipRetryRefused => "offer refused",
             });
         }
-        if puts_off {
-            self.seen.count("scheduler defers a full pass");
+        if has_deferred {
+            self.counts.count("scheduler defers a full pass");
         }
         for output in out {
             self.perform(n, output);
@@ -257,7 +259,7 @@ impl World {
 
     fn set_alarm(&mut self, n: usize, now: Moment) {
         let host = self.coordinator_host(n);
-        let Some(run) = self.active(n) else { return };
+        let Some(run) = self.active_run(n) else { return };
         let deadline = run.scheduler.next_deadline();
         if run.alarm == deadline {
             return;
@@ -267,17 +269,17 @@ impl World {
         let generation = run.generation;
         if let Some(deadline) = deadline {
             let after = deadline.since(now) + Duration::from_micros(2);
-            self.wake(host, after, Timer::Scheduler { generation });
+            self.set_timer(host, after, Timer::Scheduler { generation });
         }
     }
 
     fn perform(&mut self, n: usize, output: Output) {
-        note!(self, "coordinator{n}: {}", crate::rules::log::short(&format!("{output:?}")));
+        note!(self, "coordinator{n}: {}", crate::rules::log::shorten(&format!("{output:?}")));
         match output {
             Output::Commit { decisions, then } => {
                 if decisions.iter().any(|decision| matches!(decision, Decision::OpenSession { .. }))
                 {
-                    self.seen.count("session opened");
+                    self.counts.count("session opened");
                 } else {
                     // A session's first processes start with it.
                     for order in &then {
@@ -285,60 +287,60 @@ impl World {
                     }
                 }
                 let sends = then.into_iter().map(message).collect();
-                self.effect(n, Effect { decisions, sends, ends: false });
+                self.queue_effect(n, Effect { decisions, sends, ends_run: false });
             }
             Output::Send(order) => {
                 let (process, released) =
                     (order.process, order.order == ProcessOrder::NoMoreGroups);
                 let sends = vec![message(order)];
-                self.effect(n, Effect { sends, ..Effect::default() });
+                self.queue_effect(n, Effect { sends, ..Effect::default() });
                 if self.fault == Some(Fault::SerialTooEarly) && released {
                     self.pretend_end(n, process);
                 }
             }
             Output::SendFact { worker, session, fact } => {
                 let sends = vec![(worker, Order::Fact { session, fact })];
-                self.effect(n, Effect { sends, ..Effect::default() });
+                self.queue_effect(n, Effect { sends, ..Effect::default() });
             }
             Output::CleanUp { worker, process } => {
-                self.seen.count("clean-up");
+                self.counts.count("clean-up");
                 let sends = vec![(worker, Order::CleanUp { process })];
-                self.effect(n, Effect { sends, ..Effect::default() });
+                self.queue_effect(n, Effect { sends, ..Effect::default() });
             }
-            Output::Event(what) => self.count_event(&what),
+            Output::Event(event) => self.count_event(&event),
             Output::AttemptLost { attempt, cause, given_up } => {
                 self.count_loss(&cause);
-                self.show_loss_later(n, attempt, cause, given_up);
+                self.defer_loss(n, attempt, cause, given_up);
             }
             Output::TargetEnded { target, verdict, cause } => {
                 let end = Decision::EndTarget { target, verdict, cause, at: Timestamp(3) };
-                self.effect(n, Effect { decisions: vec![end], ..Effect::default() });
+                self.queue_effect(n, Effect { decisions: vec![end], ..Effect::default() });
             }
             Output::RunEnded { verdict } => {
-                self.seen.count(match verdict {
+                self.counts.count(match verdict {
                     Verdict::Passed => "run passed",
                     Verdict::Failed => "run failed",
                     Verdict::Incomplete => "run incomplete",
                     Verdict::Environment => "run ended by its environment",
                 });
                 let decisions = vec![Decision::EndRun { at: Timestamp(4) }];
-                self.effect(n, Effect { decisions, sends: Vec::new(), ends: true });
+                self.queue_effect(n, Effect { decisions, sends: Vec::new(), ends_run: true });
             }
         }
     }
 
-    /// A planted fault: treats a process that gets no more groups as gone.
+    /// A planted fault: treats a process that gets no more groups as if it had exited.
     fn pretend_end(&mut self, n: usize, process: ProcessId) {
         if !process.number.is_first() {
             let end = ProcessEnd::Exit(0);
-            let news = ProcessEvent::Ended { end, complete: true, last_output: String::new() };
-            self.schedule(n, Input::Process { process, news });
+            let event = ProcessEvent::Ended { end, complete: true, last_output: String::new() };
+            self.schedule(n, Input::Process { process, news: event });
         }
     }
 
     fn count_start(&mut self, order: &ProcessOrder, process: ProcessId) {
         if matches!(order, ProcessOrder::Start(_)) {
-            self.seen.count(match (process.number.is_first(), process.incarnation > 1) {
+            self.counts.count(match (process.number.is_first(), process.incarnation > 1) {
                 (true, _) => "process 1 restarted",
                 (false, true) => "process restarted",
                 (false, false) => "process added",
@@ -346,20 +348,20 @@ impl World {
         }
     }
 
-    fn count_event(&mut self, what: &EventKind) {
-        match what {
-            EventKind::ClusterGivenUp { .. } => self.seen.count("cluster given up"),
+    fn count_event(&mut self, event: &EventKind) {
+        match event {
+            EventKind::ClusterGivenUp { .. } => self.counts.count("cluster given up"),
             EventKind::SessionOpened { session, .. } if session.0 > 1 => {
-                self.seen.count("session reopened");
+                self.counts.count("session reopened");
             }
-            EventKind::SessionClosed { lost: true, .. } => self.seen.count("session lost"),
-            EventKind::PhaseBegan { phase: Phase::Serial, .. } => self.seen.count("serial phase"),
+            EventKind::SessionClosed { lost: true, .. } => self.counts.count("session lost"),
+            EventKind::PhaseBegan { phase: Phase::Serial, .. } => self.counts.count("serial phase"),
             _ => {}
         }
     }
 
     fn count_loss(&mut self, cause: &LossCause) {
-        self.seen.count(match cause {
+        self.counts.count(match cause {
             LossCause::ProcessDied { .. } => "lost: process",
             LossCause::WorkerLost { .. } => "lost: worker",
             LossCause::ClusterLost { .. } => "lost: cluster",

@@ -20,15 +20,15 @@ use crate::world::{World, note};
 /// Processes that earlier coordinators may have left running.
 #[derive(Clone, Debug)]
 pub(crate) struct Takeover {
-    /// The workers that may have some.
+    /// The workers that may still have such processes.
     workers: BTreeSet<WorkerId>,
-    /// Whether there may be some on unknown workers.
+    /// Whether unknown workers may have such processes too.
     anywhere: bool,
 }
 
 impl Takeover {
-    /// What may still run according to a record. Processes of an open session that have no group yet may be
-    /// on workers that the record does not name.
+    /// Finds the processes that may still run according to a record. Processes of an open session that have no group
+    /// yet may be on workers that the record does not name.
     fn from_record(record: &RunRecord) -> Self {
         let open =
             |session| record.sessions.get(session).is_some_and(|stored| stored.closed.is_none());
@@ -51,7 +51,7 @@ impl ActiveState {
     /// Since when no other coordinator can have renewed a lease. After a forced takeover, the previous one
     /// may have continued until it noticed.
     pub(super) fn sole_since(&self) -> Moment {
-        if self.forced { self.since + scale::CONFIRMED } else { self.since }
+        if self.forced { self.since + scale::COORDINATOR_LEASE } else { self.since }
     }
 }
 
@@ -67,17 +67,17 @@ impl World {
         );
     }
 
-    pub(crate) fn was_read(&mut self, n: usize, record: Option<Arc<RunRecord>>) {
+    pub(crate) fn on_run_read(&mut self, n: usize, record: Option<Arc<RunRecord>>) {
         let adopts = self.setting.adopts;
         let Some(active_state) = self.active_state(n) else { return };
         let Some(record) = record else { return self.create(n) };
         if record.ended.is_some() {
             active_state.stage = Stage::Over;
-            return self.show_end(n, &record);
+            return self.publish_end(n, &record);
         }
         match &active_state.stage {
-            Stage::Asking if adopts => self.adopt_run(n, &record),
-            Stage::Asking => {
+            Stage::Loading if adopts => self.adopt_run(n, &record),
+            Stage::Loading => {
                 let takeover = Takeover::from_record(&record);
                 note!(self, "coordinator{n} takes the run over: {takeover:?}");
                 if let Some(active_state) = self.active_state(n) {
@@ -85,8 +85,8 @@ impl World {
                 }
                 self.finish_takeover(n);
             }
-            Stage::Waiting(_) => self.lose_what_is_left(n, &record),
-            Stage::Active(_) => self.seals_read(n, &record),
+            Stage::Waiting(_) => self.mark_remaining_as_lost(n, &record),
+            Stage::Active(_) => self.apply_recorded_seals(n, &record),
             Stage::Over => {}
         }
     }
@@ -94,31 +94,32 @@ impl World {
     /// Continues as soon as no earlier process can be alive.
     pub(super) fn finish_takeover(&mut self, n: usize) {
         let host = self.coordinator_host(n);
-        let now = self.local(host);
-        let patience = self.patience();
+        let now = self.local_time(host);
+        let timeout = self.worker_loss_timeout();
         let at_once = self.fault == Some(Fault::TakeoverWithoutWait);
         let Some(active_state) = self.active_state(n) else { return };
-        let sole = active_state.sole_since();
+        let sole_since = active_state.sole_since();
         let Stage::Waiting(takeover) = &active_state.stage else { return };
-        let dead = |renewed: Moment| now.since(renewed) > patience && now > renewed;
-        let gone = |worker: &WorkerId| {
-            let renewed = active_state.workers.last_renewal(worker, sole);
-            renewed.is_none_or(dead)
+        let has_expired = |renewed: Moment| now.since(renewed) > timeout && now > renewed;
+        let has_no_processes = |worker: &WorkerId| {
+            let renewed = active_state.workers.last_renewal(worker, sole_since);
+            renewed.is_none_or(has_expired)
         };
-        let over = takeover.workers.iter().all(gone) && (!takeover.anywhere || dead(sole));
-        if !over && !at_once {
+        let all_dead = takeover.workers.iter().all(has_no_processes)
+            && (!takeover.anywhere || has_expired(sole_since));
+        if !all_dead && !at_once {
             return;
         }
         // The record is read again, because much may have changed meanwhile.
-        let asked = self.calls.values().any(|call| {
+        let has_pending_call = self.calls.values().any(|call| {
             call.host == host && matches!(call.purpose, Purpose::Read | Purpose::TakeOver)
         });
-        if !asked {
+        if !has_pending_call {
             self.read_run(n);
         }
     }
 
-    fn lose_what_is_left(&mut self, n: usize, record: &RunRecord) {
+    fn mark_remaining_as_lost(&mut self, n: usize, record: &RunRecord) {
         let host = self.coordinator_host(n);
         let Some(active_state) = self.active_state(n) else { return };
         let epoch = active_state.epoch;
@@ -127,7 +128,7 @@ impl World {
         }
         let decide =
             |decision| Command::Run { run: run_id(), change: Change::Decide { epoch, decision } };
-        let lost = record.live().map(|(attempt, live)| {
+        let lost = record.live_attempts().map(|(attempt, live)| {
             let worker = live.worker.0.clone();
             decide(Decision::Lose { attempt, cause: LossCause::WorkerLost { worker } })
         });
@@ -136,11 +137,11 @@ impl World {
             .map(|(session, _)| decide(Decision::CloseSession { session: *session, lost: true }));
         let commands: Vec<Command> = lost.chain(closed).collect();
         if commands.is_empty() {
-            return self.begin_run(n, RecoveredRun::from_record(record), record);
+            return self.start_run(n, RecoveredRun::from_record(record), record);
         }
-        self.seen.count("run taken over");
+        self.counts.count("run taken over");
         for command in &commands {
-            self.rules.proposes(command);
+            self.rules.record_proposal(command);
         }
         self.call(host, Purpose::TakeOver, LedgerRequest::Propose(commands));
     }
@@ -156,18 +157,20 @@ impl World {
             .filter(|((_, process), suite)| open(&process.session) && !suite.dead);
         for process in alive.map(|((_, process), _)| *process).collect::<Vec<_>>() {
             if record.attempts().any(|(_, attempt)| attempt.process == process) {
-                self.rules.breaks(format!("{process} is alive, but its attempts count as lost"));
+                self.rules.record_violation(format!(
+                    "{process} is alive, but its attempts count as lost"
+                ));
             } else {
-                self.seen.count("idle process outlives its session");
+                self.counts.count("idle process outlives its session");
             }
         }
     }
 
-    pub(crate) fn taken_over(&mut self, n: usize, replies: &[Reply]) {
+    pub(crate) fn on_takeover_committed(&mut self, n: usize, replies: &[Reply]) {
         for reply in replies {
             match reply {
-                Reply::Refused(Refusal::OldEpoch { .. }) => return self.fenced(n),
-                Reply::AlreadySealed => self.seen.count("sealed before the takeover's loss"),
+                Reply::Refused(Refusal::OldEpoch { .. }) => return self.on_fenced(n),
+                Reply::AlreadySealed => self.counts.count("sealed before the takeover's loss"),
                 _ => {}
             }
         }
@@ -187,7 +190,7 @@ impl World {
         self.call(host, Purpose::Create, LedgerRequest::Propose(vec![create]));
     }
 
-    pub(crate) fn created(&mut self, n: usize) {
+    pub(crate) fn on_run_created(&mut self, n: usize) {
         self.read_run(n);
     }
 }

@@ -15,7 +15,7 @@ use crate::world::{Host, World, note};
 /// All workers.
 #[derive(Debug, Default)]
 pub(crate) struct Workers {
-    known: BTreeMap<WorkerId, RegisteredWorker>,
+    registered: BTreeMap<WorkerId, RegisteredWorker>,
     /// Workers that were given up, and when they were last heard from, if their processes may be alive. They
     /// may only come back under a new id.
     lost: BTreeMap<WorkerId, Option<Moment>>,
@@ -28,7 +28,7 @@ struct RegisteredWorker {
     outbox: Outbox<Order>,
     inbox: Inbox,
     stream: Option<u64>,
-    heard: Moment,
+    last_heard: Moment,
     unready: bool,
     /// Whether all processes that earlier coordinators had started there are dead, or were listed.
     settled: bool,
@@ -40,7 +40,7 @@ impl Workers {
     /// The latest time at which the lease of a worker can have been renewed; `None` if it has no processes.
     /// `sole` is when other coordinators could no longer renew any.
     pub(super) fn last_renewal(&self, worker: &WorkerId, sole: Moment) -> Option<Moment> {
-        match self.known.get(worker) {
+        match self.registered.get(worker) {
             Some(registered) => (!registered.processes.is_empty() || !registered.settled)
                 .then(|| registered.renewed(sole)),
             None => self.lost.get(worker).copied().unwrap_or(Some(sole)),
@@ -48,7 +48,7 @@ impl Workers {
     }
 
     pub(super) fn all(&self) -> Vec<(Hello, bool)> {
-        self.known
+        self.registered
             .values()
             .map(|registered| (registered.hello.clone(), registered.unready))
             .collect()
@@ -59,62 +59,63 @@ impl RegisteredWorker {
     /// The latest time at which its lease can have been renewed. Until it has ended the earlier processes, it
     /// may not even know that there is a new coordinator.
     fn renewed(&self, sole: Moment) -> Moment {
-        if self.settled { self.heard } else { self.heard.max(sole) }
+        if self.settled { self.last_heard } else { self.last_heard.max(sole) }
     }
 }
 
 impl World {
     pub(crate) fn connected(&mut self, host: Host, stream: u64, hello: Hello) {
         let Some(from) = self.streams.get(&stream).map(|stream| stream.worker) else { return };
-        if !self.stream_holds(from, host, stream) || !self.is_coordinator(host) {
+        if !self.stream_delivers(from, host, stream) || !self.is_coordinator(host) {
             return;
         }
         let n = host - self.setting.nodes;
-        let now = self.local(host);
-        let fresh = self.is_fresh(n) || self.fault == Some(Fault::AcksOutOfOffice);
+        let now = self.local_time(host);
+        let is_active =
+            self.considers_itself_active(n) || self.fault == Some(Fault::AcksOutOfOffice);
         let adopts = self.setting.adopts;
-        let Some(active_state) = self.active_state(n).filter(|_| fresh) else {
+        let Some(active_state) = self.active_state(n).filter(|_| is_active) else {
             return self.close_stream(host, stream, false);
         };
-        if adopts && matches!(active_state.stage, Stage::Asking) {
+        if adopts && matches!(active_state.stage, Stage::Loading) {
             // It serves once it knows the run.
             return self.close_stream(host, stream, false);
         }
         if active_state.workers.lost.contains_key(&hello.worker) {
-            self.seen.count("worker refused");
+            self.counts.count("worker refused");
             return self.close_stream(host, stream, true);
         }
         let epoch = active_state.epoch;
-        let new = !active_state.workers.known.contains_key(&hello.worker);
+        let new = !active_state.workers.registered.contains_key(&hello.worker);
         let registered =
-            active_state.workers.known.entry(hello.worker.clone()).or_insert_with(|| {
+            active_state.workers.registered.entry(hello.worker.clone()).or_insert_with(|| {
                 RegisteredWorker {
                     hello: hello.clone(),
                     outbox: Outbox::default(),
                     inbox: Inbox::default(),
                     stream: None,
-                    heard: now,
+                    last_heard: now,
                     unready: false,
                     settled: false,
                     processes: BTreeSet::new(),
                 }
             });
-        registered.heard = now;
+        registered.last_heard = now;
         let old = registered.stream.replace(stream);
-        let again: Vec<(u64, Order)> = registered
+        let unacknowledged: Vec<(u64, Order)> = registered
             .outbox
             .unacknowledged()
             .map(|(number, order)| (number, order.clone()))
             .collect();
         let acknowledged = registered.inbox.last();
         if !new {
-            self.seen.count("worker reconnected");
+            self.counts.count("worker reconnected");
         }
         if let Some(old) = old {
             self.streams.remove(&old);
         }
         let mut frames = vec![(0, Order::Welcome { epoch })];
-        frames.extend(again);
+        frames.extend(unacknowledged);
         for (number, order) in frames {
             let frame = Frame { number, acknowledged, body: Body::Order(order) };
             self.send_frame(host, stream, frame);
@@ -125,54 +126,56 @@ impl World {
         }
     }
 
-    pub(crate) fn news_arrive(&mut self, host: Host, stream: u64, frame: Frame) {
+    pub(crate) fn on_worker_frame(&mut self, host: Host, stream: u64, frame: Frame) {
         let n = host - self.setting.nodes;
-        let now = self.local(host);
+        let now = self.local_time(host);
         let Some(active_state) = self.active_state(n) else { return };
         let matching = active_state
             .workers
-            .known
+            .registered
             .iter_mut()
             .find(|(_, registered)| registered.stream == Some(stream));
         let Some((worker, registered)) = matching else { return };
         let worker = worker.clone();
-        registered.heard = now;
+        registered.last_heard = now;
         registered.outbox.acknowledge(frame.acknowledged);
         let new = frame.number == 0 || registered.inbox.accept(frame.number);
-        let Body::News(news) = frame.body else { return };
+        let Body::Update(update) = frame.body else { return };
         if !new {
             // This is rare, because the welcome says what has arrived.
             return;
         }
-        self.said(n, &worker, news);
+        self.on_worker_update(n, &worker, update);
     }
 
-    fn said(&mut self, n: usize, worker: &WorkerId, news: WorkerUpdate) {
-        match news {
+    fn on_worker_update(&mut self, n: usize, worker: &WorkerId, update: WorkerUpdate) {
+        match update {
             WorkerUpdate::Heartbeat { sent_at, leaves } => {
-                if self.is_fresh(n) || self.fault == Some(Fault::AcksOutOfOffice) {
+                if self.considers_itself_active(n) || self.fault == Some(Fault::AcksOutOfOffice) {
                     self.send_now(n, worker, Order::HeartbeatAck { sent_at });
                     if leaves {
                         self.worker_leaves(n, worker);
                     }
                 }
             }
-            WorkerUpdate::Prepared { target } => self.prepared(n, worker, target),
-            // The inventory includes everything that the worker said before it.
+            WorkerUpdate::Prepared { target } => self.on_worker_prepared(n, worker, target),
+            // The inventory covers all events that the worker sent before it.
             WorkerUpdate::Process { .. }
                 if self.setting.adopts
-                    && self.known(n, worker).is_none_or(|registered| !registered.settled) => {}
-            WorkerUpdate::Process { process, news } => {
-                if matches!(news, ProcessEvent::Ended { .. })
-                    && let Some(registered) = self.known(n, worker)
+                    && self
+                        .registered_worker(n, worker)
+                        .is_none_or(|registered| !registered.settled) => {}
+            WorkerUpdate::Process { process, event: update } => {
+                if matches!(update, ProcessEvent::Ended { .. })
+                    && let Some(registered) = self.registered_worker(n, worker)
                 {
                     registered.processes.remove(&process);
                     self.finish_takeover(n);
                 }
-                self.process_news(n, process, news);
+                self.on_process_event(n, process, update);
             }
             WorkerUpdate::ClusterReady { ready } => {
-                if let Some(registered) = self.known(n, worker) {
+                if let Some(registered) = self.registered_worker(n, worker) {
                     registered.unready = !ready;
                 }
                 self.cluster_ready(n, worker, ready);
@@ -184,7 +187,7 @@ impl World {
                 else {
                     return;
                 };
-                if let Some(registered) = active_state.workers.known.get_mut(worker) {
+                if let Some(registered) = active_state.workers.registered.get_mut(worker) {
                     registered.settled = true;
                     let alive = processes.iter().filter(|process| !process.has_ended());
                     registered.processes.extend(alive.map(|process| process.process));
@@ -197,7 +200,7 @@ impl World {
                 else {
                     return;
                 };
-                if let Some(registered) = active_state.workers.known.get_mut(worker) {
+                if let Some(registered) = active_state.workers.registered.get_mut(worker) {
                     registered.settled = true;
                 }
                 self.finish_takeover(n);
@@ -205,15 +208,15 @@ impl World {
         }
     }
 
-    fn known(&mut self, n: usize, worker: &WorkerId) -> Option<&mut RegisteredWorker> {
-        self.active_state(n)?.workers.known.get_mut(worker)
+    fn registered_worker(&mut self, n: usize, worker: &WorkerId) -> Option<&mut RegisteredWorker> {
+        self.active_state(n)?.workers.registered.get_mut(worker)
     }
 
     pub(crate) fn coordinator_lost_stream(&mut self, host: Host, stream: u64) {
         let n = host - self.setting.nodes;
         self.streams.remove(&stream);
         let Some(active_state) = self.active_state(n) else { return };
-        for registered in active_state.workers.known.values_mut() {
+        for registered in active_state.workers.registered.values_mut() {
             registered.stream.take_if(|open| *open == stream);
         }
     }
@@ -223,7 +226,7 @@ impl World {
         let Some(active_state) = self.active_state(n) else { return };
         let open = active_state
             .workers
-            .known
+            .registered
             .values_mut()
             .filter_map(|registered| registered.stream.take());
         for stream in open.collect::<Vec<_>>() {
@@ -234,7 +237,7 @@ impl World {
     /// Sends an order, and repeats it until it has arrived.
     pub(super) fn send_order(&mut self, n: usize, worker: &WorkerId, order: Order) {
         let host = self.coordinator_host(n);
-        let Some(registered) = self.known(n, worker) else { return };
+        let Some(registered) = self.registered_worker(n, worker) else { return };
         if let Order::Process { process, order: ProcessOrder::Start(_) } = &order {
             registered.processes.insert(*process);
         }
@@ -249,30 +252,30 @@ impl World {
     /// Sends an order that is useless later, so it is not repeated.
     fn send_now(&mut self, n: usize, worker: &WorkerId, order: Order) {
         let host = self.coordinator_host(n);
-        let Some(registered) = self.known(n, worker) else { return };
+        let Some(registered) = self.registered_worker(n, worker) else { return };
         let acknowledged = registered.inbox.last();
         if let Some(stream) = registered.stream {
             let frame = Frame { number: 0, acknowledged, body: Body::Order(order) };
-            self.send_within(host, stream, Packet::Frame { stream, frame });
+            self.send_on_stream(host, stream, Packet::Frame { stream, frame });
         }
     }
 
     /// Gives up the workers that were silent for longer than their lease and its margin.
     pub(super) fn expire_workers(&mut self, n: usize) {
-        let now = self.local(self.coordinator_host(n));
-        let patience = self.patience();
+        let now = self.local_time(self.coordinator_host(n));
+        let timeout = self.worker_loss_timeout();
         let Some(active_state) = self.active_state(n) else { return };
         let sole = active_state.sole_since();
-        let silent = |registered: &RegisteredWorker| now.since(registered.renewed(sole)) > patience;
-        let registered = active_state.workers.known.iter();
-        let gone: Vec<WorkerId> = registered
+        let silent = |registered: &RegisteredWorker| now.since(registered.renewed(sole)) > timeout;
+        let registered = active_state.workers.registered.iter();
+        let expired: Vec<WorkerId> = registered
             .filter(|(_, registered)| silent(registered))
             .map(|(id, _)| id.clone())
             .collect();
-        for worker in gone {
+        for worker in expired {
             if let Some(registered) = self
                 .active_state(n)
-                .and_then(|active_state| active_state.workers.known.remove(&worker))
+                .and_then(|active_state| active_state.workers.registered.remove(&worker))
             {
                 if let Some(active_state) = self.active_state(n) {
                     active_state
@@ -280,7 +283,7 @@ impl World {
                         .lost
                         .insert(worker.clone(), Some(registered.renewed(sole)));
                 }
-                self.seen.count("worker given up");
+                self.counts.count("worker given up");
                 self.check_nothing_lives(n, &worker);
                 note!(self, "coordinator{n} gives {worker} up");
                 self.worker_lost(n, &worker);
@@ -291,12 +294,13 @@ impl World {
     /// A worker has shut down cleanly, so its lease does not matter.
     fn worker_leaves(&mut self, n: usize, worker: &WorkerId) {
         let Some(active_state) = self.active_state(n) else { return };
-        if active_state.workers.known.get(worker).is_none_or(|registered| !registered.settled) {
+        if active_state.workers.registered.get(worker).is_none_or(|registered| !registered.settled)
+        {
             return;
         }
-        active_state.workers.known.remove(worker);
+        active_state.workers.registered.remove(worker);
         active_state.workers.lost.insert(worker.clone(), None);
-        self.seen.count("worker left");
+        self.counts.count("worker left");
         self.check_nothing_lives(n, worker);
         self.finish_takeover(n);
         self.worker_lost(n, worker);
@@ -309,15 +313,18 @@ impl World {
             // Its reports would be ignored.
             return;
         }
-        let here = self.workers.iter().position(|host| host.id == *worker);
-        let Some(host) = here.map(|n| self.worker_host(n)) else { return };
-        let lives = self.suites.iter().find(|((on, _), suite)| *on == host && !suite.dead);
-        if let Some(((_, process), _)) = lives {
-            self.rules.breaks(format!("{worker} was given up, but its process {process} is alive"));
+        let index = self.workers.iter().position(|host| host.id == *worker);
+        let Some(host) = index.map(|n| self.worker_host(n)) else { return };
+        let survivor =
+            self.suites.iter().find(|((suite_host, _), suite)| *suite_host == host && !suite.dead);
+        if let Some(((_, process), _)) = survivor {
+            self.rules.record_violation(format!(
+                "{worker} was given up, but its process {process} is alive"
+            ));
         }
     }
 
-    pub(super) fn patience(&self) -> Duration {
+    pub(super) fn worker_loss_timeout(&self) -> Duration {
         let limits = &self.setting.shape.limits;
         if self.fault == Some(Fault::NoMargin) {
             limits.lease

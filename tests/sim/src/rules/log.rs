@@ -10,11 +10,11 @@ use super::{Rules, run_id};
 use crate::world::{World, note};
 
 /// The states of the nodes are compared after this many entries.
-const COMPARE: u64 = 6;
+const COMPARE_INTERVAL: u64 = 6;
 
 impl Rules {
     /// Notes a command that a coordinator is about to propose.
-    pub(crate) fn proposes(&mut self, command: &Command) {
+    pub(crate) fn record_proposal(&mut self, command: &Command) {
         if matches!(command, Command::Run { change: Change::Decide { .. }, .. }) {
             self.proposed.insert(command.encode().into());
         }
@@ -22,18 +22,18 @@ impl Rules {
 
     pub(crate) fn check_read(&mut self, floor: u64, applied: u64) {
         if applied < floor {
-            self.breaks(format!(
+            self.record_violation(format!(
                 "a read only includes entry {applied}, but {floor} was applied before it"
             ));
         }
     }
 
     /// Checks that only one node leads in a term.
-    pub(crate) fn leads(&mut self, node: usize, term: u64) {
+    pub(crate) fn check_single_leader(&mut self, node: usize, term: u64) {
         let first = *self.leaders.entry(term).or_insert(node);
         if first != node {
             let (first, node) = (first + 1, node + 1);
-            self.breaks(format!("nodes {first} and {node} both lead in term {term}"));
+            self.record_violation(format!("nodes {first} and {node} both lead in term {term}"));
         }
     }
 
@@ -48,29 +48,31 @@ impl Rules {
         }
         let command = match Command::decode(data) {
             Ok(command) => command,
-            Err(error) => return self.breaks(format!("entry {index} cannot be read: {error}")),
+            Err(error) => {
+                return self.record_violation(format!("entry {index} cannot be read: {error}"));
+            }
         };
         let reply = self.state.apply(index, &command);
         match (&command, &reply) {
-            (Command::Claim { .. }, Reply::Claimed(epoch)) => self.claimed(*epoch),
+            (Command::Claim { .. }, Reply::Claimed(epoch)) => self.check_claim(*epoch),
             (Command::Run { change: Change::Decide { epoch, decision }, .. }, reply) => {
-                self.decided(index, data, *epoch, decision, reply);
+                self.check_decision(index, data, *epoch, decision, reply);
             }
             (Command::Run { change: Change::Report(report), .. }, reply) => {
-                self.reported(report.attempt, reply);
+                self.track_seal(report.attempt, reply);
             }
             _ => {}
         }
     }
 
-    fn claimed(&mut self, epoch: Epoch) {
+    fn check_claim(&mut self, epoch: Epoch) {
         if epoch < self.epoch {
-            self.breaks(format!("epoch {epoch} came after {}", self.epoch));
+            self.record_violation(format!("epoch {epoch} came after {}", self.epoch));
         }
         self.epoch = epoch;
     }
 
-    fn decided(
+    fn check_decision(
         &mut self,
         index: u64,
         data: &bytes::Bytes,
@@ -80,24 +82,24 @@ impl Rules {
     ) {
         let newest = self.epoch;
         if !self.proposed.contains(data) {
-            self.breaks(format!(
+            self.record_violation(format!(
                 "no coordinator of epoch {epoch} has proposed {decision:?} ({index})"
             ));
         }
         let refused = matches!(reply, Reply::Refused(Refusal::OldEpoch { .. }));
         if refused != (epoch != newest) {
-            self.breaks(format!(
+            self.record_violation(format!(
                 "the reply to a decision of epoch {epoch} is {reply:?} in epoch {newest} ({index})"
             ));
         }
         if let Decision::Lose { attempt, .. } | Decision::Return { attempt } = decision
             && self.sealed.contains_key(attempt)
         {
-            self.still_sealed(*attempt);
+            self.check_still_sealed(*attempt);
         }
     }
 
-    fn reported(&mut self, attempt: AttemptId, reply: &Reply) {
+    fn track_seal(&mut self, attempt: AttemptId, reply: &Reply) {
         if *reply == Reply::Sealed
             && !self.sealed.contains_key(&attempt)
             && let Some(record) = self.state.run(&run_id()).and_then(|run| run.attempt(attempt))
@@ -106,11 +108,11 @@ impl Rules {
             self.sealed.insert(attempt, record);
         }
         if self.sealed.contains_key(&attempt) {
-            self.still_sealed(attempt);
+            self.check_still_sealed(attempt);
         }
     }
 
-    pub(super) fn still_sealed(&mut self, attempt: AttemptId) {
+    pub(super) fn check_still_sealed(&mut self, attempt: AttemptId) {
         let now = self.state.run(&run_id()).and_then(|run| run.attempt(attempt));
         let first = self.sealed.get(&attempt);
         let same = match (now, first) {
@@ -120,7 +122,7 @@ impl Rules {
             _ => false,
         };
         if !same {
-            self.breaks(format!("the sealed result of {attempt} has changed"));
+            self.record_violation(format!("the sealed result of {attempt} has changed"));
         }
     }
 }
@@ -129,59 +131,62 @@ impl World {
     /// Checks what a node has applied since the last time.
     pub(crate) fn observe(&mut self, n: usize) {
         let Some(node) = &self.nodes[n].node else { return };
-        let applied = node.ledger().applied();
-        if node.leads() != self.nodes[n].led {
+        let applied = node.ledger().applied_index();
+        if node.is_leader() != self.nodes[n].was_leader {
             let status = node.status();
-            let leads = node.leads();
-            self.nodes[n].led = leads;
+            let leads = node.is_leader();
+            self.nodes[n].was_leader = leads;
             if leads {
-                self.seen.count("leader change");
-                self.rules.leads(n, status.term);
+                self.counts.count("leader change");
+                self.rules.check_single_leader(n, status.term);
                 note!(self, "node{} leads in term {}", n + 1, status.term);
             }
         }
         let from = self.nodes[n].observed;
         for index in from + 1..=applied {
             match self.nodes[n].disk.entry(index) {
-                Some(entry) => self.learn(n, &entry),
-                // It came with a state from another node, which has applied it before.
-                None if index <= self.rules.known() => {}
-                None => self
-                    .rules
-                    .breaks(format!("node {} has applied {index}, which is in no log", n + 1)),
+                Some(entry) => self.check_applied_entry(n, &entry),
+                // The entry came with a snapshot from another node, which applied it earlier.
+                None if index <= self.rules.last_applied() => {}
+                None => self.rules.record_violation(format!(
+                    "node {} has applied {index}, which is in no log",
+                    n + 1
+                )),
             }
         }
         self.nodes[n].observed = applied;
-        if applied / COMPARE > from / COMPARE {
+        if applied / COMPARE_INTERVAL > from / COMPARE_INTERVAL {
             self.compare(n, applied);
         }
     }
 
-    fn learn(&mut self, n: usize, entry: &multibeam_ledger::node::disk::LogEntry) {
+    fn check_applied_entry(&mut self, n: usize, entry: &multibeam_ledger::node::disk::LogEntry) {
         let (index, term) = (entry.index, entry.term);
         if let Some((known_term, data)) = self.rules.entry(index) {
             // Payloads that were kept when a state was installed must not change either.
             if (*known_term, data) != (term, &entry.data) {
-                let why = format!("node {} has applied a different entry at {index}", n + 1);
-                self.rules.breaks(why);
+                let violation = format!("node {} has applied a different entry at {index}", n + 1);
+                self.rules.record_violation(violation);
             }
             return;
         }
-        if index != self.rules.known() + 1 {
-            self.rules
-                .breaks(format!("node {} has applied {index} before it was committed", n + 1));
+        if index != self.rules.last_applied() + 1 {
+            self.rules.record_violation(format!(
+                "node {} has applied {index} before it was committed",
+                n + 1
+            ));
             return;
         }
         let disks = self.nodes.iter().filter(|node| node.disk.is_durable(index, term)).count();
         if disks * 2 <= self.nodes.len() {
-            let why = format!("entry {index} is committed, but only {disks} disks have it");
-            self.rules.breaks(why);
+            let violation = format!("entry {index} is committed, but only {disks} disks have it");
+            self.rules.record_violation(violation);
         }
         self.rules.log.push((term, entry.data.clone()));
         self.rules.apply(index, &entry.data);
         if self.trace.is_some() && !entry.data.is_empty() {
             let command = Command::decode(&entry.data);
-            let text = command.map_or_else(|e| e.to_string(), |c| short(&format!("{c:?}")));
+            let text = command.map_or_else(|e| e.to_string(), |c| shorten(&format!("{c:?}")));
             self.write_down(format!("  committed {index} in term {term}: {text}"));
         }
     }
@@ -197,35 +202,36 @@ impl World {
         let hash = node.ledger().hash();
         let expected = match self.rules.hashes.get(&applied) {
             Some(expected) => *expected,
-            None if applied == self.rules.known() => self.rules.state.hash(),
+            None if applied == self.rules.last_applied() => self.rules.state.hash(),
             None => hash,
         };
         self.rules.hashes.insert(applied, expected);
         if expected != hash {
-            let why = format!("node {} has a different state at {applied} than others", n + 1);
-            self.rules.breaks(why);
+            let violation =
+                format!("node {} has a different state at {applied} than others", n + 1);
+            self.rules.record_violation(violation);
         }
     }
 
-    /// Checks that every payload that an installed state refers to is there.
+    /// Checks that a node has every payload that its installed snapshot refers to.
     pub(crate) fn check_payloads(&mut self, n: usize) {
         let Some(node) = &self.nodes[n].node else { return };
-        for index in node.ledger().payloads(..) {
+        for index in node.ledger().payload_log_indexes(..) {
             let kept = self.nodes[n].disk.entry(index);
-            let right = match (&kept, self.rules.entry(index)) {
+            let is_intact = match (&kept, self.rules.entry(index)) {
                 (Some(kept), Some((_, data))) => kept.data == *data,
                 _ => false,
             };
-            if !right {
-                let why = format!("node {} lacks the payload at {index}", n + 1);
-                return self.rules.breaks(why);
+            if !is_intact {
+                let violation = format!("node {} lacks the payload at {index}", n + 1);
+                return self.rules.record_violation(violation);
             }
         }
     }
 }
 
 /// Shortens a text for a line of the trace.
-pub(crate) fn short(text: &str) -> String {
+pub(crate) fn shorten(text: &str) -> String {
     const MAX_CHARS: usize = 260;
     match text.char_indices().nth(MAX_CHARS) {
         Some((at, _)) => format!("{}...", &text[..at]),

@@ -8,39 +8,39 @@ use super::FaultEvent;
 use crate::world::{Event, Host, World};
 
 impl World {
-    pub(crate) fn plan_troubles(&mut self) {
-        let heal = self.setting.heal;
-        let last = u64::try_from(heal.as_millis()).unwrap_or(1) - 1_000;
-        for _ in 0..self.setting.troubles {
-            let at = self.some_ms(500, last);
-            self.plan_trouble(at);
+    pub(crate) fn plan_faults(&mut self) {
+        let heal = self.setting.heal_after;
+        let latest_ms = u64::try_from(heal.as_millis()).unwrap_or(1) - 1_000;
+        for _ in 0..self.setting.fault_count {
+            let at = self.random_ms(500, latest_ms);
+            self.plan_random_fault(at);
         }
-        self.plan_cut(last);
-        self.plan_restarts(last);
-        self.plan_hangs(last);
+        self.plan_cut(latest_ms);
+        self.plan_restarts(latest_ms);
+        self.plan_hangs(latest_ms);
         self.plan_outage();
-        self.at(heal, Event::Trouble(FaultEvent::Heal));
+        self.at(heal, Event::Fault(FaultEvent::Heal));
     }
 
-    /// This is planned separately, so that the rest of what a seed means does not change.
-    fn plan_cut(&mut self, last: u64) {
+    /// Plans cutting a worker off from the coordinators. A separate generator keeps the seed's other values unchanged.
+    fn plan_cut(&mut self, latest_ms: u64) {
         let seed = self.setting.seed;
-        if self.setting.has_cut() {
+        if self.setting.isolates_a_worker() {
             let mut rng = Rng::new(seed);
-            let worker = rng.below(self.setting.seats.len());
-            let (at, time) = (rng.range(500, last), rng.range(13_000, 40_000));
+            let worker = rng.below(self.setting.worker_placements.len());
+            let (at, time) = (rng.range(500, latest_ms), rng.range(13_000, 40_000));
             let cut = FaultEvent::CutFromCoordinators(worker, Duration::from_millis(time));
             self.plan(Duration::from_millis(at), cut);
         }
     }
 
     /// Plans restarts of all workers, one after the other.
-    fn plan_restarts(&mut self, last: u64) {
+    fn plan_restarts(&mut self, latest_ms: u64) {
         let seed = self.setting.seed;
         if seed % 8 == 7 {
             let mut rng = Rng::new(seed);
-            let mut at = Duration::from_millis(rng.range(500, last));
-            for worker in 0..self.setting.seats.len() {
+            let mut at = Duration::from_millis(rng.range(500, latest_ms));
+            for worker in 0..self.setting.worker_placements.len() {
                 self.plan(at, FaultEvent::StopWorker(worker));
                 at += Duration::from_millis(rng.range(1_000, 9_000));
             }
@@ -59,26 +59,26 @@ impl World {
 
     /// Lets active coordinators hang if all share one address: they take connections and messages, and answer
     /// nothing.
-    fn plan_hangs(&mut self, last: u64) {
+    fn plan_hangs(&mut self, latest_ms: u64) {
         if self.setting.one_address {
             let mut rng = Rng::new(self.setting.seed);
             for _ in 0..2 {
-                let (at, time) = (rng.range(500, last), rng.range(2_000, 30_000));
+                let (at, time) = (rng.range(500, latest_ms), rng.range(2_000, 30_000));
                 let hang = FaultEvent::PauseActive(Duration::from_millis(time));
                 self.plan(Duration::from_millis(at), hang);
             }
         }
     }
 
-    fn plan_trouble(&mut self, at: Duration) {
+    fn plan_random_fault(&mut self, at: Duration) {
         let n = self.rng.below(self.setting.nodes);
         let c = self.rng.below(self.setting.coordinators);
-        let w = self.rng.below(self.setting.seats.len());
+        let w = self.rng.below(self.setting.worker_placements.len());
         let hosts = self.machines.len();
-        let short = self.some_ms(200, 6_000);
-        let long = self.some_ms(3_000, 30_000);
+        let short = self.random_ms(200, 6_000);
+        let long = self.random_ms(3_000, 30_000);
         let time = if self.rng.chance(50) { short } else { long };
-        let cluster = self.setting.seats[w].cluster;
+        let cluster = self.setting.worker_placements[w].cluster;
         match self.rng.range(0, 41) {
             0 | 1 => {
                 self.plan(at, FaultEvent::CrashNode(n));
@@ -89,7 +89,7 @@ impl World {
             5 => {
                 // A power failure hits all nodes.
                 for n in 0..self.setting.nodes {
-                    let apart = self.some_ms(0, 30);
+                    let apart = self.random_ms(0, 30);
                     self.plan(at + apart, FaultEvent::CrashNode(n));
                     self.plan(at + time + apart, FaultEvent::StartNode(n));
                 }
@@ -115,14 +115,14 @@ impl World {
                 let links = self.split(hosts);
                 let mut when = at;
                 for _ in 0..6 {
-                    let down = self.some_ms(100, 2_500);
+                    let down = self.random_ms(100, 2_500);
                     self.plan(when, FaultEvent::Cut(links.clone(), down));
-                    when += down + self.some_ms(50, 2_500);
+                    when += down + self.random_ms(50, 2_500);
                 }
             }
             12 => {
-                let alone = self.alone(n, self.setting.nodes);
-                self.plan(at, FaultEvent::Cut(alone, time));
+                let isolation = self.links_of(n, self.setting.nodes);
+                self.plan(at, FaultEvent::Cut(isolation, time));
             }
             13 => {
                 self.plan(at, FaultEvent::SlowNet(true));
@@ -149,8 +149,8 @@ impl World {
             }
             25 => {
                 let host = self.worker_host(w);
-                let alone = self.alone(host, self.setting.nodes + self.setting.coordinators);
-                self.plan(at, FaultEvent::Cut(alone, long));
+                let isolation = self.links_of(host, self.setting.nodes + self.setting.coordinators);
+                self.plan(at, FaultEvent::Cut(isolation, long));
             }
             26 => self.plan(at, FaultEvent::KillSuite(w)),
             27 => {
@@ -162,8 +162,8 @@ impl World {
             29 | 30 => self.plan(at, FaultEvent::PauseBoth(long)),
             31 | 32 => {
                 // A node falls behind, and a new coordinator may ask exactly that one.
-                let alone = self.alone(n, self.setting.nodes);
-                self.plan(at, FaultEvent::Cut(alone, Duration::from_secs(40)));
+                let isolation = self.links_of(n, self.setting.nodes);
+                self.plan(at, FaultEvent::Cut(isolation, Duration::from_secs(40)));
                 self.plan(at + short, FaultEvent::CrashActive(Duration::from_secs(30)));
             }
             33 => self.plan(at, FaultEvent::ResetStreams),
@@ -180,11 +180,19 @@ impl World {
                 }
             }
             36 | 37 => {
-                let (asleep, apart) = (self.some_ms(3_000, 9_000), long + Duration::from_secs(15));
-                self.plan(at, FaultEvent::Nap { worker: w, asleep, apart });
+                let (asleep, apart) =
+                    (self.random_ms(3_000, 9_000), long + Duration::from_secs(15));
+                self.plan(
+                    at,
+                    FaultEvent::SuspendWorker {
+                        worker: w,
+                        suspended_for: asleep,
+                        isolated_for: apart,
+                    },
+                );
             }
             39 | 40 => {
-                let time = self.some_ms(1_500, 5_000);
+                let time = self.random_ms(1_500, 5_000);
                 self.plan(at, FaultEvent::CutLeader(time));
             }
             38 => {
@@ -202,8 +210,8 @@ impl World {
         }
     }
 
-    fn plan(&mut self, at: Duration, trouble: FaultEvent) {
-        self.at(at, Event::Trouble(trouble));
+    fn plan(&mut self, at: Duration, event: FaultEvent) {
+        self.at(at, Event::Fault(event));
     }
 
     /// The links between two random halves, in both directions.
@@ -215,7 +223,7 @@ impl World {
     }
 
     /// The links between one host and the first `others` hosts.
-    pub(super) fn alone(&self, host: Host, others: usize) -> Vec<(Host, Host)> {
+    pub(super) fn links_of(&self, host: Host, others: usize) -> Vec<(Host, Host)> {
         let others = (0..others).filter(|other| *other != host);
         others.flat_map(|other| [(host, other), (other, host)]).collect()
     }

@@ -12,7 +12,7 @@ use crate::world::{Host, Timer, World};
 pub(crate) struct Connection {
     /// The coordinator at its other end.
     to: usize,
-    /// How many heartbeats were due since that coordinator last served anybody.
+    /// How many heartbeats were due since the connected coordinator stopped serving.
     unserved: u32,
 }
 
@@ -24,7 +24,7 @@ impl Connection {
 
 impl World {
     pub(crate) fn connect(&mut self, host: Host) {
-        let now = self.local(host);
+        let now = self.local_time(host);
         if self.agent(host).stream.is_some() {
             return;
         }
@@ -34,13 +34,13 @@ impl World {
         let worker = self.worker(host);
         worker.agent.stream = Some(stream);
         worker.agent.welcomed = false;
-        worker.agent.sign = now;
+        worker.agent.last_received = now;
         let hello = Hello {
             worker: worker.id.clone(),
-            cluster: worker.seat.cluster,
-            slots: worker.seat.slots,
+            cluster: worker.placement.cluster,
+            slots: worker.placement.slots,
         };
-        self.send_within(host, stream, Packet::Connect { stream, hello });
+        self.send_on_stream(host, stream, Packet::Connect { stream, hello });
     }
 
     pub(crate) fn worker_lost_stream(&mut self, host: Host, stream: u64) {
@@ -55,8 +55,8 @@ impl World {
         if disconnected || !keeps {
             self.reconnect(host);
         }
-        let pause = self.some_ms(50, 700);
-        self.wake(host, pause, Timer::Connect);
+        let pause = self.random_ms(50, 700);
+        self.set_timer(host, pause, Timer::Connect);
     }
 
     /// Replaces the connection of a worker.
@@ -66,10 +66,10 @@ impl World {
         let to = if self.setting.one_address {
             let to = self.rng.below(coordinators);
             if self.machines[self.coordinator_host(from)].paused {
-                self.seen.count("worker left a hung coordinator behind one address");
+                self.counts.count("worker left a hung coordinator behind one address");
             }
             if to == from {
-                self.seen.count("new connection to the same coordinator");
+                self.counts.count("new connection to the same coordinator");
             }
             to
         } else {
@@ -78,19 +78,19 @@ impl World {
         self.agent(host).connection = Connection::new(to);
     }
 
-    /// Checks, at each heartbeat, that a worker does not stay with a coordinator that serves nobody. Otherwise
-    /// everything on it could be lost although another coordinator is active.
+    /// Checks, at each heartbeat, that a worker does not stay with a coordinator that is not serving. Otherwise all its
+    /// attempts could be lost although another coordinator is active.
     pub(super) fn check_connection(&mut self, host: Host) {
         let n = self.agent(host).connection.to;
         let machine = &self.machines[self.coordinator_host(n)];
-        let renews = self.is_fresh(n) || self.fault == Some(Fault::AcksOutOfOffice);
+        let renews = self.considers_itself_active(n) || self.fault == Some(Fault::AcksOutOfOffice);
         let serves = machine.up && !machine.paused && renews;
         let connection = &mut self.agent(host).connection;
         connection.unserved = if serves { 0 } else { connection.unserved + 1 };
-        if connection.unserved > scale::UNSERVED {
+        if connection.unserved > scale::MAX_UNSERVED_HEARTBEATS {
             let worker = self.name(host);
-            let why = format!("{worker} stays with coordinator{n}, which serves nobody");
-            self.rules.breaks(why);
+            let violation = format!("{worker} stays with coordinator{n}, which serves nobody");
+            self.rules.record_violation(violation);
         }
     }
 }

@@ -14,16 +14,16 @@ use crate::world::{Host, World};
 /// The processes of a worker, as a new coordinator has to know them.
 #[derive(Debug, Default)]
 pub(super) struct Handover {
-    /// What a coordinator that adopts them is told.
+    /// The process list for a coordinator that adopts the processes.
     pub(super) inventory: ProcessInventory,
     pub(super) alive: BTreeSet<ProcessId>,
     /// The processes that have to end first if the new coordinator adopts none.
-    before: BTreeSet<ProcessId>,
-    owed: Option<Epoch>,
+    must_exit: BTreeSet<ProcessId>,
+    unsettled_epoch: Option<Epoch>,
 }
 
 impl World {
-    pub(super) fn welcomed(&mut self, host: Host, epoch: Epoch) {
+    pub(super) fn on_welcome(&mut self, host: Host, epoch: Epoch) {
         let agent = self.agent(host);
         if agent.epoch == Some(epoch) {
             return;
@@ -39,63 +39,63 @@ impl World {
             self.end_processes(host, epoch);
         }
         if !self.agent(host).ready {
-            self.say(host, WorkerUpdate::ClusterReady { ready: false });
+            self.send_update(host, WorkerUpdate::ClusterReady { ready: false });
         }
-        self.tell_settled(host);
+        self.report_if_settled(host);
     }
 
-    /// Everything that the worker has said before is in the inventory.
+    /// Sends the inventory, which covers all events that the worker has sent so far.
     fn list_processes(&mut self, host: Host, epoch: Epoch) {
-        let now = self.local(host);
+        let now = self.local_time(host);
         let listed = self.agent(host).handover.inventory.processes(now);
         let listed = listed.into_iter().filter(|_| self.fault != Some(Fault::InventoryEmpty));
         let processes = listed.map(|(_, process)| process).collect();
-        self.say(host, WorkerUpdate::Inventory { epoch, processes });
+        self.send_update(host, WorkerUpdate::Inventory { epoch, processes });
     }
 
     fn end_processes(&mut self, host: Host, epoch: Epoch) {
         let early = self.fault == Some(Fault::SettledTooEarly);
         let handover = &mut self.agent(host).handover;
-        handover.before = handover.alive.clone();
-        handover.owed = Some(epoch);
-        if !handover.before.is_empty() {
-            self.seen.count("processes of an old epoch ended");
+        handover.must_exit = handover.alive.clone();
+        handover.unsettled_epoch = Some(epoch);
+        if !handover.must_exit.is_empty() {
+            self.counts.count("processes of an old epoch ended");
             if early {
-                self.say(host, WorkerUpdate::Settled { epoch });
+                self.send_update(host, WorkerUpdate::Settled { epoch });
             }
         }
         self.forget(host);
     }
 
-    fn tell_settled(&mut self, host: Host) {
+    fn report_if_settled(&mut self, host: Host) {
         let handover = &mut self.agent(host).handover;
-        if handover.before.is_empty()
-            && let Some(epoch) = handover.owed.take()
+        if handover.must_exit.is_empty()
+            && let Some(epoch) = handover.unsettled_epoch.take()
         {
-            self.say(host, WorkerUpdate::Settled { epoch });
+            self.send_update(host, WorkerUpdate::Settled { epoch });
         }
     }
 
-    pub(crate) fn begun(&mut self, host: Host, process: ProcessId) {
+    pub(crate) fn register_process(&mut self, host: Host, process: ProcessId) {
         let agent = self.agent(host);
         agent.processes.insert(process);
         agent.handover.alive.insert(process);
     }
 
-    /// A process is gone with all its descendants.
-    pub(crate) fn gone(&mut self, host: Host, process: ProcessId) {
+    /// Forgets a process that has exited with all its descendants.
+    pub(crate) fn unregister_process(&mut self, host: Host, process: ProcessId) {
         let agent = self.agent(host);
         agent.processes.remove(&process);
         agent.handover.alive.remove(&process);
-        agent.handover.before.remove(&process);
-        self.tell_settled(host);
+        agent.handover.must_exit.remove(&process);
+        self.report_if_settled(host);
     }
 
-    /// Keeps the inventory up to date with what the worker says.
-    pub(super) fn note_news(&mut self, host: Host, news: &WorkerUpdate) {
-        let now = self.local(host);
-        if let WorkerUpdate::Process { process, news } = news {
-            self.agent(host).handover.inventory.note_news(&run_id(), *process, news, now);
+    /// Applies an outgoing update to the inventory.
+    pub(super) fn update_inventory(&mut self, host: Host, update: &WorkerUpdate) {
+        let now = self.local_time(host);
+        if let WorkerUpdate::Process { process, event: update } = update {
+            self.agent(host).handover.inventory.note_event(&run_id(), *process, update, now);
         }
     }
 }

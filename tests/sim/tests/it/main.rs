@@ -1,6 +1,6 @@
 //! Random worlds, seeds that have found bugs, and planted faults.
 #![allow(clippy::unwrap_used, reason = "a failed test may panic")]
 
-mod found;
 mod planted;
+mod regressions;
 mod simulation;

@@ -18,12 +18,12 @@ fn find(fault: Fault) -> Option<(u64, String)> {
     })
 }
 
-fn show(fault: Fault, seed: Option<&(u64, String)>) {
+fn print_detection(fault: Fault, seed: Option<&(u64, String)>) {
     let name = format!("{fault:?}");
     match seed {
-        Some((seed, why)) => {
-            let why: String = why.chars().take(110).collect();
-            println!("{name:<24} after {:>4} seeds: {why}", seed + 1);
+        Some((seed, violation)) => {
+            let violation: String = violation.chars().take(110).collect();
+            println!("{name:<24} after {:>4} seeds: {violation}", seed + 1);
         }
         None => println!("{name:<24} not found"),
     }
@@ -47,7 +47,7 @@ fn slow_every_planted_fault_is_found() {
                         continue;
                     }
                     let seed = find(*fault);
-                    show(*fault, seed.as_ref());
+                    print_detection(*fault, seed.as_ref());
                     detections.lock().unwrap().push((*fault, seed));
                 }
             });

@@ -7,18 +7,18 @@ use multibeam_sim::{EventCounts, run_all, trace};
 /// The number of seeds in one test run.
 const SEEDS: u64 = 4_000;
 
-fn number(name: &str) -> Option<u64> {
+fn env_number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
 /// Shows how a seed ended.
 fn replay(seed: u64) {
     let (outcome, lines) = trace(seed, None);
-    let tail = usize::try_from(number("SIM_TAIL").unwrap_or(80)).unwrap();
+    let tail = usize::try_from(env_number("SIM_TAIL").unwrap_or(80)).unwrap();
     for line in &lines[lines.len().saturating_sub(tail)..] {
         println!("{line}");
     }
-    println!("seed {seed} took {:?} of virtual time\n{}", outcome.took, outcome.seen);
+    println!("seed {seed} took {:?} of virtual time\n{}", outcome.took, outcome.counts);
     assert_eq!(outcome.broken, None, "seed {seed}");
 }
 
@@ -116,26 +116,26 @@ const PATHS: &[&str] = &[
 
 #[test]
 fn slow_the_rules_hold_in_every_world() {
-    if let Some(seed) = number("SIM_SEED") {
+    if let Some(seed) = env_number("SIM_SEED") {
         return replay(seed);
     }
-    let seeds = number("SIM_SEEDS").unwrap_or(SEEDS);
-    let (seen, broken) = run_all(0..seeds, |_, _| true);
-    println!("{seen}");
-    if let Some((seed, why)) = broken {
+    let seeds = env_number("SIM_SEEDS").unwrap_or(SEEDS);
+    let (counts, broken) = run_all(0..seeds, |_, _| true);
+    println!("{counts}");
+    if let Some((seed, violation)) = broken {
         let (_, lines) = trace(seed, None);
         for line in &lines[lines.len().saturating_sub(60)..] {
             println!("{line}");
         }
-        panic!("seed {seed}: {why}");
+        panic!("seed {seed}: {violation}");
     }
     if seeds >= SEEDS {
-        check_paths(&seen);
+        check_paths(&counts);
     }
 }
 
-fn check_paths(seen: &EventCounts) {
-    let missed: Vec<&&str> = PATHS.iter().filter(|path| seen.times(path) == 0).collect();
+fn check_paths(counts: &EventCounts) {
+    let missed: Vec<&&str> = PATHS.iter().filter(|path| counts.times(path) == 0).collect();
     assert!(missed.is_empty(), "no seed took these paths: {missed:?}");
 }
 

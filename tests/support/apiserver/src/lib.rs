@@ -43,25 +43,25 @@ use streams::PodStreamRequest;
 /// A request, as tests see it.
 #[derive(Clone, Debug)]
 pub struct ReceivedRequest {
-    /// Its method.
+    /// The HTTP method.
     pub method: Method,
-    /// Its path, without the query.
+    /// The path, without the query.
     pub path: String,
-    /// Its query string; empty if there is none.
+    /// The query string; empty if there is none.
     pub query: String,
-    /// The header with this name.
+    /// The `Authorization` header.
     pub authorization: Option<String>,
-    /// The header with this name.
+    /// The `User-Agent` header.
     pub user_agent: Option<String>,
-    /// All its headers.
+    /// All headers.
     pub headers: http::HeaderMap,
-    /// Its body; null if it is not JSON.
+    /// The body as JSON; null if it is not JSON.
     pub body: Value,
-    /// Its body as text.
+    /// The body as text.
     pub text: String,
 }
 
-/// An answer.
+/// A response of the fake server.
 #[derive(Clone, Debug)]
 pub struct Reply {
     /// The HTTP status.
@@ -72,10 +72,10 @@ pub struct Reply {
     pub delay: Duration,
     /// The header `Retry-After`.
     pub retry_after: Option<String>,
-    /// The header `Date`, if it is not the right time.
+    /// Overrides the `Date` header.
     pub date: Option<String>,
     /// Whether the connection is closed instead.
-    pub cut: bool,
+    pub disconnects: bool,
 }
 
 impl Reply {
@@ -86,13 +86,13 @@ impl Reply {
 
     /// An answer with text.
     pub fn text(status: u16, body: &str) -> Self {
-        let (delay, retry_after, date, cut) = (Duration::ZERO, None, None, false);
-        Self { status, body: body.to_owned(), delay, retry_after, date, cut }
+        let (delay, retry_after, date, disconnects) = (Duration::ZERO, None, None, false);
+        Self { status, body: body.to_owned(), delay, retry_after, date, disconnects }
     }
 
     /// No answer: the connection is closed.
-    pub fn cut() -> Self {
-        Self { cut: true, ..Self::text(0, "") }
+    pub fn disconnect() -> Self {
+        Self { disconnects: true, ..Self::text(0, "") }
     }
 
     /// Adds a `Retry-After` header.
@@ -101,7 +101,7 @@ impl Reply {
     }
 
     /// Sets the `Date` header to a time such as `Sat, 21 Nov 2026 03:03:51 GMT`.
-    pub fn at(self, date: &str) -> Self {
+    pub fn with_date(self, date: &str) -> Self {
         Self { date: Some(date.to_owned()), ..self }
     }
 
@@ -113,19 +113,19 @@ impl Reply {
     }
 
     /// Delays the reply.
-    pub fn after(self, delay: Duration) -> Self {
+    pub fn with_delay(self, delay: Duration) -> Self {
         Self { delay, ..self }
     }
 }
 
-/// Gets every request first. `Some` is the answer, and with `None` the objects answer.
+/// Intercepts every request. Returning `None` leaves the request to the default handlers.
 pub type Hook = Box<dyn FnMut(&ReceivedRequest, &mut Objects) -> Option<Reply> + Send>;
 
 struct State {
     objects: Objects,
     hook: Hook,
     log: Vec<ReceivedRequest>,
-    /// Runs pods, if it shall.
+    /// Runs pods, if enabled.
     kubelet: Option<Kubelet>,
     /// Breaks the connections to pods when it changes.
     cut: watch::Sender<u64>,
@@ -152,19 +152,19 @@ impl Drop for FakeApiServer {
     }
 }
 
-/// Unusual properties of a stand-in.
+/// TLS options of a [`FakeApiServer`].
 pub struct Options {
     /// The names in the server's certificate.
     pub names: Vec<String>,
     /// Whether client certificates are checked in the TLS handshake. A real API server checks them later, but
     /// some load balancers check them there.
     pub verify_clients: bool,
-    /// Whether its own certificate has expired.
+    /// Whether the server's certificate has expired.
     pub server_expired: bool,
-    /// The algorithm of all its keys.
+    /// The algorithm of all generated keys.
     pub keys: &'static SignatureAlgorithm,
-    /// Whether it uses the authority's own certificate instead of one that is signed by the authority.
-    pub own_authority: bool,
+    /// Whether the server presents the CA's own certificate instead of one that the CA has signed.
+    pub serves_ca_certificate: bool,
 }
 
 impl Default for Options {
@@ -175,25 +175,25 @@ impl Default for Options {
             verify_clients: false,
             server_expired: false,
             keys: &rcgen::PKCS_ECDSA_P256_SHA256,
-            own_authority: false,
+            serves_ca_certificate: false,
         }
     }
 }
 
 impl FakeApiServer {
-    /// Starts a stand-in with default options.
+    /// Starts a server with default options.
     pub async fn start() -> Self {
         Self::start_with(Options::default()).await
     }
 
-    /// Starts a stand-in on a free port.
+    /// Starts a server on a free port.
     pub async fn start_with(options: Options) -> Self {
         let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let mut params = CertificateParams::new(options.names).unwrap();
-        let ca = if options.own_authority {
-            authority(params.clone(), options.keys)
+        let ca = if options.serves_ca_certificate {
+            generate_ca(params.clone(), options.keys)
         } else {
-            authority(CertificateParams::default(), options.keys)
+            generate_ca(CertificateParams::default(), options.keys)
         };
         let key = KeyPair::generate_for(options.keys).unwrap();
         if options.server_expired {
@@ -210,12 +210,12 @@ impl FakeApiServer {
         } else {
             config.with_no_client_auth()
         };
-        let (shown, key) = if options.own_authority {
+        let (server_certificate, key) = if options.serves_ca_certificate {
             (ca.der().clone(), ca.key().serialize_der())
         } else {
             (certificate.der().clone(), key.serialize_der())
         };
-        let chain: Vec<CertificateDer<'static>> = vec![shown];
+        let chain: Vec<CertificateDer<'static>> = vec![server_certificate];
         let key = PrivateKeyDer::try_from(key).unwrap();
         let acceptor = TlsAcceptor::from(Arc::new(config.with_single_cert(chain, key).unwrap()));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -251,21 +251,21 @@ impl FakeApiServer {
         self.state.lock().unwrap().log.clone()
     }
 
-    /// Its URL.
+    /// The server's URL.
     pub fn url(&self) -> String {
         format!("https://{}", self.address)
     }
 
-    /// A client certificate from this authority, and its key, as PEM.
-    pub fn client_certificate(&self, last_year: i32) -> (String, String) {
+    /// Returns a client certificate from this server's CA, and its key, as PEM.
+    pub fn client_certificate(&self, expiry_year: i32) -> (String, String) {
         let key = KeyPair::generate_for(self.keys).unwrap();
         let mut params = CertificateParams::new(Vec::<String>::new()).unwrap();
         params.not_before = rcgen::date_time_ymd(2019, 1, 1);
-        params.not_after = rcgen::date_time_ymd(last_year, 6, 7);
+        params.not_after = rcgen::date_time_ymd(expiry_year, 6, 7);
         (params.signed_by(&key, &self.ca).unwrap().pem(), key.serialize_pem())
     }
 
-    /// The certificate that its kubeconfigs trust, as PEM.
+    /// The CA certificate that the kubeconfigs trust, as PEM.
     pub fn ca_pem(&self) -> String {
         self.ca.pem()
     }
@@ -290,16 +290,16 @@ impl FakeApiServer {
     }
 
     /// A kubeconfig with a client certificate.
-    pub fn kubeconfig_with_certificate(&self, last_year: i32) -> PathBuf {
-        let (certificate, key) = self.client_certificate(last_year);
+    pub fn kubeconfig_with_certificate(&self, expiry_year: i32) -> PathBuf {
+        let (certificate, key) = self.client_certificate(expiry_year);
         std::fs::write(self.dir.path().join("me.crt"), certificate).unwrap();
         std::fs::write(self.dir.path().join("me.key"), key).unwrap();
         self.kubeconfig("{client-certificate: me.crt, client-key: me.key}")
     }
 
     /// Says for each of the next commands in pods whether its connection breaks after it has run, before its status.
-    pub fn break_commands(&self, which: &[bool]) {
-        self.state.lock().unwrap().breaks = which.iter().copied().collect();
+    pub fn break_commands(&self, breaks: &[bool]) {
+        self.state.lock().unwrap().breaks = breaks.iter().copied().collect();
     }
 
     /// Simulates a crash: closes the port and all connections.
@@ -311,7 +311,7 @@ impl FakeApiServer {
     }
 }
 
-fn authority(
+fn generate_ca(
     mut params: CertificateParams,
     keys: &'static SignatureAlgorithm,
 ) -> CertifiedIssuer<'static, KeyPair> {
@@ -338,7 +338,8 @@ fn serve(
                 let Ok(stream) = acceptor.accept(socket).await else {
                     return;
                 };
-                let service = service_fn(move |request| answer(request, Arc::clone(&state)));
+                let service =
+                    service_fn(move |request| handle_request(request, Arc::clone(&state)));
                 let _ = hyper::server::conn::http1::Builder::new()
                     .serve_connection(TokioIo::new(stream), service)
                     .with_upgrades()
@@ -348,12 +349,12 @@ fn serve(
     })
 }
 
-async fn answer(
+async fn handle_request(
     request: http::Request<hyper::body::Incoming>,
     state: Arc<Mutex<State>>,
 ) -> io::Result<Response<Full<Bytes>>> {
     if request.headers().contains_key(http::header::UPGRADE)
-        && let Some((path, wanted)) =
+        && let Some((path, stream_request)) =
             PodStreamRequest::read(request.uri().path(), request.uri().query().unwrap_or_default())
     {
         let (pod, cut, breaks) = {
@@ -361,12 +362,12 @@ async fn answer(
             (
                 state.kubelet.as_ref().and_then(|kubelet| kubelet.pod(&path, &state.objects)),
                 state.cut.subscribe(),
-                matches!(wanted, PodStreamRequest::Exec(..))
+                matches!(stream_request, PodStreamRequest::Exec(..))
                     && state.breaks.pop_front() == Some(true),
             )
         };
         return Ok(match pod {
-            Some(pod) => streams::answer(request, pod, wanted, cut, breaks),
+            Some(pod) => streams::answer(request, pod, stream_request, cut, breaks),
             None => {
                 let reply = Reply::failure(404, "NotFound", &format!("{path} not found"));
                 Response::builder().status(404).body(Full::new(Bytes::from(reply.body))).unwrap()
@@ -397,7 +398,7 @@ async fn answer(
             .unwrap_or_else(|| objects.answer(&received))
     };
     tokio::time::sleep(reply.delay).await;
-    if reply.cut {
+    if reply.disconnects {
         return Err(io::ErrorKind::ConnectionReset.into());
     }
     let mut response =

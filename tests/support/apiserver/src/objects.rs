@@ -17,9 +17,9 @@ pub struct Objects {
     version: u64,
     /// Whether the user may do everything, as access reviews say.
     pub allowed: bool,
-    /// How often a deleted namespace is still seen, even without finalizers.
+    /// For how many reads a deleted namespace stays visible, even without finalizers.
     pub linger: u32,
-    leaving: BTreeMap<String, u32>,
+    terminating: BTreeMap<String, u32>,
 }
 
 /// The kinds in its discovery document: group, plural, kind, and whether they are namespaced. All are `v1`.
@@ -46,12 +46,12 @@ const ADMISSION: &str = "admissionregistration.k8s.io";
 enum PathKind<'a> {
     Collection,
     Object,
-    /// A part of the object at the path before it.
-    Part(&'a str),
+    /// A subresource of the object at this path.
+    Subresource(&'a str),
     Nothing,
 }
 
-fn named(path: &str) -> PathKind<'_> {
+fn classify_path(path: &str) -> PathKind<'_> {
     let parts: Vec<&str> = path.trim_start_matches('/').split('/').collect();
     let inner = match parts.as_slice() {
         ["api", "v1", inner @ ..] | ["apis", _, "v1", inner @ ..] => inner,
@@ -59,7 +59,7 @@ fn named(path: &str) -> PathKind<'_> {
     };
     match inner {
         ["namespaces", _, "finalize" | "status"] | ["nodes", _, "status"] => {
-            PathKind::Part(path.rsplit_once('/').map_or(path, |(object, _)| object))
+            PathKind::Subresource(path.rsplit_once('/').map_or(path, |(object, _)| object))
         }
         [_] | ["namespaces", _, _] => PathKind::Collection,
         [_, _] | ["namespaces", _, _, _] => PathKind::Object,
@@ -67,18 +67,18 @@ fn named(path: &str) -> PathKind<'_> {
     }
 }
 
-/// Splits the path of an object in a namespace: what comes before, and namespace, plural, and name.
+/// Splits the path of a namespaced object into its API prefix, and its namespace, plural, and name.
 fn in_namespace(path: &str) -> Option<(&str, [&str; 3])> {
-    let (before, inner) = path.split_once("/namespaces/")?;
+    let (prefix, inner) = path.split_once("/namespaces/")?;
     let parts: Vec<&str> = inner.split('/').collect();
-    Some((before, parts.try_into().ok()?))
+    Some((prefix, parts.try_into().ok()?))
 }
 
 /// Whether a collection has the object at this path. `/api/v1/pods` has the pods of all namespaces.
 fn is_in(collection: &str, path: &str) -> bool {
-    let all = in_namespace(path)
-        .is_some_and(|(before, [_, plural, _])| collection == format!("{before}/{plural}"));
-    all || path.rsplit_once('/').is_some_and(|(its, _)| its == collection)
+    let across_namespaces = in_namespace(path)
+        .is_some_and(|(prefix, [_, plural, _])| collection == format!("{prefix}/{plural}"));
+    across_namespaces || path.rsplit_once('/').is_some_and(|(parent, _)| parent == collection)
 }
 
 /// The kinds of the core group, or of all others.
@@ -108,7 +108,7 @@ impl Default for Objects {
             version: 0,
             allowed: true,
             linger: 0,
-            leaving: BTreeMap::new(),
+            terminating: BTreeMap::new(),
         };
         objects.put(
             "/api/v1/namespaces/kube-system",
@@ -142,27 +142,27 @@ impl Objects {
         self.all.contains_key(path)
     }
 
-    /// Removes deleted namespaces that have been seen often enough.
-    fn let_go(&mut self) {
-        let mut gone = Vec::new();
-        for (path, looks) in &mut self.leaving {
-            match looks.checked_sub(1) {
-                Some(fewer) => *looks = fewer,
-                None => gone.push(path.clone()),
+    /// Counts a read of the terminating namespaces, and removes those that have lingered long enough.
+    fn expire_terminating(&mut self) {
+        let mut expired = Vec::new();
+        for (path, reads_left) in &mut self.terminating {
+            match reads_left.checked_sub(1) {
+                Some(fewer) => *reads_left = fewer,
+                None => expired.push(path.clone()),
             }
         }
-        for path in gone {
-            self.leaving.remove(&path);
+        for path in expired {
+            self.terminating.remove(&path);
             self.all.remove(&path);
         }
     }
 
     /// Performs a request, and returns the answer.
-    pub fn answer(&mut self, asked: &ReceivedRequest) -> Reply {
-        let path = asked.path.as_str();
-        let looks = path == "/api/v1/namespaces" || self.leaving.contains_key(path);
-        if looks && asked.method == Method::GET {
-            self.let_go();
+    pub fn answer(&mut self, request: &ReceivedRequest) -> Reply {
+        let path = request.path.as_str();
+        let reads_namespaces = path == "/api/v1/namespaces" || self.terminating.contains_key(path);
+        if reads_namespaces && request.method == Method::GET {
+            self.expire_terminating();
         }
         match path {
             "/version" => {
@@ -175,35 +175,35 @@ impl Objects {
             "/api" => return Reply::json(200, &kinds(true)),
             "/apis" => return Reply::json(200, &kinds(false)),
             "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews" => {
-                let mut review = asked.body.clone();
+                let mut review = request.body.clone();
                 review["status"] = json!({"allowed": self.allowed});
                 return Reply::json(201, &review);
             }
             _ => {}
         }
-        let path = match named(path) {
+        let path = match classify_path(path) {
             PathKind::Collection => {
-                return match asked.method {
-                    Method::GET => self.list(path, &asked.query),
-                    Method::POST => self.create(path, asked),
+                return match request.method {
+                    Method::GET => self.list(path, &request.query),
+                    Method::POST => self.create(path, request),
                     _ => Reply::failure(405, "MethodNotAllowed", "not this"),
                 };
             }
-            PathKind::Part(object) => object,
+            PathKind::Subresource(object) => object,
             PathKind::Object | PathKind::Nothing => path,
         };
         let Some(current) = self.all.get(path).cloned() else {
             return Reply::failure(404, "NotFound", &format!("{path} not found"));
         };
-        match asked.method {
+        match request.method {
             Method::GET => Reply::json(200, &current),
-            Method::PUT => self.write(path, &current, asked.body.clone()),
+            Method::PUT => self.write(path, &current, request.body.clone()),
             Method::PATCH => {
                 let mut next = current.clone();
-                merge(&mut next, &asked.body);
+                merge(&mut next, &request.body);
                 self.write(path, &current, next)
             }
-            Method::DELETE => self.delete(path, &current, &asked.body),
+            Method::DELETE => self.delete(path, &current, &request.body),
             _ => Reply::failure(405, "MethodNotAllowed", "not this"),
         }
     }
@@ -211,7 +211,7 @@ impl Objects {
     fn list(&self, collection: &str, query: &str) -> Reply {
         let selection = Selection::from_query(query);
         let items = self.all.iter().filter(|(path, _)| is_in(collection, path));
-        let items = items.map(|(_, object)| object).filter(|object| selection.has(object));
+        let items = items.map(|(_, object)| object).filter(|object| selection.matches(object));
         let (items, rest) = selection.page(items.collect());
         let metadata = json!({"continue": rest});
         Reply::json(
@@ -220,10 +220,10 @@ impl Objects {
         )
     }
 
-    fn create(&mut self, collection: &str, asked: &ReceivedRequest) -> Reply {
-        let mut object = asked.body.clone();
+    fn create(&mut self, collection: &str, request: &ReceivedRequest) -> Reply {
+        let mut object = request.body.clone();
         let path = format!("{collection}/{}", object["metadata"]["name"].as_str().unwrap());
-        if let Some(agent) = &asked.user_agent {
+        if let Some(agent) = &request.user_agent {
             // The name of a client is the part of its user agent before the slash.
             let manager = agent.split('/').next().unwrap_or_default();
             object["metadata"]["managedFields"] = json!([{"manager": manager, "operation": "Update",
@@ -252,18 +252,18 @@ impl Objects {
 
     fn delete(&mut self, path: &str, current: &Value, options: &Value) -> Reply {
         for field in ["uid", "resourceVersion"] {
-            let wanted = &options["preconditions"][field];
-            if !wanted.is_null() && *wanted != current["metadata"][field] {
+            let expected = &options["preconditions"][field];
+            if !expected.is_null() && *expected != current["metadata"][field] {
                 return Reply::failure(409, "Conflict", "the precondition does not hold");
             }
         }
         let stuck = current["metadata"]["finalizers"].as_array().is_some_and(|all| !all.is_empty());
         if path.starts_with("/api/v1/namespaces/") {
-            let mut leaving = current.clone();
-            leaving["status"]["phase"] = json!("Terminating");
-            self.put(path, leaving);
+            let mut terminating = current.clone();
+            terminating["status"]["phase"] = json!("Terminating");
+            self.put(path, terminating);
             if !stuck {
-                self.leaving.insert(path.to_owned(), self.linger);
+                self.terminating.insert(path.to_owned(), self.linger);
             }
         } else if !stuck {
             self.all.remove(path);
@@ -272,7 +272,7 @@ impl Objects {
     }
 }
 
-/// RFC 7386.
+/// Applies a JSON merge patch (RFC 7386).
 fn merge(target: &mut Value, patch: &Value) {
     let Value::Object(patch) = patch else {
         *target = patch.clone();

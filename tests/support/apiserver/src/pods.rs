@@ -21,14 +21,14 @@ use crate::objects::Objects;
 /// Where Kubernetes puts the credentials of a service account.
 const CREDENTIALS: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-/// What a worker logs with its port. All pods share the loopback interface of this machine, so each gets a free
+/// The text before the port in a worker's log. All pods share this machine's loopback interface, so each gets a free
 /// port.
-const PORT: &str = "waiting for connections port=";
+const PORT_LOG_PREFIX: &str = "waiting for connections port=";
 
-/// How the names of images begin that cannot be pulled.
-const UNPULLED: &str = "unpullable";
+/// Images whose names have this prefix cannot be pulled.
+const UNPULLABLE_PREFIX: &str = "unpullable";
 
-/// Runs the pods of a stand-in.
+/// Runs the pods of a fake API server.
 pub(crate) struct Kubelet {
     directory: PathBuf,
     server: SocketAddr,
@@ -56,21 +56,21 @@ pub(crate) struct Pod {
 }
 
 impl FakeApiServer {
-    /// From now on, pods run: as processes of this machine.
+    /// Runs pods that are created from now on as local processes.
     pub fn run_pods(&self) {
         let kubelet = Kubelet::new(self.dir.path(), self.address, self.ca.pem(), &self.state);
         self.state.lock().unwrap().kubelet = Some(kubelet);
     }
 
-    /// From now on, images have a file of this machine at `path`.
+    /// Makes the local `file` appear at `path` in the images of new pods.
     pub fn provide(&self, path: &str, file: &Path) {
         let entry = (path.to_owned(), file.display().to_string());
         self.state.lock().unwrap().kubelet.as_mut().unwrap().files.push(entry);
     }
 
-    /// Deletes a pod or a namespace, as somebody else would.
+    /// Deletes a pod or a namespace, as another client would.
     pub fn delete(&self, path: &str) {
-        let asked = ReceivedRequest {
+        let request = ReceivedRequest {
             method: Method::DELETE,
             path: path.to_owned(),
             query: String::new(),
@@ -81,11 +81,11 @@ impl FakeApiServer {
             text: String::new(),
         };
         let State { objects, kubelet, .. } = &mut *self.state.lock().unwrap();
-        let deleted = kubelet.as_mut().and_then(|kubelet| kubelet.answer(&asked, objects));
+        let deleted = kubelet.as_mut().and_then(|kubelet| kubelet.answer(&request, objects));
         assert!(deleted.is_some_and(|reply| reply.status == 200), "{path} cannot be deleted");
     }
 
-    /// Drops the end of this many outputs of commands with more than a MiB, as some container runtimes do.
+    /// Truncates the next `count` long command outputs to 1 MiB, as some container runtimes do.
     pub fn cut_long_outputs(&self, count: usize) {
         self.state.lock().unwrap().kubelet.as_ref().unwrap().cuts.store(count, Ordering::SeqCst);
     }
@@ -135,15 +135,15 @@ impl Kubelet {
     /// Answers requests that start or end pods.
     pub(crate) fn answer(
         &mut self,
-        asked: &ReceivedRequest,
+        request: &ReceivedRequest,
         objects: &mut Objects,
     ) -> Option<Reply> {
-        let path = asked.path.as_str();
-        match (asked.method.clone(), path.strip_prefix("/api/v1/namespaces/")?) {
+        let path = request.path.as_str();
+        match (request.method.clone(), path.strip_prefix("/api/v1/namespaces/")?) {
             (Method::POST, rest) if rest.ends_with("/pods") => {
-                let reply = objects.answer(asked);
+                let reply = objects.answer(request);
                 if reply.status == 201 {
-                    let name = asked.body["metadata"]["name"].as_str().unwrap();
+                    let name = request.body["metadata"]["name"].as_str().unwrap();
                     self.start(format!("{path}/{name}"), objects);
                 }
                 Some(reply)
@@ -151,11 +151,11 @@ impl Kubelet {
             (Method::GET, rest) if rest.ends_with("/log") => {
                 let pod = self.pods.get(path.strip_suffix("/log")?)?;
                 let container =
-                    asked.query.split('&').find_map(|pair| pair.strip_prefix("container="))?;
+                    request.query.split('&').find_map(|pair| pair.strip_prefix("container="))?;
                 Some(Reply::text(200, &fs::read_to_string(pod.log(container)).ok()?))
             }
             (Method::DELETE, rest)
-                if rest.contains("/pods/") && asked.body["gracePeriodSeconds"] == 0 =>
+                if rest.contains("/pods/") && request.body["gracePeriodSeconds"] == 0 =>
             {
                 self.pods.remove(path).inspect(|pod| pod.signal(Signal::SIGKILL));
                 Some(Reply::json(200, &objects.all.remove(path)?))
@@ -164,19 +164,19 @@ impl Kubelet {
                 let Some(pod) = self.pods.get(path) else {
                     return Some(Reply::json(200, &objects.all.remove(path)?));
                 };
-                let mut leaving = objects.all.get(path)?.clone();
-                leaving["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
-                objects.put(path, leaving.clone());
+                let mut terminating = objects.all.get(path)?.clone();
+                terminating["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
+                objects.put(path, terminating.clone());
                 pod.signal(Signal::SIGTERM);
-                Some(Reply::json(200, &leaving))
+                Some(Reply::json(200, &terminating))
             }
             (Method::DELETE, rest) if !rest.contains('/') => {
-                let reply = objects.answer(asked);
+                let reply = objects.answer(request);
                 let inside = format!("{path}/");
                 for (_, pod) in self.pods.iter().filter(|(pod, _)| pod.starts_with(&inside)) {
                     pod.signal(Signal::SIGTERM);
                 }
-                self.collect(objects);
+                self.collect_garbage(objects);
                 Some(reply)
             }
             _ => None,
@@ -190,7 +190,10 @@ impl Kubelet {
         if object["spec"]["nodeName"].is_null() {
             object["spec"]["nodeName"] = json!("this-machine");
         }
-        if containers.iter().any(|container| text(&container["image"]).starts_with(UNPULLED)) {
+        if containers
+            .iter()
+            .any(|container| text(&container["image"]).starts_with(UNPULLABLE_PREFIX))
+        {
             let waiting = json!({"waiting": {"reason": "ErrImagePull", "message": "not found"}});
             object["status"] = status("Pending", &containers, &waiting);
             return objects.put(&path, object);
@@ -199,7 +202,7 @@ impl Kubelet {
             self.directory.join(path.replace('/', "_") + &text(&object["metadata"]["uid"]));
         let all_mounts =
             || containers.iter().flat_map(|container| items(&container["volumeMounts"]));
-        // What a test keeps in the real directory has to be found there.
+        // /tmp is not remapped, because tests keep files in the real one.
         let mounts =
             all_mounts().map(|mount| text(&mount["mountPath"])).filter(|path| path != "/tmp");
         let mounts = Vec::from_iter(BTreeSet::from_iter(mounts.chain([CREDENTIALS.to_owned()])));
@@ -212,9 +215,9 @@ impl Kubelet {
             cuts: Arc::clone(&self.cuts),
         };
         for mount in &pod.mounts {
-            fs::create_dir_all(pod.place(mount)).unwrap();
+            fs::create_dir_all(pod.with_local_paths(mount)).unwrap();
         }
-        let credentials = pod.place(CREDENTIALS);
+        let credentials = pod.with_local_paths(CREDENTIALS);
         fs::write(format!("{credentials}/ca.crt"), &self.ca).unwrap();
         fs::write(format!("{credentials}/token"), format!("token-of-{name}")).unwrap();
         for volume in
@@ -226,7 +229,7 @@ impl Kubelet {
             let mount = all_mounts().find(|mount| mount["name"] == volume["name"]).unwrap();
             for (file, content) in map["data"].as_object().unwrap() {
                 fs::write(
-                    Path::new(&pod.place(&text(&mount["mountPath"]))).join(file),
+                    Path::new(&pod.with_local_paths(&text(&mount["mountPath"]))).join(file),
                     text(content),
                 )
                 .unwrap();
@@ -234,14 +237,16 @@ impl Kubelet {
         }
         let free_port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         for (index, container) in containers.iter().enumerate() {
-            let value = |set: &Value| match (set["name"].as_str(), set["value"].as_str()) {
-                (Some("SONOBUOY_PROGRESS_PORT"), _) => free_port.to_string(),
-                (_, Some(value)) => pod.place(value),
-                // The only field that tests refer to.
-                (_, None) => text(&object["spec"]["nodeName"]),
-            };
-            pod.environment =
-                items(&container["env"]).map(|set| (text(&set["name"]), value(set))).collect();
+            let value =
+                |variable: &Value| match (variable["name"].as_str(), variable["value"].as_str()) {
+                    (Some("SONOBUOY_PROGRESS_PORT"), _) => free_port.to_string(),
+                    (_, Some(value)) => pod.with_local_paths(value),
+                    // The only field that tests refer to.
+                    (_, None) => text(&object["spec"]["nodeName"]),
+                };
+            pod.environment = items(&container["env"])
+                .map(|variable| (text(&variable["name"]), value(variable)))
+                .collect();
             pod.environment.extend([
                 ("KUBERNETES_SERVICE_HOST".to_owned(), self.server.ip().to_string()),
                 ("KUBERNETES_SERVICE_PORT".to_owned(), self.server.port().to_string()),
@@ -259,11 +264,11 @@ impl Kubelet {
             pod.pids.push(pid);
             let (state, path) = (self.state.clone(), path.clone());
             std::thread::spawn(move || {
-                let ended = child.wait().unwrap();
+                let exit_status = child.wait().unwrap();
                 let Some(state) = state.upgrade() else { return };
                 let State { kubelet, objects, .. } = &mut *state.lock().unwrap();
                 if let Some(kubelet) = kubelet {
-                    kubelet.ended(&path, index, pid, ended, objects);
+                    kubelet.on_container_exit(&path, index, pid, exit_status, objects);
                 }
             });
         }
@@ -272,13 +277,13 @@ impl Kubelet {
         objects.put(&path, object);
     }
 
-    /// Notes the end of a container. After the last one, a pod that was deleted is gone.
-    fn ended(
+    /// Records the exit of a container. After the last one, a deleted pod is removed.
+    fn on_container_exit(
         &mut self,
         path: &str,
         index: usize,
         pid: Pid,
-        ended: ExitStatus,
+        exit_status: ExitStatus,
         objects: &mut Objects,
     ) {
         let Some(pod) = self.pods.get_mut(path).filter(|pod| pod.pids.contains(&pid)) else {
@@ -293,7 +298,8 @@ impl Kubelet {
         if is_last && !object["metadata"]["deletionTimestamp"].is_null() {
             objects.all.remove(path);
         } else {
-            let code = ended.code().unwrap_or_else(|| 128 + ended.signal().unwrap_or(0));
+            let code =
+                exit_status.code().unwrap_or_else(|| 128 + exit_status.signal().unwrap_or(0));
             let container = &mut object["status"]["containerStatuses"][index];
             (container["state"], container["ready"]) =
                 (json!({"terminated": {"exitCode": code}}), json!(false));
@@ -302,17 +308,17 @@ impl Kubelet {
             }
             objects.put(path, object);
         }
-        self.collect(objects);
+        self.collect_garbage(objects);
     }
 
-    /// Removes deleted namespaces without running pods, with what is in them and what belongs to them.
-    fn collect(&mut self, objects: &mut Objects) {
-        let leaving =
+    /// Removes deleted namespaces without running pods, with the objects that they contain or own.
+    fn collect_garbage(&mut self, objects: &mut Objects) {
+        let terminating =
             objects.all.iter().filter(|(_, object)| object["status"]["phase"] == "Terminating");
-        let leaving: Vec<(String, Value)> = leaving
+        let terminating: Vec<(String, Value)> = terminating
             .map(|(path, object)| (path.clone(), object["metadata"]["uid"].clone()))
             .collect();
-        for (namespace, uid) in leaving {
+        for (namespace, uid) in terminating {
             let inside = format!("{namespace}/");
             if self.pods.keys().any(|pod| pod.starts_with(&inside)) {
                 continue;
@@ -333,8 +339,8 @@ impl Pod {
         }
     }
 
-    /// What arrives of the output of a command.
-    pub(crate) fn arriving<'a>(&self, output: &'a [u8]) -> &'a [u8] {
+    /// Truncates a command's output if `cut_long_outputs` has asked for that.
+    pub(crate) fn maybe_truncate<'a>(&self, output: &'a [u8]) -> &'a [u8] {
         let take = || {
             self.cuts.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1))
         };
@@ -345,8 +351,8 @@ impl Pod {
         self.directory.join(format!("{container}.log"))
     }
 
-    /// A text with the real paths of the pod's volumes.
-    fn place(&self, text: &str) -> String {
+    /// Replaces the paths of the pod's volumes and image files in `text` with local paths.
+    fn with_local_paths(&self, text: &str) -> String {
         let real = |text: String, mount: &String| {
             text.replace(mount.as_str(), &format!("{}{mount}", self.directory.display()))
         };
@@ -357,7 +363,11 @@ impl Pod {
     /// A command that runs in the pod.
     pub(crate) fn command(&self, line: &[String]) -> Command {
         let mut words = line.iter().map(|word| {
-            if word.starts_with("--accept=") { "--accept=0".to_owned() } else { self.place(word) }
+            if word.starts_with("--accept=") {
+                "--accept=0".to_owned()
+            } else {
+                self.with_local_paths(word)
+            }
         });
         let mut command = Command::new(words.next().unwrap());
         command.args(words).current_dir(&self.directory).env_clear();
@@ -366,10 +376,11 @@ impl Pod {
         command
     }
 
-    /// The port on which its program listens.
+    /// The port on which the pod's worker listens.
     pub(crate) fn port(&self) -> Option<u16> {
         let log = fs::read_to_string(self.log("worker")).ok()?;
-        let digits = log.rsplit_once(PORT)?.1.split(|c: char| !c.is_ascii_digit()).next()?;
+        let digits =
+            log.rsplit_once(PORT_LOG_PREFIX)?.1.split(|c: char| !c.is_ascii_digit()).next()?;
         digits.parse().ok()
     }
 }

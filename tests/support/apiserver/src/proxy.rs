@@ -21,7 +21,7 @@ pub enum ProxyProtocol {
 pub struct Proxy {
     /// The address that it listens on.
     pub address: SocketAddr,
-    asked: Arc<Mutex<Vec<String>>>,
+    requests: Arc<Mutex<Vec<String>>>,
     task: JoinHandle<()>,
 }
 
@@ -33,39 +33,39 @@ impl Drop for Proxy {
 
 impl Proxy {
     /// Starts a proxy that connects to `to`.
-    pub async fn start(speaks: ProxyProtocol, to: SocketAddr) -> Self {
+    pub async fn start(protocol: ProxyProtocol, to: SocketAddr) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let asked = Arc::new(Mutex::new(Vec::new()));
-        let log = Arc::clone(&asked);
+        let requests = Arc::new(Mutex::new(Vec::new()));
+        let log = Arc::clone(&requests);
         #[expect(clippy::disallowed_methods, reason = "tests end their own tasks")]
         let task = tokio::spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((client, _)) = listener.accept().await {
-                connections.spawn(pass(client, speaks, to, Arc::clone(&log)));
+                connections.spawn(relay(client, protocol, to, Arc::clone(&log)));
             }
         });
-        Self { address, asked, task }
+        Self { address, requests, task }
     }
 
     /// The requests so far: the login, if there was one, and the host with its port.
-    pub fn asked(&self) -> Vec<String> {
-        self.asked.lock().unwrap().clone()
+    pub fn requests(&self) -> Vec<String> {
+        self.requests.lock().unwrap().clone()
     }
 }
 
-async fn pass(
+async fn relay(
     client: TcpStream,
-    speaks: ProxyProtocol,
+    protocol: ProxyProtocol,
     to: SocketAddr,
     log: Arc<Mutex<Vec<String>>>,
 ) -> io::Result<()> {
     let mut client = BufReader::new(client);
-    let asked = match speaks {
+    let request = match protocol {
         ProxyProtocol::Http => http(&mut client).await?,
         ProxyProtocol::Socks5 => socks5(&mut client).await?,
     };
-    log.lock().unwrap().push(asked);
+    log.lock().unwrap().push(request);
     let mut server = TcpStream::connect(to).await?;
     tokio::io::copy_bidirectional(&mut client, &mut server).await.map(drop)
 }
@@ -90,12 +90,13 @@ async fn http(client: &mut BufReader<TcpStream>) -> io::Result<String> {
 /// RFC 1928 and 1929.
 async fn socks5(client: &mut BufReader<TcpStream>) -> io::Result<String> {
     let _version = client.read_u8().await?;
-    let methods = counted(client).await?;
+    let methods = read_length_prefixed(client).await?;
     let mut login = String::new();
     if methods.contains(&2) {
         client.write_all(&[5, 2]).await?;
         let _version = client.read_u8().await?;
-        let (user, password) = (counted(client).await?, counted(client).await?);
+        let (user, password) =
+            (read_length_prefixed(client).await?, read_length_prefixed(client).await?);
         login =
             format!("{}:{} ", String::from_utf8_lossy(&user), String::from_utf8_lossy(&password));
         client.write_all(&[1, 0]).await?;
@@ -110,15 +111,15 @@ async fn socks5(client: &mut BufReader<TcpStream>) -> io::Result<String> {
             client.read_exact(&mut address).await?;
             std::net::Ipv4Addr::from(address).to_string()
         }
-        _ => String::from_utf8_lossy(&counted(client).await?).into_owned(),
+        _ => String::from_utf8_lossy(&read_length_prefixed(client).await?).into_owned(),
     };
     let port = client.read_u16().await?;
     client.write_all(&[5, 0, 0, 1, 0, 0, 0, 0, 0, 0]).await?;
     Ok(format!("{login}{host}:{port}"))
 }
 
-/// Reads bytes that are preceded by their number.
-async fn counted(client: &mut BufReader<TcpStream>) -> io::Result<Vec<u8>> {
+/// Reads a length byte, and then that many bytes.
+async fn read_length_prefixed(client: &mut BufReader<TcpStream>) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; usize::from(client.read_u8().await?)];
     client.read_exact(&mut bytes).await?;
     Ok(bytes)

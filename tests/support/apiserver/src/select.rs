@@ -2,14 +2,14 @@
 
 use serde_json::Value;
 
-/// What a query asks for.
+/// The selectors and page of a list request.
 #[derive(Debug, Default)]
 pub(super) struct Selection {
     labels: Vec<String>,
     fields: Vec<String>,
     limit: Option<usize>,
     /// How many objects earlier pages had.
-    after: usize,
+    offset: usize,
 }
 
 impl Selection {
@@ -21,39 +21,39 @@ impl Selection {
                 "labelSelector" => selection.labels = parts(),
                 "fieldSelector" => selection.fields = parts(),
                 "limit" => selection.limit = Some(value.parse().unwrap()),
-                "continue" => selection.after = value.parse().unwrap(),
+                "continue" => selection.offset = value.parse().unwrap(),
                 _ => {}
             }
         }
         selection
     }
 
-    pub(super) fn has(&self, object: &Value) -> bool {
+    pub(super) fn matches(&self, object: &Value) -> bool {
         let label = |key: &str| object["metadata"]["labels"][key].as_str();
         let field = |path: &str| path.split('.').try_fold(object, |at, key| at.get(key))?.as_str();
-        self.labels.iter().all(|wanted| fits(wanted, label))
-            && self.fields.iter().all(|wanted| fits(wanted, field))
+        self.labels.iter().all(|selector| matches_selector(selector, label))
+            && self.fields.iter().all(|selector| matches_selector(selector, field))
     }
 
     /// The objects of the page, and the token for the next one.
     pub(super) fn page(&self, all: Vec<&Value>) -> (Vec<Value>, Option<String>) {
-        let end = self.after + self.limit.unwrap_or(all.len());
+        let end = self.offset + self.limit.unwrap_or(all.len());
         let page =
-            all.iter().skip(self.after).take(end - self.after).map(|object| (*object).clone());
+            all.iter().skip(self.offset).take(end - self.offset).map(|object| (*object).clone());
         (page.collect(), (end < all.len()).then(|| end.to_string()))
     }
 }
 
 /// `key`, `!key`, `key=value`, or `key!=value`.
-fn fits<'a>(wanted: &str, value: impl Fn(&str) -> Option<&'a str>) -> bool {
-    if let Some((key, other)) = wanted.split_once("!=") {
+fn matches_selector<'a>(selector: &str, value: impl Fn(&str) -> Option<&'a str>) -> bool {
+    if let Some((key, other)) = selector.split_once("!=") {
         return value(key) != Some(other);
     }
-    match wanted.split_once('=') {
+    match selector.split_once('=') {
         Some((key, equal)) => value(key) == Some(equal.trim_start_matches('=')),
-        None => match wanted.strip_prefix('!') {
+        None => match selector.strip_prefix('!') {
             Some(key) => value(key).is_none(),
-            None => value(wanted).is_some(),
+            None => value(selector).is_some(),
         },
     }
 }

@@ -40,10 +40,10 @@ pub(crate) enum PodStreamRequest {
 impl PodStreamRequest {
     /// Reads a request, and gives the path of its pod.
     pub(crate) fn read(path: &str, query: &str) -> Option<(String, Self)> {
-        let (pod, what) = path.rsplit_once('/')?;
+        let (pod, subresource) = path.rsplit_once('/')?;
         let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
         let all = |key| pairs.clone().filter(move |(name, _)| *name == key);
-        let wanted = match what {
+        let stream_request = match subresource {
             "exec" => Self::Exec(
                 all("command").map(|(_, word)| decoded(word)).collect(),
                 all("stdout").any(|(_, is)| is == "true"),
@@ -51,11 +51,11 @@ impl PodStreamRequest {
             "portforward" => Self::Forward(all("ports").next()?.1.parse().ok()?),
             _ => return None,
         };
-        Some((pod.to_owned(), wanted))
+        Some((pod.to_owned(), stream_request))
     }
 }
 
-/// Reads a value of a query string.
+/// Percent-decodes a value of a query string.
 pub(crate) fn decoded(text: &str) -> String {
     let mut bytes = Vec::new();
     let mut rest = text.as_bytes();
@@ -75,17 +75,17 @@ pub(crate) fn decoded(text: &str) -> String {
     String::from_utf8(bytes).unwrap()
 }
 
-/// Changes to the protocol that the client wants, and does the work in a task of its own. It ends when `cut`
-/// changes. With `breaks`, a command gets no status.
+/// Upgrades to WebSocket, and serves the stream in a task, which ends when `cut` changes. With `omits_status`, a
+/// command's exit status is not sent.
 pub(crate) fn answer(
     mut request: Request<Incoming>,
     pod: Pod,
-    wanted: PodStreamRequest,
+    stream_request: PodStreamRequest,
     mut cut: watch::Receiver<u64>,
-    breaks: bool,
+    omits_status: bool,
 ) -> Response<Full<Bytes>> {
     // Kubelets forward ports with the older protocol.
-    let protocol = match wanted {
+    let protocol = match stream_request {
         PodStreamRequest::Exec(..) => "v5.channel.k8s.io",
         PodStreamRequest::Forward(_) => "v4.channel.k8s.io",
     };
@@ -104,9 +104,9 @@ pub(crate) fn answer(
         let io = TokioIo::new(upgraded);
         let socket = WebSocketStream::from_raw_socket(io, Role::Server, None).await;
         let work = async {
-            match wanted {
+            match stream_request {
                 PodStreamRequest::Exec(line, stdout) => {
-                    exec(socket, &pod, &line, stdout, breaks).await
+                    exec(socket, &pod, &line, stdout, omits_status).await
                 }
                 PodStreamRequest::Forward(port) => forward(socket, &pod, port).await,
             }
@@ -143,7 +143,7 @@ async fn exec(
     pod: &Pod,
     line: &[String],
     stdout: bool,
-    breaks: bool,
+    omits_status: bool,
 ) -> Option<()> {
     let mut command = tokio::process::Command::from(pod.command(line));
     command
@@ -170,11 +170,11 @@ async fn exec(
         if let Some(mut stdout) = child.stdout.take() {
             let mut output = Vec::new();
             stdout.read_to_end(&mut output).await.ok()?;
-            send_all(&mut sender, 1, pod.arriving(&output)).await?;
+            send_all(&mut sender, 1, pod.maybe_truncate(&output)).await?;
         }
         send_all(&mut sender, 2, stderr).await?;
         let code = child.wait().await.ok()?.code().unwrap_or(-1);
-        if breaks {
+        if omits_status {
             return None;
         }
         let status = match code {

@@ -11,22 +11,22 @@ use std::time::{Duration, Instant};
 
 use sled::{Db, Tree};
 
-use super::{Batch, EngineError, KeyValues};
+use super::{Batch, EngineError, KeyValueStore};
 use crate::store::layout::Key;
 
 /// How much of the tree sled may keep in memory, in bytes. Replay and reports read each entry once, so more
 /// would not help.
 const CACHE_BYTES: u64 = 16 << 20;
 
-/// Each value is read this many times, so that a leaf with about 16 values gets enough reads to trigger sled's cache
-/// eviction. Otherwise sled caches nearly everything that is read.
+/// How many times each value is read, as a workaround. sled evicts from its cache only after 64 reads around a page,
+/// and a leaf page has only about 16 values. With one read per value, the cache would keep nearly everything.
 const READS_PER_VALUE: usize = 4;
 
 /// How often sled's own thread collects garbage, in milliseconds. Flushes do not wait for it.
 const HOUSEKEEPING_MS: u64 = 1000;
 
-/// How long to wait for sled's file lock, which the threads of a just-closed store may still hold. No other process can
-/// hold it, because this one has the directory's lock.
+/// How long to wait for sled's file lock, which the threads of a just-closed store may still hold. The holder cannot be
+/// another process, because the caller has locked the data directory.
 const REOPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An open database of sled with one tree in it.
@@ -65,14 +65,14 @@ impl Sled {
         };
         let path = log.join("db");
         let file = File::open(&path).map_err(|e| EngineError::io("open", &path, e))?;
-        // The names of new files must be as durable as their content.
+        // Sync the directory, so that newly created files survive a power failure.
         let synced = File::open(log).and_then(|dir| dir.sync_all());
         synced.map_err(|e| EngineError::io("sync", log, e))?;
         Ok(Self { tree, db, file, path })
     }
 
-    /// Values are read one by one, and not as a range: sled cleans up its cache only after 64 reads around a
-    /// page, and a range counts as one read per page.
+    /// Reads a value [`READS_PER_VALUE`] times, to trigger sled's cache eviction. A range scan would not trigger
+    /// eviction, because it counts as one read per page.
     fn value(&self, key: &Key) -> sled::Result<Option<sled::IVec>> {
         for _ in 1..READS_PER_VALUE {
             self.tree.get(key)?;
@@ -85,7 +85,7 @@ impl Sled {
     }
 }
 
-impl KeyValues for Sled {
+impl KeyValueStore for Sled {
     fn read(&self, key: &Key, into: &mut Vec<u8>) -> Result<bool, EngineError> {
         let value = self.catch_failures(|| self.value(key))?;
         into.extend_from_slice(value.as_deref().unwrap_or_default());
@@ -117,16 +117,15 @@ impl KeyValues for Sled {
 
     fn sync(&self) -> Result<(), EngineError> {
         self.catch_failures(|| self.db.flush().map(|_| ()))?;
-        // sled's flush writes its pages back and waits for that, but includes neither the file's length nor
-        // the disk's own cache. This does both.
+        // sled's flush writes back its pages, but neither persists the file's length nor flushes the disk's write
+        // cache. `sync_data` does both.
         self.file.sync_data().map_err(|e| EngineError::io("sync", &self.path, e))
     }
 }
 
-/// Removes snapshots of sled's page table that never got their final name. sled writes one while it opens its
-/// files. If the disk is full or the process is killed at that moment, the next start takes the unfinished
-/// file for the newest snapshot, and reports the whole database as corrupt. The previous snapshot is still
-/// there, and the log after it is complete.
+/// Removes half-written snapshots of sled's page table. sled writes a snapshot whenever it opens its files. If a full
+/// disk or a kill interrupts that write, the next start mistakes the partial file for the newest snapshot, and reports
+/// the database as corrupt. Removal is safe, because the previous snapshot and the log after it are intact.
 fn remove_unfinished_snapshots(log: &Path) -> Result<(), EngineError> {
     let files = match fs::read_dir(log) {
         Ok(files) => files,
@@ -147,7 +146,7 @@ fn remove_unfinished_snapshots(log: &Path) -> Result<(), EngineError> {
     Ok(())
 }
 
-/// Calls sled, and converts both its errors and its panics, either of which damaged files can cause.
+/// Calls sled, and converts its errors and panics into an [`EngineError`]. Damaged files can make sled panic.
 fn catch_sled_failures<T>(
     path: &Path,
     call: impl FnOnce() -> sled::Result<T>,

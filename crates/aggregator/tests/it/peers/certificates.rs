@@ -23,7 +23,7 @@ fn issue(dir: &Path, role: Role, name: &str) -> Security {
     Security::MutualTls(Credentials::read(&files).unwrap())
 }
 
-async fn says_it_is(from: u64, security: &Security, member: &Member) -> Result<(), Status> {
+async fn deliver_as(from: u64, security: &Security, member: &Member) -> Result<(), Status> {
     let channel = security.channel(&member.address).unwrap();
     let envelope = wire::Envelope {
         group: GROUP.to_owned(),
@@ -39,26 +39,26 @@ async fn says_it_is(from: u64, security: &Security, member: &Member) -> Result<(
 async fn a_member_may_only_send_as_itself() {
     let dir = tempfile::tempdir().unwrap();
     pki::make_ca(dir.path(), YEAR).unwrap();
-    let own = |node: &str| issue(dir.path(), Role::Aggregator, node);
-    let (first, named) = (own("1"), own("east-wing"));
+    let issue_aggregator = |node: &str| issue(dir.path(), Role::Aggregator, node);
+    let (first, named) = (issue_aggregator("1"), issue_aggregator("east-wing"));
     let a = Member::start(1, &first, "127.0.0.1:0", |_| {});
-    let mut b = Member::start(2, &own("2"), "127.0.0.1:0", |_| {});
-    a.knows(&[(2, &b.address)]);
+    let mut b = Member::start(2, &issue_aggregator("2"), "127.0.0.1:0", |_| {});
+    a.set_members(&[(2, &b.address)]);
     a.send(2, 5);
     assert_eq!(b.next_number().await, 5);
 
-    says_it_is(1, &first, &b).await.unwrap();
-    let status = says_it_is(3, &first, &b).await.unwrap_err();
+    deliver_as(1, &first, &b).await.unwrap();
+    let status = deliver_as(3, &first, &b).await.unwrap_err();
     assert_eq!(status.code(), Code::PermissionDenied);
     assert!(
         status.message().contains("aggregator 1, but the sender says that it is 3"),
         "{status:?}"
     );
-    says_it_is(3, &named, &b).await.unwrap();
+    deliver_as(3, &named, &b).await.unwrap();
     let reads = |event: &PeerEvent| matches!(event, PeerEvent::Reads { node: NodeId(3), .. });
-    b.until(reads).await;
+    b.wait_for(reads).await;
     for role in [Role::Worker, Role::Coordinator, Role::User] {
-        let status = says_it_is(1, &issue(dir.path(), role, "1"), &b).await.unwrap_err();
+        let status = deliver_as(1, &issue(dir.path(), role, "1"), &b).await.unwrap_err();
         assert_eq!(status.code(), Code::PermissionDenied, "{role}");
     }
 }

@@ -11,16 +11,16 @@ use crate::rig::{Member, member};
 use multibeam_rt::tls::Security;
 
 fn unreachable(node: u64) -> impl FnMut(&PeerEvent) -> bool {
-    move |event| matches!(event, PeerEvent::Unreachable(NodeId(found)) if *found == node)
+    move |event| matches!(event, PeerEvent::Unreachable(NodeId(id)) if *id == node)
 }
 
 /// Waits until messages of `from` arrive at `to`, which needs a moment after a failure.
-async fn flows(from: &Member, to: &mut Member, mut number: u64) -> u64 {
+async fn wait_for_delivery(from: &Member, to: &mut Member, mut number: u64) -> u64 {
     loop {
         from.send(to.node.0, number);
         let wait = std::time::Duration::from_millis(50);
-        if let Ok(found) = tokio::time::timeout(wait, to.next_number()).await {
-            return found.max(number);
+        if let Ok(received) = tokio::time::timeout(wait, to.next_number()).await {
+            return received.max(number);
         }
         number += 1;
     }
@@ -29,14 +29,15 @@ async fn flows(from: &Member, to: &mut Member, mut number: u64) -> u64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_flow_both_ways_in_order() {
     let (mut a, mut b) = (member(1), member(2));
-    a.knows(&[(1, &a.address), (2, &b.address)]);
-    // A member connects at once, so the other one may hear of it before it is told. Here it always does.
+    a.set_members(&[(1, &a.address), (2, &b.address)]);
+    // A member connects at once, so `b` may learn of `a` before it gets the member list. Waiting here forces that
+    // order.
     let learned = b.next().await;
     assert!(
         matches!(&learned, PeerEvent::Learned { node: NodeId(1), address } if *address == a.address),
         "{learned:?}"
     );
-    b.knows(&[(1, &a.address), (2, &b.address)]);
+    b.set_members(&[(1, &a.address), (2, &b.address)]);
     for number in 1..=2000 {
         a.send(2, number);
         b.send(1, number);
@@ -65,22 +66,22 @@ async fn messages_flow_both_ways_in_order() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_that_comes_back_with_another_directory_is_refused() {
     let (a, mut b) = (member(1), member(2));
-    a.knows(&[(2, &b.address)]);
-    flows(&a, &mut b, 1).await;
-    // Whoever is a member: a state that lags behind does not know members that were added since.
-    b.knows(&[(1, &a.address)]);
-    b.knows(&[]);
+    a.set_members(&[(2, &b.address)]);
+    wait_for_delivery(&a, &mut b, 1).await;
+    // The directory is remembered regardless of membership, because a lagging state lacks recently added members.
+    b.set_members(&[(1, &a.address)]);
+    b.set_members(&[]);
     a.stop().await;
     let empty = |config: &mut PeerConfig| {
-        config.acquaintances = Arc::new(PeerIdentities::unwritten(99));
+        config.acquaintances = Arc::new(PeerIdentities::in_memory(99));
     };
     let mut a = Member::start(1, &Security::Plaintext, "127.0.0.1:0", empty);
-    a.knows(&[(2, &b.address)]);
+    a.set_members(&[(2, &b.address)]);
     // Messages from before its stop may still arrive. They have small numbers.
     let refused = 1 << 40;
     a.send(2, refused);
-    // It is told so, and must stop. What it sends arrives nowhere.
-    a.until(|event| matches!(event, PeerEvent::Disowned { by: NodeId(2) })).await;
+    // The member is notified of the refusal, and must stop. Its messages are dropped.
+    a.wait_for(|event| matches!(event, PeerEvent::Disowned { by: NodeId(2) })).await;
     while let Ok(event) = b.events.try_recv() {
         match event {
             PeerEvent::Message(received) => assert_ne!(received.snapshot_index(), refused),
@@ -95,64 +96,69 @@ async fn a_member_that_comes_back_with_another_directory_is_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_flow_again_after_a_partition_and_a_restart() {
     let (mut a, mut b) = (member(1), member(2));
-    let proxy = Proxy::before(&b.address).await;
-    a.knows(&[(2, &proxy.address)]);
-    let mut last = flows(&a, &mut b, 1).await;
+    let proxy = Proxy::in_front_of(&b.address).await;
+    a.set_members(&[(2, &proxy.address)]);
+    let mut last = wait_for_delivery(&a, &mut b, 1).await;
     for _ in 0..3 {
         proxy.set(Mode::Cut);
-        a.until(unreachable(2)).await;
+        a.wait_for(unreachable(2)).await;
         proxy.set(Mode::Pass);
-        last = flows(&a, &mut b, last + 1).await;
+        last = wait_for_delivery(&a, &mut b, last + 1).await;
     }
-    let listen = b.listen();
+    let listen = b.listen_address();
     b.stop().await;
-    a.until(unreachable(2)).await;
+    a.wait_for(unreachable(2)).await;
     let mut b = Member::start(2, &Security::Plaintext, &listen, |config| config.reads = 7);
     let reads = |event: &PeerEvent| matches!(event, PeerEvent::Reads { node: NodeId(1), .. });
-    b.until(reads).await;
-    flows(&a, &mut b, last + 1).await;
+    b.wait_for(reads).await;
+    wait_for_delivery(&a, &mut b, last + 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_silent_partition_is_detected() {
     let (mut a, mut b) = (member(1), member(2));
-    let proxy = Proxy::before(&b.address).await;
-    a.knows(&[(2, &proxy.address)]);
-    flows(&a, &mut b, 1).await;
+    let proxy = Proxy::in_front_of(&b.address).await;
+    a.set_members(&[(2, &proxy.address)]);
+    wait_for_delivery(&a, &mut b, 1).await;
     proxy.set(Mode::Silent);
-    a.until(unreachable(2)).await;
+    a.wait_for(unreachable(2)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dead_members_do_not_delay_the_others() {
     let (mut a, mut b, c) = (member(1), member(2), member(3));
-    let silent = Proxy::before(&c.address).await;
+    let silent = Proxy::in_front_of(&c.address).await;
     silent.set(Mode::Silent);
-    // Nobody listens at port 1.
-    a.knows(&[(2, &b.address), (3, &silent.address), (4, "http://127.0.0.1:1"), (5, "nonsense")]);
-    let first = flows(&a, &mut b, 1).await;
+    // Nothing listens on port 1.
+    a.set_members(&[
+        (2, &b.address),
+        (3, &silent.address),
+        (4, "http://127.0.0.1:1"),
+        (5, "nonsense"),
+    ]);
+    let first = wait_for_delivery(&a, &mut b, 1).await;
     for number in first + 1..first + 800 {
         for _ in 0..20 {
             (3..=6).for_each(|dead| a.send(dead, number));
         }
         a.send(2, number);
         loop {
-            // One that was sent by `flows` may still come.
+            // A message from `wait_for_delivery` may still arrive.
             if b.next_number().await == number {
                 break;
             }
         }
         while a.events.try_recv().is_ok() {}
     }
-    a.until(unreachable(4)).await;
-    a.until(unreachable(5)).await;
-    a.until(unreachable(3)).await;
+    a.wait_for(unreachable(4)).await;
+    a.wait_for(unreachable(5)).await;
+    a.wait_for(unreachable(3)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unknown_sender_is_answered() {
     let (mut a, mut b) = (member(1), member(2));
-    a.knows(&[(2, &b.address)]);
+    a.set_members(&[(2, &b.address)]);
     a.send(2, 7);
     b.send(1, 1);
     let (first, second, third) = (b.next().await, b.next().await, b.next().await);
@@ -163,7 +169,7 @@ async fn an_unknown_sender_is_answered() {
     b.send(1, 8);
     assert_eq!(a.next_number().await, 8, "the one before it had nowhere to go");
     // It makes no difference whether it becomes a member, or stops being one.
-    b.knows(&[(1, &a.address)]);
+    b.set_members(&[(1, &a.address)]);
     b.send(1, 9);
     assert_eq!(a.next_number().await, 9);
 }
@@ -171,13 +177,13 @@ async fn an_unknown_sender_is_answered() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_last_messages_to_a_member_are_still_sent() {
     let (a, mut b) = (member(1), member(2));
-    a.knows(&[(2, &b.address)]);
-    flows(&a, &mut b, 1).await;
+    a.set_members(&[(2, &b.address)]);
+    wait_for_delivery(&a, &mut b, 1).await;
     a.send(2, 1000);
-    a.knows(&[]);
+    a.set_members(&[]);
     a.send(2, 1001);
-    b.until(|event| matches!(event, PeerEvent::Message(m) if m.snapshot_index() == 1000)).await;
-    a.knows(&[(2, &b.address)]);
+    b.wait_for(|event| matches!(event, PeerEvent::Message(m) if m.snapshot_index() == 1000)).await;
+    a.set_members(&[(2, &b.address)]);
     a.send(2, 1002);
     assert_eq!(b.next_number().await, 1002);
     a.send(2, 1003);
@@ -188,8 +194,8 @@ async fn the_last_messages_to_a_member_are_still_sent() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_may_change_its_address() {
     let (a, mut b, mut c) = (member(1), member(2), member(2));
-    a.knows(&[(2, &b.address)]);
-    let last = flows(&a, &mut b, 1).await;
-    a.knows(&[(2, &c.address)]);
-    flows(&a, &mut c, last + 1).await;
+    a.set_members(&[(2, &b.address)]);
+    let last = wait_for_delivery(&a, &mut b, 1).await;
+    a.set_members(&[(2, &c.address)]);
+    wait_for_delivery(&a, &mut c, last + 1).await;
 }

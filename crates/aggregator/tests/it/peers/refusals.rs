@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use multibeam_aggregator::peers::PeerEvent;
-use multibeam_aggregator::peers::sum::Sum;
+use multibeam_aggregator::peers::sum::RunningChecksum;
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::install_request::Part;
 use sha2::{Digest, Sha256};
@@ -24,7 +24,7 @@ fn envelope(messages: Vec<Bytes>) -> wire::Envelope {
     }
 }
 
-/// What a stream of envelopes is answered with.
+/// Delivers `envelopes`, and returns the resulting error status.
 async fn deliver(member: &Member, envelopes: Vec<wire::Envelope>) -> Status {
     member.client().await.deliver(iter(envelopes)).await.unwrap_err()
 }
@@ -108,17 +108,17 @@ async fn invalid_envelopes_are_refused() {
             envelope(vec![vec![0; multibeam_proto::MAX_MESSAGE_BYTES + (1 << 20)].into()]),
         ),
     ];
-    for (words, code, bad) in cases {
+    for (expected, code, bad) in cases {
         let status = deliver(&b, vec![bad]).await;
-        assert_eq!(status.code(), code, "{words}: {status:?}");
-        assert!(status.message().contains(words), "{words}: {}", status.message());
+        assert_eq!(status.code(), code, "{expected}: {status:?}");
+        assert!(status.message().contains(expected), "{expected}: {}", status.message());
     }
     let mixed = wire::Envelope { from: 3, ..envelope(vec![]) };
     let status = deliver(&b, vec![envelope(vec![]), mixed]).await;
     assert!(status.message().contains("several senders"), "{status:?}");
     assert_eq!(deliver(&b, vec![]).await.code(), Code::InvalidArgument);
 
-    // Nothing of all this has reached the owner, except that somebody called.
+    // None of the invalid messages reached the owner; only connection events did.
     let answer = b.client().await.deliver(iter([envelope(vec![good()])])).await;
     answer.unwrap();
     loop {
@@ -133,7 +133,7 @@ async fn invalid_envelopes_are_refused() {
     }
 }
 
-/// A small state, part by part.
+/// The parts of a small snapshot transfer.
 pub(crate) fn parts() -> Vec<Part> {
     let state = Bytes::from_static(b"the state");
     let entry = |index, data: &'static [u8]| wire::EntryPart {
@@ -161,8 +161,8 @@ pub(crate) fn parts() -> Vec<Part> {
     ]
 }
 
-pub(crate) fn summed(parts: Vec<Part>) -> Vec<wire::InstallRequest> {
-    let mut sum = Sum::default();
+pub(crate) fn with_checksums(parts: Vec<Part>) -> Vec<wire::InstallRequest> {
+    let mut sum = RunningChecksum::default();
     let summed = |part: Part| wire::InstallRequest {
         sum: Bytes::copy_from_slice(&sum.add(&part)),
         part: Some(part),
@@ -200,7 +200,7 @@ async fn install(member: &mut Member, parts: Vec<wire::InstallRequest>) -> (Stat
         }
     };
     if asked && status.code() != Code::Ok && !aborted {
-        member.until(|event| matches!(event, PeerEvent::StageAborted)).await;
+        member.wait_for(|event| matches!(event, PeerEvent::StageAborted)).await;
     }
     (status, asked)
 }
@@ -208,38 +208,38 @@ async fn install(member: &mut Member, parts: Vec<wire::InstallRequest>) -> (Stat
 #[tokio::test(flavor = "multi_thread")]
 async fn a_snapshot_is_accepted_only_if_it_is_intact() {
     let mut b = member(2);
-    let (status, _) = install(&mut b, summed(parts())).await;
+    let (status, _) = install(&mut b, with_checksums(parts())).await;
     assert_eq!(status.code(), Code::Ok, "{status:?}");
 
-    // Each byte of what is sent matters: one bit of one of them in each part.
-    for place in 0..parts().len() {
-        let mut damaged = summed(parts());
-        match damaged[place].part.as_mut().unwrap() {
+    // Flipping a single bit in any part is detected.
+    for position in 0..parts().len() {
+        let mut damaged = with_checksums(parts());
+        match damaged[position].part.as_mut().unwrap() {
             Part::Header(header) => header.entries ^= 1,
             Part::State(bytes) => *bytes = flip(bytes),
             Part::Entries(entries) => entries.parts[0].data = flip(&entries.parts[0].data),
             Part::Trailer(trailer) => trailer.entries ^= 1,
         }
         let (status, asked) = install(&mut b, damaged).await;
-        assert_eq!(status.code(), Code::DataLoss, "part {place}: {status:?}");
-        assert_eq!(asked, place > 0);
+        assert_eq!(status.code(), Code::DataLoss, "part {position}: {status:?}");
+        assert_eq!(asked, position > 0);
     }
 
     // Cut short, doubled, and left out anywhere.
-    for place in 0..parts().len() {
+    for position in 0..parts().len() {
         let mut cut = parts();
-        cut.truncate(place);
+        cut.truncate(position);
         let mut doubled = parts();
-        doubled.insert(place, doubled[place].clone());
+        doubled.insert(position, doubled[position].clone());
         let mut short = parts();
-        short.remove(place);
+        short.remove(position);
         for wrong in [cut, doubled, short] {
             // Anything after the last part does not matter.
             if wrong.len() > 6 && wrong[..6] == parts()[..] {
                 continue;
             }
-            let (status, _) = install(&mut b, summed(wrong)).await;
-            assert_ne!(status.code(), Code::Ok, "part {place}");
+            let (status, _) = install(&mut b, with_checksums(wrong)).await;
+            assert_ne!(status.code(), Code::Ok, "part {position}");
         }
     }
 
@@ -257,7 +257,7 @@ async fn a_snapshot_is_accepted_only_if_it_is_intact() {
         }
         parts
     };
-    for (words, wrong) in [
+    for (expected, wrong) in [
         ("`east`, the sender to group `west`", header(|h| h.group = "west".to_owned())),
         ("this is member 2, not 3", header(|h| h.to = 3)),
         ("a message from 1 to 2", header(|h| h.from = 5)),
@@ -280,12 +280,12 @@ async fn a_snapshot_is_accepted_only_if_it_is_intact() {
         ("an empty piece", entries(|e| e[1].data = Bytes::new())),
         ("bytes of entries", entries(|e| e[0].data = vec![0; 600 << 10].into())),
     ] {
-        let (status, _) = install(&mut b, summed(wrong)).await;
-        assert!(status.message().contains(words), "{words}: {status:?}");
+        let (status, _) = install(&mut b, with_checksums(wrong)).await;
+        assert!(status.message().contains(expected), "{expected}: {status:?}");
     }
     let (status, _) = install(&mut b, vec![wire::InstallRequest::default()]).await;
     assert_eq!(status.code(), Code::InvalidArgument);
-    let (status, _) = install(&mut b, summed(parts())).await;
+    let (status, _) = install(&mut b, with_checksums(parts())).await;
     assert_eq!(status.code(), Code::Ok, "it works again after all that: {status:?}");
 }
 

@@ -9,7 +9,7 @@ use multibeam_aggregator::NodeId;
 use multibeam_aggregator::store::{self, StoreError, Summary};
 use serde_json::json;
 
-use crate::error::{CliError, Exit, OrFail as _};
+use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::terminal::{OutputError, print_line};
 
 /// Version of the `--json` format. New keys do not change it.
@@ -21,7 +21,7 @@ pub(super) fn check(dir: &Path, as_json: bool) -> Result<Exit, CliError> {
     if as_json {
         let json = json!({
             "format": JSON_FORMAT_VERSION,
-            "sound": report.is_sound(),
+            "sound": report.is_intact(),
             "summary": to_json(&report.summary),
             "findings": report.findings,
             "moreFindings": report.more,
@@ -36,7 +36,7 @@ pub(super) fn check(dir: &Path, as_json: bool) -> Result<Exit, CliError> {
             print_line(format_args!("and {} more", report.more))?;
         }
     }
-    if report.is_sound() {
+    if report.is_intact() {
         return Ok(Exit::SUCCESS);
     }
     Err(CliError::environment(format!("{} is damaged", dir.display())).hint(
@@ -68,19 +68,19 @@ pub(super) fn restore(file: &Path, dir: &Path, node: Option<u64>) -> Result<Exit
     let input = File::open(file)
         .map_err(|error| CliError::input(format!("cannot read {}: {error}", file.display())))?;
     let restored = store::restore(BufReader::new(input), dir, node.map(NodeId));
-    let summary = restored.or_fail(Exit::ENVIRONMENT)?;
+    let summary = restored.or_exit_status(Exit::ENVIRONMENT)?;
     print_summary(&summary)?;
     print_line(format_args!("restored to {}", dir.display()))?;
     Ok(Exit::SUCCESS)
 }
 
 /// Turns the directory of a surviving member into a single-member group.
-pub(super) fn restore_alone(
+pub(super) fn restore_as_sole_member(
     dir: &Path,
     group: &str,
     address: Option<&str>,
 ) -> Result<Exit, CliError> {
-    let survivor = store::restore_alone(dir, group, address).map_err(store_error)?;
+    let survivor = store::recover_as_single_member(dir, group, address).map_err(store_error)?;
     print_line(format_args!(
         "member {} is now the only member of group {:?}",
         survivor.node, survivor.group
@@ -113,6 +113,7 @@ fn store_error(error: StoreError) -> CliError {
     CliError::from_error(exit, &error)
 }
 
+/// Prints which member owns a data directory, and the extent of its state snapshot and Raft log.
 fn print_summary(summary: &Summary) -> Result<(), OutputError> {
     match (summary.node, &summary.group) {
         (Some(node), Some(group)) => {

@@ -1,6 +1,6 @@
 //! `multibeam aggregator list`, `add`, and `remove`: manage the members of the aggregators' Raft group.
 
-use multibeam_services::group::{Group, no_leader};
+use multibeam_services::group::{AggregatorGroup, no_leader_error};
 
 use crate::args::GroupLocation;
 use crate::error::{CliError, Exit};
@@ -19,11 +19,11 @@ pub(super) async fn list(
     let has_leader = from_leader.is_some();
     let list = match from_leader {
         Some(list) => list,
-        None => group.known_members().await?,
+        None => group.possibly_stale_members().await?,
     };
     let text = if as_json { members_json(&list) } else { members_table(&list) };
     print_text(&text)?;
-    if has_leader || allow_stale { Ok(Exit::SUCCESS) } else { Err(no_leader().into()) }
+    if has_leader || allow_stale { Ok(Exit::SUCCESS) } else { Err(no_leader_error().into()) }
 }
 
 /// Adds a member and, unless `no_wait` is set, waits until it becomes a voter.
@@ -37,7 +37,7 @@ pub(super) async fn add(
     group.add(node, address).await?;
     print_line(format_args!("member {node} was added and is catching up"))?;
     if !no_wait {
-        group.until_it_votes(node, &stderr_notices()).await?;
+        group.wait_until_voter(node, &stderr_notices()).await?;
         print_line(format_args!("member {node} has caught up and votes"))?;
     }
     Ok(Exit::SUCCESS)
@@ -54,6 +54,6 @@ pub(super) async fn remove(
     Ok(Exit::SUCCESS)
 }
 
-fn group_at(location: &GroupLocation) -> Result<Group, CliError> {
-    Ok(Group::at(&location.aggregator, &(&location.tls).into())?)
+fn group_at(location: &GroupLocation) -> Result<AggregatorGroup, CliError> {
+    Ok(AggregatorGroup::at(&location.aggregator, &(&location.tls).into())?)
 }

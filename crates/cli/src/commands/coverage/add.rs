@@ -4,7 +4,7 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use multibeam_coverage::{ImportSummary, Log, Store, StoreError};
+use multibeam_coverage::{AuditLogSet, ImportSummary, Store, StoreError};
 use multibeam_runner::coverage::description;
 use multibeam_runner::coverage::store::{count_of, warn_about_unreadable_input};
 use multibeam_runner::files::write_error;
@@ -25,21 +25,22 @@ const LOG_EXTENSIONS: [&str; 9] =
 /// How many bytes of events are buffered while no event has identified the Kubernetes release.
 const MAX_BUFFERED_BYTES: usize = 1 << 20;
 
-/// Adds an OpenAPI description and audit logs.
+/// Imports the OpenAPI description, if one is given, and then audit events from files or the webhook. Prints a summary.
+/// Events are stored under a run name, and a request that the database already has is not counted again.
 pub(super) fn run(args: &AddArgs, store_path: &Path) -> Result<Exit, CliError> {
     let directory = store_path.parent().filter(|dir| !dir.as_os_str().is_empty() && !dir.exists());
     if let Some(directory) = directory {
         fs::create_dir_all(directory).map_err(|error| write_error(directory, error))?;
     }
     let mut store = Store::create(store_path)?;
-    store.borrow_operations();
+    store.allow_release_fallback();
     if let Some(file) = &args.openapi {
         add_openapi(&mut store, args, file)?;
     }
-    let mut log = Log { paths: Vec::new(), run: String::new(), release: args.release };
+    let mut log = AuditLogSet { paths: Vec::new(), run: String::new(), release: args.release };
     let imported = if let Some(address) = args.webhook.listen {
         log.run = args.run.clone().unwrap_or_else(|| "live".to_owned());
-        store.share()?;
+        store.enable_wal_mode()?;
         add_from_webhook(address, args, &mut store, &mut log)?
     } else if let Some(first) = args.paths.first() {
         log.run = args.run.clone().unwrap_or_else(|| default_run_name(first));
@@ -53,18 +54,21 @@ pub(super) fn run(args: &AddArgs, store_path: &Path) -> Result<Exit, CliError> {
     if let Some(release) = imported.release {
         note_if_outdated(release, &store)?;
     }
-    let (run, operand) = (shell::quote_word(&log.run), shell::operand(&log.run));
+    let (quoted_run, run_argument) =
+        (shell::quote_word(&log.run), shell::quote_positional(&log.run));
     if let (Some(logged_release), Some(release)) = (imported.other_release, imported.release) {
         warn(format_args!(
-            "the log is from a control plane of {logged_release}, but counts for {release} (hint: `multibeam coverage remove {operand}` undoes this)"
+            "the log is from a control plane of {logged_release}, but counts for {release} (hint: `multibeam coverage remove {run_argument}` undoes this)"
         ));
     }
     if imported.requests == 0 && imported.events > 0 && !imported.had_run && args.run.is_some() {
         print_note(format_args!(
-            "these requests count for another run already, so there is no run {run} (hint: `multibeam coverage runs` lists them, and `remove` removes one)"
+            "these requests count for another run already, so there is no run {quoted_run} (hint: `multibeam coverage runs` lists them, and `remove` removes one)"
         ));
     } else if imported.requests > 0 && imported.had_run && args.run.is_none() {
-        print_note(format_args!("{run} has earlier logs too (hint: --run NAME keeps logs apart)"));
+        print_note(format_args!(
+            "{quoted_run} has earlier logs too (hint: --run NAME keeps logs apart)"
+        ));
     }
     if args.json {
         print_line(json!({
@@ -95,12 +99,13 @@ pub(super) fn run(args: &AddArgs, store_path: &Path) -> Result<Exit, CliError> {
     Ok(Exit::SUCCESS)
 }
 
-/// Adds each event list that the webhook receives, and returns the totals.
+/// Imports each event list that the webhook receives, and returns the totals. Events are buffered until one of them
+/// identifies the Kubernetes release.
 fn add_from_webhook(
     address: SocketAddr,
     args: &AddArgs,
     store: &mut Store,
-    log: &mut Log,
+    log: &mut AuditLogSet,
 ) -> Result<ImportSummary, CliError> {
     let (mut totals, mut buffer) = (ImportSummary::default(), String::new());
     let mut import_lines = |lines: &str, is_last: bool| {
@@ -119,7 +124,7 @@ fn add_from_webhook(
             }
             // Unlike a file, these events cannot be read again, so assume the newest release instead of failing.
             Err(StoreError::Release(_)) => {
-                let newest = *log.release.insert(store.scope(None, None)?.release);
+                let newest = *log.release.insert(store.resolve_scope(None, None)?.release);
                 warn(format_args!("no event names the release, so they count for {newest}"));
                 store.add_lines(log, buffer.as_bytes())?
             }

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use multibeam_coverage::Store;
-use multibeam_coverage::answers::{Coverage, gate, new_operations};
-use multibeam_coverage::operations::{all_built_in, names_in};
+use multibeam_coverage::answers::{OperationCoverage, gate_failures, new_operations};
+use multibeam_coverage::operations::{all_built_in, parse_operation_names};
 use multibeam_runner::files::read_text;
 
 use super::output::{note_missing_data, versioned_json};
@@ -16,8 +16,8 @@ use crate::view::coverage as view;
 
 /// Checks whether the new operations of a release have conformance tests.
 pub(super) fn run(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, CliError> {
-    let scope = store.scope(args.release, args.run.as_deref())?;
-    store.check_earlier(scope.release)?;
+    let scope = store.resolve_scope(args.release, args.run.as_deref())?;
+    store.ensure_new_operations_known(scope.release)?;
     let scope = note_missing_data(scope, store)?;
     let run_count = store.all_runs()?.iter().filter(|run| run.release == scope.release).count();
     if run_count > 1 && scope.run.is_none() {
@@ -40,21 +40,29 @@ pub(super) fn run(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, 
             entry.pending = names.contains(&entry.operation.to_lowercase());
         }
     }
-    let missing = gate(&coverage, scope.release);
+    let missing = gate_failures(&coverage, scope.release);
     let passed = missing.is_empty();
-    let new = new_operations(&coverage, scope.release);
-    let gate = view::Gate { release: scope.release, passed, missing, new };
+    let added_operations = new_operations(&coverage, scope.release);
+    let gate = view::GateResult {
+        release: scope.release,
+        passed,
+        untested: missing,
+        new_operations: added_operations,
+    };
     print_text(&match args.format {
         _ if args.json => versioned_json(&gate)?,
         GateFormat::Json => versioned_json(&gate)?,
         GateFormat::Text => view::gate_text(&gate, style),
-        GateFormat::Junit => view::junit(&gate),
+        GateFormat::Junit => view::gate_junit(&gate),
     })?;
     Ok(if passed { Exit::SUCCESS } else { Exit::FAILED })
 }
 
 /// Reads operation names from a file, in lower case. Warns about names that exist in no release.
-fn read_operation_names(path: &Path, coverage: &[Coverage]) -> Result<BTreeSet<String>, CliError> {
+fn read_operation_names(
+    path: &Path,
+    coverage: &[OperationCoverage],
+) -> Result<BTreeSet<String>, CliError> {
     let text = read_text(path)?;
     let built_in = all_built_in()
         .into_iter()
@@ -62,7 +70,7 @@ fn read_operation_names(path: &Path, coverage: &[Coverage]) -> Result<BTreeSet<S
     let valid_names: BTreeSet<_> =
         built_in.chain(coverage.iter().map(|entry| entry.operation.to_lowercase())).collect();
     let (recognized, unknown): (Vec<_>, Vec<_>) =
-        names_in(&text).partition(|name| valid_names.contains(&name.to_lowercase()));
+        parse_operation_names(&text).partition(|name| valid_names.contains(&name.to_lowercase()));
     if let Some(first) = unknown.first() {
         let names = count(unknown.len(), "unknown operation");
         warn(format_args!("{} has {names}, such as {first}", path.display()));

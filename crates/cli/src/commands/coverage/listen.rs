@@ -4,12 +4,12 @@ use std::net::SocketAddr;
 
 use multibeam_rt::drain::Signals;
 use multibeam_runner::blocking::block_on;
-use multibeam_runner::services::connect::security;
+use multibeam_runner::services::connect::load_security;
 use multibeam_runner::{Error, Tls};
 use multibeam_webhook::Webhook;
 
 use crate::args::WebhookArgs;
-use crate::error::{CliError, Exit, OrFail as _};
+use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::terminal::{print_message, warn};
 
 /// Passes each event list to `on_events`, one event per line, until a signal arrives. The API server gets its response
@@ -20,9 +20,9 @@ pub(super) fn receive_audit_events(
     mut on_events: impl FnMut(&str) -> Result<(), CliError>,
 ) -> Result<(), CliError> {
     let (ca, cert, key) = (args.ca.clone(), args.cert.clone(), args.key.clone());
-    let security = security(&Tls { plaintext: ca.is_none(), ca, cert, key })?;
+    let security = load_security(&Tls { plaintext: ca.is_none(), ca, cert, key })?;
     let result = block_on(async {
-        let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
+        let mut signals = Signals::new().or_exit_status(Exit::ENVIRONMENT)?;
         let mut webhook =
             Webhook::listen(address, &security, |text| warn(text)).await.map_err(Error::from)?;
         print_message(format_args!("listening for audit events at {} until Ctrl-C", webhook.url));
@@ -36,5 +36,5 @@ pub(super) fn receive_audit_events(
             }
         }
     });
-    result.or_fail(Exit::ENVIRONMENT)?
+    result.or_exit_status(Exit::ENVIRONMENT)?
 }

@@ -1,6 +1,6 @@
 //! Output helpers for the subcommands of `multibeam coverage`: JSON, and notes on missing or outdated data.
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use multibeam_coverage::answers::Scope;
 use multibeam_coverage::{ReleaseFallback, Store, StoreError};
 use serde::Serialize;
@@ -11,12 +11,12 @@ use crate::terminal::{print_note, warn};
 /// Version of the JSON formats. New keys do not change it.
 pub(super) const JSON_FORMAT_VERSION: u32 = 1;
 
-/// Adds the format version to the keys of the JSON object in `found`.
+/// Adds the format version to the keys of the JSON object in `content`.
 #[derive(Serialize)]
 struct VersionedJson<T> {
     format: u32,
     #[serde(flatten)]
-    found: T,
+    content: T,
 }
 
 /// Prints a note if the scope's release has no audit log or uses outdated data. Returns `scope` unchanged.
@@ -31,9 +31,9 @@ pub(super) fn note_missing_data(scope: Scope, store: &Store) -> Result<Scope, St
     Ok(scope)
 }
 
-/// Tells the user if data for `release` is borrowed from an earlier release.
-pub(super) fn note_if_outdated(release: Minor, store: &Store) -> Result<(), StoreError> {
-    match store.outdated(release)? {
+/// Tells the user if the database lacks data for `release`, and uses an earlier release's data instead.
+pub(super) fn note_if_outdated(release: MinorRelease, store: &Store) -> Result<(), StoreError> {
+    match store.release_fallback(release)? {
         Some(outdated @ ReleaseFallback::Operations { .. }) => warn(outdated),
         Some(outdated) => print_note(outdated),
         None => {}
@@ -43,7 +43,7 @@ pub(super) fn note_if_outdated(release: Minor, store: &Store) -> Result<(), Stor
 
 /// A JSON object with the key `format`.
 pub(super) fn versioned_json(value: &impl Serialize) -> Result<String, CliError> {
-    pretty_json(&VersionedJson { format: JSON_FORMAT_VERSION, found: value })
+    pretty_json(&VersionedJson { format: JSON_FORMAT_VERSION, content: value })
 }
 
 /// A JSON array. Each of its objects has the key `format`.
@@ -51,7 +51,7 @@ pub(super) fn versioned_json_list(items: &[impl Serialize]) -> Result<String, Cl
     pretty_json(
         &items
             .iter()
-            .map(|value| VersionedJson { format: JSON_FORMAT_VERSION, found: value })
+            .map(|value| VersionedJson { format: JSON_FORMAT_VERSION, content: value })
             .collect::<Vec<_>>(),
     )
 }

@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::path::Path;
 
 use multibeam_coverage::Store;
-use multibeam_coverage::answers::{Answer, Cell};
+use multibeam_coverage::answers::{Cell, SqlQueryResult};
 use multibeam_text::{Table, csv};
 use serde_json::{Map, Value};
 
@@ -16,7 +16,7 @@ use crate::terminal::{Style, paint_table, print_text, print_verbatim};
 /// Runs a query and prints its result.
 pub(super) fn run(args: &SqlArgs, path: &Path, style: Style) -> Result<Exit, CliError> {
     let store = Store::open(path)?;
-    note_if_outdated(store.scope(None, None)?.release, &store)?;
+    note_if_outdated(store.resolve_scope(None, None)?.release, &store)?;
     let result = Store::open_for_queries(path)?.query(&args.query)?;
     let texts = |row: Vec<Cell>| row.into_iter().map(cell_text);
     match if args.json { SqlFormat::Json } else { args.format } {
@@ -44,7 +44,7 @@ fn cell_text(cell: Cell) -> String {
     }
 }
 
-fn rows_as_json(result: Answer) -> Vec<Map<String, Value>> {
+fn rows_as_json(result: SqlQueryResult) -> Vec<Map<String, Value>> {
     let value = |cell| match cell {
         Cell::Null => Value::Null,
         Cell::Integer(number) => number.into(),

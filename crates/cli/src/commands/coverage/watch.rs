@@ -24,7 +24,7 @@ pub(super) fn run(args: &WatchArgs, store_path: &Path) -> Result<Exit, CliError>
         Err(StoreError::Missing(_)) => Store::empty()?,
         store => store?,
     };
-    let scope = store.scope(args.release, None)?;
+    let scope = store.resolve_scope(args.release, None)?;
     if !store.has_log(scope.release)? {
         print_note(format_args!(
             "no log of {} was added, so every operation counts as new",
@@ -57,7 +57,7 @@ pub(super) fn run(args: &WatchArgs, store_path: &Path) -> Result<Exit, CliError>
         let events = count_of(tracker.events(), "event");
         print_note(format_args!("no user agent in {events} contains {:?}", args.user_agent));
     }
-    let [before, added, total] = tracker.change();
+    let [before, added, total] = tracker.stable_operation_counts();
     print_line(format_args!(
         "tested stable operations: {before} before, {} with this test, of {total}",
         before + added
@@ -107,7 +107,7 @@ fn describe_update(update: &CoverageUpdate, tracker: &LiveCoverage) -> String {
             )
         }
         CoverageUpdate::Uses(usage) => {
-            let [before, added, total] = tracker.change();
+            let [before, added, total] = tracker.stable_operation_counts();
             let change = format!("tests now use {} of {total} stable operations", before + added);
             format!("{}  NEW: no test used it before; {change}", sanitize_line(&usage.operation))
         }

@@ -39,7 +39,7 @@ impl Counts {
         for index in selected_indices(catalog) {
             let spec = catalog.spec(index);
             counts.selected += 1;
-            counts.serial += usize::from(catalog.takes_cluster(index));
+            counts.serial += usize::from(catalog.runs_exclusively(index));
             let text = spec.match_text();
             let tags: BTreeSet<&str> = spec_text::tags(&text).map(str::trim).collect();
             for tag in tags.into_iter().filter(|tag| !tag.is_empty()) {

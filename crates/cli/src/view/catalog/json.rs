@@ -86,7 +86,7 @@ pub(crate) fn write(
     seed: i64,
     only_counts: bool,
 ) -> io::Result<()> {
-    // In the order of the run file. The suites may have another order.
+    // Iterate over the run's targets, not those in `suites`, to keep the order of the run file.
     let targets = run.targets.iter().filter_map(|target| {
         let is_used_by_target =
             |suite: &ListedSuite<'_>| suite.targets.iter().any(|t| t.name == target.name);
@@ -112,12 +112,12 @@ pub(crate) fn write(
 
 /// Writes the targets of a run file as a one-line JSON array, for use in a GitHub Actions matrix.
 pub(crate) fn write_matrix(out: &mut impl Write, file: &LoadedRunFile) -> io::Result<()> {
-    let cells = file.run.targets.iter().enumerate().map(|(index, target)| {
+    let matrix_entries = file.run.targets.iter().enumerate().map(|(index, target)| {
         let release =
             file.releases.iter().find(|entry| entry.target == index).map(|entry| &entry.release);
         serde_json::json!({"name": target.name, "labels": target.labels, "release": release})
     });
-    serde_json::to_writer(&mut *out, &Vec::from_iter(cells))?;
+    serde_json::to_writer(&mut *out, &Vec::from_iter(matrix_entries))?;
     writeln!(out)
 }
 

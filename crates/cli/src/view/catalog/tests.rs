@@ -98,7 +98,7 @@ fn run() -> RunSpec {
     }
 }
 
-fn listed(run: &RunSpec) -> ListedSuite<'_> {
+fn listed_suite(run: &RunSpec) -> ListedSuite<'_> {
     let targets = run.targets.iter().collect();
     ListedSuite { suite: &run.targets[0].suite, targets, catalog: catalog() }
 }
@@ -107,7 +107,7 @@ fn listed(run: &RunSpec) -> ListedSuite<'_> {
 fn text_output_has_counts_and_marks() {
     let run = run();
     let mut out = Vec::new();
-    text::write(&mut out, &[listed(&run)], false, Style::PLAIN).unwrap();
+    text::write(&mut out, &[listed_suite(&run)], false, Style::PLAIN).unwrap();
     assert_eq!(
         String::from_utf8(out).unwrap(),
         "\
@@ -135,7 +135,7 @@ b  cni=calico
 fn counts_alone_leave_the_specs_out() {
     let run = run();
     let mut out = Vec::new();
-    text::write(&mut out, &[listed(&run)], true, Style::PLAIN).unwrap();
+    text::write(&mut out, &[listed_suite(&run)], true, Style::PLAIN).unwrap();
     let text = String::from_utf8(out).unwrap();
     assert!(text.ends_with("labels      1  Conformance\n"), "{text}");
 }
@@ -144,7 +144,7 @@ fn counts_alone_leave_the_specs_out() {
 fn json_output_has_all_data_under_stable_keys() {
     let run = run();
     let mut out = Vec::new();
-    json::write(&mut out, &run, &[listed(&run)], 5, false).unwrap();
+    json::write(&mut out, &run, &[listed_suite(&run)], 5, false).unwrap();
     let listing: Value = serde_json::from_slice(&out).unwrap();
     let mut suites = listing["suites"].as_array().unwrap().clone();
     let specs = suites[0].as_object_mut().unwrap().remove("specs").unwrap();
@@ -182,7 +182,7 @@ fn json_output_has_all_data_under_stable_keys() {
         ])
     );
     let mut out = Vec::new();
-    json::write(&mut out, &run, &[listed(&run)], 5, true).unwrap();
+    json::write(&mut out, &run, &[listed_suite(&run)], 5, true).unwrap();
     let listing: Value = serde_json::from_slice(&out).unwrap();
     assert_eq!(listing["suites"][0].get("specs"), None);
 }

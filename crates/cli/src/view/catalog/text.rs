@@ -37,20 +37,21 @@ fn header_lines(listed: &ListedSuite<'_>, counts: &Counts) -> Vec<Line> {
     let catalog = &listed.catalog;
     let mut lines = Vec::new();
     for target in &listed.targets {
-        let mut line = Line::of(Role::Bold, &target.name);
+        let mut line = Line::styled(Role::Bold, &target.name);
         let labels = target.labels.iter().map(|(key, value)| format!("{key}={value}"));
         let labels: Vec<String> = labels.collect();
         line.push(Role::Dim, &format!("  {}", labels.join(" ")));
         lines.push(line);
     }
     lines.push(
-        Line::of(Role::Plain, "  suite    ").with(Role::Plain, &shown_path(&listed.suite.binary)),
+        Line::styled(Role::Plain, "  suite    ")
+            .with(Role::Plain, &shown_path(&listed.suite.binary)),
     );
     let digest = catalog.suite_digest.get(..DIGEST_PREFIX_LEN).unwrap_or(&catalog.suite_digest);
     let version = catalog.suite_version.as_deref().map(|v| format!("{v}, ")).unwrap_or_default();
     let text = format!("  version  {version}Ginkgo {}, sha256 {digest}", catalog.ginkgo);
-    lines.push(Line::of(Role::Plain, &text));
-    let mut line = Line::of(Role::Plain, "  specs    ");
+    lines.push(Line::styled(Role::Plain, &text));
+    let mut line = Line::styled(Role::Plain, "  specs    ");
     line.push(Role::Good, &counts.selected.to_string());
     let mut text = format!(" of {} selected", counts.total);
     text += &format!(": {}", count(counts.parallel_groups, "parallel group"));
@@ -63,12 +64,12 @@ fn header_lines(listed: &ListedSuite<'_>, counts: &Counts) -> Vec<Line> {
 
     // Newer suites use Ginkgo labels, older ones use `[tags]` in spec names, and some use both. Omit labels that repeat
     // a tag.
-    let is_only_label = |label: &&(&str, usize)| {
+    let is_not_also_a_tag = |label: &&(&str, usize)| {
         !counts.sigs.contains_key(label.0) && !counts.tags.contains_key(label.0)
     };
     let labels: Vec<(&str, usize)> = by_frequency(&counts.labels);
-    let labels: Vec<(&str, usize)> = labels.iter().filter(is_only_label).copied().collect();
-    // Tags with spaces name drivers and test patterns, and are not used for selection.
+    let labels: Vec<(&str, usize)> = labels.iter().filter(is_not_also_a_tag).copied().collect();
+    // Omit tags with spaces. They name storage drivers and test patterns, and are not used to select specs.
     let tags = by_frequency(&counts.tags);
     let tags: Vec<(&str, usize)> = tags.into_iter().filter(|(tag, _)| !tag.contains(' ')).collect();
     for (title, list) in [("SIGs", by_frequency(&counts.sigs)), ("tags", tags), ("labels", labels)]
@@ -76,7 +77,7 @@ fn header_lines(listed: &ListedSuite<'_>, counts: &Counts) -> Vec<Line> {
         for (index, (name, number)) in list.iter().enumerate() {
             let title = if index == 0 { title } else { "" };
             lines.push(
-                Line::of(Role::Plain, &format!("  {title:<7}{number:>6}  "))
+                Line::styled(Role::Plain, &format!("  {title:<7}{number:>6}  "))
                     .with(Role::Plain, name),
             );
         }
@@ -87,8 +88,8 @@ fn header_lines(listed: &ListedSuite<'_>, counts: &Counts) -> Vec<Line> {
 fn write_specs(out: &mut impl Write, catalog: &Catalog, style: Style) -> io::Result<()> {
     writeln!(out)?;
     for index in selected_indices(catalog) {
-        let serial = catalog.takes_cluster(index);
-        let mut line = Line::of(Role::Warn, if serial { "  serial " } else { "         " });
+        let serial = catalog.runs_exclusively(index);
+        let mut line = Line::styled(Role::Warn, if serial { "  serial " } else { "         " });
         line.push(Role::Dim, group_mark(catalog, index));
         line.push(Role::Plain, &catalog.full_text(index));
         writeln!(out, "{}", line.paint(style))?;

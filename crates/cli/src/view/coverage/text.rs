@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_coverage::answers::{
-    Change, Counts, Coverage, OperationUsage, Part, Progress, Run, Scope, Summary,
+    Change, Counts, NamedCounts, OperationCoverage, OperationUsage, Progress, Run, Scope, Summary,
     UnmatchedRequests, suggest_test,
 };
 use multibeam_model::spec_text::sig;
@@ -34,8 +34,9 @@ fn scope_title(scope: &Scope) -> String {
     }
 }
 
-/// Renders the number of operations, total and tested, for each stability level of a release.
-pub(crate) fn summary(summary: &Summary, style: Style) -> String {
+/// Renders the number of operations, total and tested, for each stability level of a release. A footnote recounts the
+/// first row, including the requests that helpers (kubectl, controllers, and pods) sent on a test's behalf.
+pub(crate) fn summary_table(summary: &Summary, style: Style) -> String {
     let mut table = Table::new(COUNTS_HEADER);
     for (name, counts) in [
         ("stable, and need a conformance test", &summary.eligible),
@@ -58,7 +59,7 @@ pub(crate) fn summary(summary: &Summary, style: Style) -> String {
 }
 
 /// Renders the number of operations, total and tested, for each API group or kind.
-pub(crate) fn breakdown_table(parts: &[Part], style: Style) -> String {
+pub(crate) fn breakdown_table(parts: &[NamedCounts], style: Style) -> String {
     let mut table = Table::new(COUNTS_HEADER);
     for part in parts {
         table.row(counts_row(&part.name, &part.counts));
@@ -77,10 +78,12 @@ pub(crate) struct SigUsage {
     /// How many operations they use.
     operations: usize,
     /// How many of these operations no other SIG's tests use.
-    only_here: usize,
+    #[serde(rename = "onlyHere")]
+    exclusive_operations: usize,
 }
 
-/// Counts operations by the SIGs of the tests that use them.
+/// Counts operations by the SIGs of the tests that use them. Requests that another client sent on a test's behalf
+/// (`usage.by`) are ignored.
 pub(crate) fn count_by_sig(usages: &[OperationUsage]) -> Vec<SigUsage> {
     let mut sigs: BTreeMap<&str, [BTreeSet<&str>; 2]> = BTreeMap::new();
     let mut sigs_by_operation: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
@@ -94,7 +97,7 @@ pub(crate) fn count_by_sig(usages: &[OperationUsage]) -> Vec<SigUsage> {
     let to_usage = |(name, [tests, operations]): (&str, [BTreeSet<&str>; 2])| SigUsage {
         name: if name.is_empty() { "(none)" } else { name }.to_owned(),
         tests: tests.len(),
-        only_here: operations
+        exclusive_operations: operations
             .iter()
             .filter(|operation| sigs_by_operation[**operation].len() == 1)
             .count(),
@@ -107,14 +110,15 @@ pub(crate) fn count_by_sig(usages: &[OperationUsage]) -> Vec<SigUsage> {
 pub(crate) fn sig_table(sigs: &[SigUsage], style: Style) -> String {
     let mut table = Table::new(["SIG", "tests", "operations", "only here"]);
     for sig in sigs {
-        let numbers = [sig.tests, sig.operations, sig.only_here].map(|number| number.to_string());
+        let numbers =
+            [sig.tests, sig.operations, sig.exclusive_operations].map(|number| number.to_string());
         table.row([sig.name.clone()].into_iter().chain(numbers));
     }
     paint_table(&table, style)
 }
 
 /// Lists untested operations, each with the request that a test would have to make.
-pub(crate) fn untested_table(coverage: &[&Coverage], style: Style) -> String {
+pub(crate) fn untested_table(coverage: &[&OperationCoverage], style: Style) -> String {
     let mut table = Table::new(["operation", "a test would have to"]);
     for entry in coverage {
         table.row([entry.operation.clone(), suggest_test(entry)]);
@@ -139,7 +143,11 @@ pub(crate) fn usage_table(usages: &[OperationUsage], style: Style) -> String {
 }
 
 /// The operations that a release added.
-pub(crate) fn new_operations_table(coverage: &[&Coverage], scope: &Scope, style: Style) -> String {
+pub(crate) fn new_operations_table(
+    coverage: &[&OperationCoverage],
+    scope: &Scope,
+    style: Style,
+) -> String {
     if coverage.is_empty() {
         return format!("{} added no operation that needs a conformance test\n", scope.release);
     }
@@ -157,7 +165,8 @@ pub(crate) fn new_operations_table(coverage: &[&Coverage], scope: &Scope, style:
     paint_table(&table, style)
 }
 
-/// For each release, how many operations it added, and how many got conformance tests.
+/// For each release, how many operations it added, and how many got conformance tests. "Old debt" counts the operations
+/// of earlier releases that still had no test, and "debt paid" those that got their first test in this release.
 pub(crate) fn progress_table(progress: &[Progress], style: Style) -> String {
     let mut table = Table::new([
         "release",

@@ -1,8 +1,8 @@
-use multibeam_kubernetes::{Diagnosis, Facts};
+use multibeam_kubernetes::{ClusterFacts, Diagnosis};
 
 use super::*;
 
-fn examined() -> Vec<ClusterCheckReport> {
+fn sample_reports() -> Vec<ClusterCheckReport> {
     let finding = |severity, what: &str| Finding {
         check: "nodes",
         severity,
@@ -12,7 +12,11 @@ fn examined() -> Vec<ClusterCheckReport> {
     };
     let diagnosis = |findings| Diagnosis {
         findings,
-        facts: Facts { git_version: "v1.36.2".to_owned(), nodes: Some(2), ..Facts::default() },
+        facts: ClusterFacts {
+            git_version: "v1.36.2".to_owned(),
+            nodes: Some(2),
+            ..ClusterFacts::default()
+        },
         suite_flags: vec!["--allowed-not-ready-nodes=1".to_owned()],
     };
     let cluster = |name: &str, outcome| ClusterCheckReport {
@@ -34,7 +38,7 @@ fn examined() -> Vec<ClusterCheckReport> {
 #[test]
 fn the_text_fits_the_terminal() {
     let mut out = Vec::new();
-    write_findings_text(&mut out, &examined(), Style::PLAIN, 50).unwrap();
+    write_findings_text(&mut out, &sample_reports(), Style::PLAIN, 50).unwrap();
     let expected = "\
 east  v1.36.2, 2 nodes  not ready
   error    1 of 2 nodes can run pods
@@ -55,10 +59,10 @@ north
 #[test]
 fn a_cluster_with_an_inconclusive_check_is_not_called_ready() {
     for check in ["unprobed", "unseen"] {
-        let mut west = examined().remove(1);
+        let mut west = sample_reports().remove(1);
         let (what, why, todo) = ("cannot tell".to_owned(), String::new(), String::new());
         let finding = Finding { check, severity: Severity::Warning, what, why, todo };
-        west.outcome.as_mut().unwrap().add([finding]);
+        west.outcome.as_mut().unwrap().add_findings([finding]);
         let mut out = Vec::new();
         write_findings_text(&mut out, &[west], Style::PLAIN, 50).unwrap();
         let out = String::from_utf8(out).unwrap();
@@ -72,7 +76,7 @@ fn a_cluster_with_an_inconclusive_check_is_not_called_ready() {
 #[test]
 fn the_json_has_every_cluster() {
     let mut out = Vec::new();
-    write_findings_json(&mut out, &examined()).unwrap();
+    write_findings_json(&mut out, &sample_reports()).unwrap();
     let document: serde_json::Value = serde_json::from_slice(&out).unwrap();
     let clusters = document["clusters"].as_array().unwrap();
     assert_eq!((document["format"].as_u64(), clusters.len()), (Some(1), 3));

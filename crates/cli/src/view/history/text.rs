@@ -26,7 +26,7 @@ pub(crate) fn write(
         };
     }
     let head = format!("{:>9} {:>8}  runs  spec", "expected", "± about");
-    writeln!(out, "{}", Line::of(Role::Dim, &head).paint(style))?;
+    writeln!(out, "{}", Line::styled(Role::Dim, &head).paint(style))?;
     for entry in &entries {
         let numbers = format!(
             "{:>9} {:>8}  {:>4}  ",
@@ -34,7 +34,7 @@ pub(crate) fn write(
             precise_duration(entry.estimate.spread),
             entry.durations.len()
         );
-        let mut line = Line::of(Role::Plain, &numbers);
+        let mut line = Line::styled(Role::Plain, &numbers);
         line.push(Role::Plain, entry.spec);
         let labels = entry.labels.iter().map(|(key, value)| format!("{key}={value}"));
         let labels: Vec<String> = labels.collect();
@@ -48,7 +48,7 @@ pub(crate) fn write(
         count(history.tests().len(), "spec"),
         history.sources()
     );
-    writeln!(out, "{}", Line::of(Role::Dim, &total).paint(style))
+    writeln!(out, "{}", Line::styled(Role::Dim, &total).paint(style))
 }
 
 #[cfg(test)]
@@ -62,7 +62,7 @@ mod tests {
         let mut history = History::default();
         for (at, cni, millis) in [(1, "calico", 1200), (2, "cilium", 30_000), (3, "cilium", 31_000)]
         {
-            history.learn(&Measurement {
+            history.add_measurement(&Measurement {
                 source: at.to_string(),
                 at: Timestamp(at),
                 labels: [("cni".to_owned(), cni.to_owned())].into(),

@@ -4,24 +4,25 @@ use std::borrow::Cow;
 
 use maud::{Markup, html};
 use multibeam_forecast::{
-    ClusterScenario, GroupExecution as Execution, MORE_PROCESSES, TargetForecast, TargetScenario,
+    ClusterScenario, GroupExecution as Execution, TargetForecast, TargetScenario,
+    WHAT_IF_EXTRA_PROCESSES,
 };
-use multibeam_pages::{Bar, Column, Kind, Lane, Page, Row, Timeline, table, visible};
+use multibeam_pages::{Bar, BarKind, Column, Lane, Page, Row, Timeline, escape_unprintable, table};
 
 use super::{PlanView, UNKNOWN_TIME_TEXT};
 use crate::terminal::{count, short_duration};
 
 /// Renders the report. If a target's spec durations are mostly guesses, its estimate, the timeline, and the critical
 /// path are omitted.
-pub(crate) fn page(plan: &PlanView<'_>) -> String {
-    let (mut targets, mut guessed) = (Vec::new(), Vec::new());
+pub(crate) fn render_report(plan: &PlanView<'_>) -> String {
+    let (mut estimated, mut guessed) = (Vec::new(), Vec::new());
     for ((id, scenario), target) in plan.scenario.targets().zip(&plan.forecast.targets) {
-        let list = if plan.guessed_targets.contains(&id) { &mut guessed } else { &mut targets };
+        let list = if plan.guessed_targets.contains(&id) { &mut guessed } else { &mut estimated };
         list.push((scenario, target));
     }
     let times = html! {
-        @if !targets.is_empty() { (estimates_table(plan, &targets)) }
-        @for (guessed_target, _) in &guessed { p { "The time of " (visible(&guessed_target.name)) " is " (UNKNOWN_TIME_TEXT) "." } }
+        @if !estimated.is_empty() { (estimates_table(plan, &estimated)) }
+        @for (guessed_target, _) in &guessed { p { "The time of " (escape_unprintable(&guessed_target.name)) " is " (UNKNOWN_TIME_TEXT) "." } }
     };
     let page = Page::new(&format!("Plan of {}", plan.run.name))
         .introduction(html! { p { (plan.assumptions()) } })
@@ -30,19 +31,21 @@ pub(crate) fn page(plan: &PlanView<'_>) -> String {
         return page.render();
     }
     page.section("timeline", "What runs when", html! { (timeline(plan)) })
-        .section("critical", "Critical path", critical_path_table(plan, &targets))
+        .section("critical", "Critical path", critical_path_table(plan, &estimated))
         .render()
 }
 
+/// A table of each target's expected duration, its lower bound (`limit`), and its duration with one more cluster or
+/// more processes.
 fn estimates_table(plan: &PlanView<'_>, targets: &[(&TargetScenario, &TargetForecast)]) -> Markup {
-    let more_processes_title = format!("With {MORE_PROCESSES} more processes on each");
+    let more_processes_title = format!("With {WHAT_IF_EXTRA_PROCESSES} more processes on each");
     let columns = ["Expected", "Best case", "With one more cluster", &more_processes_title]
         .map(Column::Number);
     let columns = [&[Column::Text("Target")], &columns[..]].concat();
     let rows = html! {
         @for (scenario, target) in targets {
             tr {
-                th.short scope="row" { (visible(&scenario.name)) }
+                th.short scope="row" { (escape_unprintable(&scenario.name)) }
                 td.number { (plan.expected_time_text(scenario, target)) }
                 td.number { (short_duration(target.limit)) }
                 td.number { (short_duration(target.with_cluster)) }
@@ -53,7 +56,7 @@ fn estimates_table(plan: &PlanView<'_>, targets: &[(&TargetScenario, &TargetFore
     table("Estimated duration by target", &columns, &rows)
 }
 
-/// One row for each process of each cluster.
+/// A chart of the simulated run (`Forecast::course`), with a lane for each cluster and a row for each suite process.
 fn timeline<'a>(plan: &'a PlanView<'_>) -> Timeline<'a> {
     let is_critical = |bar: &Execution| {
         plan.forecast.targets.iter().flat_map(|target| &target.critical).any(|other| other == bar)
@@ -61,7 +64,7 @@ fn timeline<'a>(plan: &'a PlanView<'_>) -> Timeline<'a> {
     let bar = |bar: &&Execution| Bar {
         from: bar.from,
         to: bar.to,
-        kind: if bar.serial { Kind::Serial } else { Kind::Parallel },
+        kind: if bar.serial { BarKind::Serial } else { BarKind::Parallel },
         is_critical: is_critical(bar),
         text: Cow::Owned(plan.bar_name(bar)),
         link: None,
@@ -70,7 +73,7 @@ fn timeline<'a>(plan: &'a PlanView<'_>) -> Timeline<'a> {
         let processes = plan.peak_processes(id);
         let memory = (processes * plan.process_memory) >> 20;
         let processes = count(usize::try_from(processes).unwrap_or(usize::MAX), "process");
-        let rows = plan.rows(id).into_iter().zip(1..);
+        let rows = plan.process_rows(id).into_iter().zip(1..);
         Lane {
             name: &cluster.name,
             note: format!("{processes}, {memory} MiB"),
@@ -104,11 +107,11 @@ fn critical_path_table(
         @for (scenario, target) in targets {
             @for bar in &target.critical {
                 tr {
-                    th scope="row" { (visible(&plan.bar_name(bar))) }
+                    th scope="row" { (escape_unprintable(&plan.bar_name(bar))) }
                     td.number { (short_duration(bar.length())) }
                     td.number { (short_duration(bar.from)) }
-                    td.short { (visible(cluster(bar))) @if bar.serial { ", alone" } }
-                    td { (visible(&scenario.name)) }
+                    td.short { (escape_unprintable(cluster(bar))) @if bar.serial { ", alone" } }
+                    td { (escape_unprintable(&scenario.name)) }
                 }
             }
         }

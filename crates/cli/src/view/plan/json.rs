@@ -26,7 +26,7 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use multibeam_forecast::GroupExecution;
-use multibeam_history::Basis;
+use multibeam_history::EstimateBasis;
 use serde::Serialize;
 
 use super::PlanView;
@@ -43,7 +43,7 @@ struct Plan<'a> {
     expected_seconds: f64,
     assumptions: String,
     /// The number of selected specs by the source of their durations.
-    durations: &'a BTreeMap<Basis, usize>,
+    durations: &'a BTreeMap<EstimateBasis, usize>,
     targets: Vec<Target<'a>>,
     clusters: Vec<Cluster<'a>>,
     /// Every execution in the simulated run: the bars of the timeline chart.
@@ -62,7 +62,8 @@ struct Target<'a> {
     /// Whether a real run can be expected to end within `high_seconds`.
     has_upper_limit: bool,
     /// A lower bound for the target's duration: the best case.
-    limit_seconds: f64,
+    #[serde(rename = "limitSeconds")]
+    lower_bound_seconds: f64,
     /// The expected duration divided by the lower bound.
     ratio: f64,
     one_more_cluster_seconds: f64,
@@ -90,7 +91,7 @@ struct Execution<'a> {
     to: f64,
 }
 
-/// Writes a plan as JSON.
+/// Writes a plan as JSON. The total duration and the bars come from `Forecast::course`, the simulated run.
 pub(crate) fn write(out: &mut impl Write, view: &PlanView<'_>) -> io::Result<()> {
     let forecast = view.forecast;
     let targets = view.scenario.targets.iter().zip(&forecast.targets);
@@ -109,8 +110,8 @@ pub(crate) fn write(out: &mut impl Write, view: &PlanView<'_>) -> io::Result<()>
                 expected_seconds: secs(target.expected),
                 low_seconds: secs(target.range.0),
                 high_seconds: secs(target.range.1),
-                has_upper_limit: view.environment.has_upper_limit(scenario, target),
-                limit_seconds: secs(target.limit),
+                has_upper_limit: view.environment.has_reliable_high_estimate(scenario, target),
+                lower_bound_seconds: secs(target.limit),
                 ratio: target.ratio(),
                 one_more_cluster_seconds: secs(target.with_cluster),
                 more_processes_seconds: secs(target.with_processes),

@@ -25,8 +25,10 @@ impl PlannedShard {
     /// A shard with this many specs, which runs `scenario` in the expected time.
     pub(crate) fn new(shard: Shard, specs: usize, scenario: &Scenario, expected: Duration) -> Self {
         let groups = scenario.targets.iter().flat_map(|target| &target.plan.groups);
-        let serial: Duration =
-            groups.filter(|group| group.takes_cluster()).map(|group| group.expected).sum();
+        let serial: Duration = groups
+            .filter(|group| group.needs_exclusive_cluster())
+            .map(|group| group.expected)
+            .sum();
         Self {
             shard,
             specs,

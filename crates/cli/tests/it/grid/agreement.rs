@@ -1,5 +1,5 @@
-//! `grid`, `compare`, `report`, and `history import` give the same outcome for each test and the same end for each run,
-//! whichever tool has written it.
+//! Tests that `grid`, `compare`, `report`, and `history import` agree on each test's outcome and each run's verdict,
+//! whichever tool wrote the results.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -32,13 +32,15 @@ const DIALECTS: [Dialect; 7] = {
     [GinkgoJson, GoJson, OpenShift, Surefire, Status, Node, Playwright]
 };
 
-/// The files for tests with these letters, as in `grid --json`. The tests are called `p.Test0`, and so on.
+/// Generates result files with one test per letter: `P` passed, `F` failed, `R` passed on retry, `S` skipped. The tests
+/// are named `p.Test0`, and so on.
 fn files(dialect: Dialect, letters: &str) -> Vec<(String, String)> {
-    let tests = || letters.chars().enumerate().map(|(at, letter)| (format!("Test{at}"), letter));
-    let case = |name: &str, more: &str, within: &str| {
-        format!("<testcase classname='p' name='{name}' time='2' {more}>{within}</testcase>")
+    let tests =
+        || letters.chars().enumerate().map(|(index, letter)| (format!("Test{index}"), letter));
+    let case = |name: &str, attributes: &str, body: &str| {
+        format!("<testcase classname='p' name='{name}' time='2' {attributes}>{body}</testcase>")
     };
-    let usual = |name: &str, letter| match (letter, dialect) {
+    let junit_case = |name: &str, letter| match (letter, dialect) {
         ('P', _) => case(name, "", ""),
         ('F', Dialect::Status) => case(name, "status='fail'", ""),
         ('S', Dialect::Status) => case(name, "status='notrun'", ""),
@@ -48,7 +50,7 @@ fn files(dialect: Dialect, letters: &str) -> Vec<(String, String)> {
         (_, Dialect::Surefire) => case(name, "", "<flakyFailure/>"),
         _ => case(name, "", "<failure/>") + &case(name, "", ""),
     };
-    let cases: String = tests().map(|(name, letter)| usual(&name, letter)).collect();
+    let cases: String = tests().map(|(name, letter)| junit_case(&name, letter)).collect();
     let (name, content) = match dialect {
         Dialect::GinkgoJson => {
             let specs = tests().map(|(name, letter)| {
@@ -83,15 +85,17 @@ fn files(dialect: Dialect, letters: &str) -> Vec<(String, String)> {
             let file = |(name, letter): (String, char)| {
                 (
                     format!("target/surefire-reports/TEST-{name}.xml"),
-                    format!("<testsuite>{}</testsuite>", usual(&name, letter)),
+                    format!("<testsuite>{}</testsuite>", junit_case(&name, letter)),
                 )
             };
             return tests().map(file).collect();
         }
         Dialect::Node => ("results.xml", format!("<testsuites>{cases}</testsuites>")),
         Dialect::Playwright => {
-            let again: String =
-                tests().filter(|test| test.1 != 'S').map(|(name, _)| usual(&name, 'P')).collect();
+            let again: String = tests()
+                .filter(|test| test.1 != 'S')
+                .map(|(name, _)| junit_case(&name, 'P'))
+                .collect();
             (
                 "junit.xml",
                 format!(
@@ -117,7 +121,7 @@ fn texts<'a>(values: impl IntoIterator<Item = &'a Value>, key: &str) -> BTreeSet
     values.into_iter().map(|value| value[key].as_str().unwrap().to_owned()).collect()
 }
 
-fn agree(dialect: Dialect, letters: &str, build_passed: Option<bool>) {
+fn assert_commands_agree(dialect: Dialect, letters: &str, build_passed: Option<bool>) {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
     for (name, content) in files(dialect, letters) {
@@ -126,10 +130,12 @@ fn agree(dialect: Dialect, letters: &str, build_passed: Option<bool>) {
     if let Some(passed) = build_passed {
         write(home, "job/1/finished.json", &json!({"timestamp": 5, "passed": passed}).to_string());
     }
-    let with = |wanted: char| {
-        BTreeSet::from_iter(letters.match_indices(wanted).map(|(at, _)| format!("p.Test{at}")))
+    let tests_with = |outcome: char| {
+        BTreeSet::from_iter(
+            letters.match_indices(outcome).map(|(index, _)| format!("p.Test{index}")),
+        )
     };
-    let end = if letters.contains('F') {
+    let verdict = if letters.contains('F') {
         "failed"
     } else if build_passed == Some(false) || !letters.contains(['P', 'R']) {
         "incomplete"
@@ -148,7 +154,7 @@ fn agree(dialect: Dialect, letters: &str, build_passed: Option<bool>) {
     let reason = run["reason"].as_str();
     assert_eq!(
         (reason.is_some(), run["failed"] != 0),
-        (end == "incomplete", end == "failed"),
+        (verdict == "incomplete", verdict == "failed"),
         "{run}"
     );
 
@@ -158,36 +164,39 @@ fn agree(dialect: Dialect, letters: &str, build_passed: Option<bool>) {
         Vec::from_iter(list(&compared["groups"]).iter().flat_map(|group| list(&group["specs"])));
     assert_eq!(
         (texts(&failing, "spec"), texts(&list(&compared["unsteady"]), "spec")),
-        (with('F'), with('R'))
+        (tests_with('F'), tests_with('R'))
     );
-    assert_eq!(compared["targets"][0]["skipped"], with('S').len());
+    assert_eq!(compared["targets"][0]["skipped"], tests_with('S').len());
     assert_eq!(warnings.split_once("is incomplete: ").map(|parts| parts.1.trim_end()), reason);
 
     output(home, "report job/1 -o page.html");
     let page = fs::read_to_string(home.join("page.html")).unwrap();
     assert!(
-        page.contains(&format!(">{end}</span> job/1")) && page.contains(reason.unwrap_or_default()),
+        page.contains(&format!(">{verdict}</span> job/1"))
+            && page.contains(reason.unwrap_or_default()),
         "{page}"
     );
     let (before, rest) =
         page.split_once("aria-labelledby=\"skipped\"").unwrap_or((&page, "</section>"));
     let (skipped, after) = rest.split_once("</section>").unwrap();
     let page = [before, after].concat();
-    for (at, letter) in letters.chars().enumerate() {
-        assert!(letter == 'S' || !skipped.contains(&format!("p.Test{at}")), "test {at}");
-        let shown =
-            (page.contains(&format!("p.Test{at}")), page.contains(&format!("<li>p.Test{at}</li>")));
-        assert_eq!(shown, (matches!(letter, 'F' | 'R'), letter == 'R'), "test {at}");
+    for (index, letter) in letters.chars().enumerate() {
+        assert!(letter == 'S' || !skipped.contains(&format!("p.Test{index}")), "test {index}");
+        let actual = (
+            page.contains(&format!("p.Test{index}")),
+            page.contains(&format!("<li>p.Test{index}</li>")),
+        );
+        assert_eq!(actual, (matches!(letter, 'F' | 'R'), letter == 'R'), "test {index}");
     }
 
     output(home, "history import job");
     let durations = output(home, "history export").0;
     // One dialect leaves skipped tests out.
-    for (at, letter) in letters.chars().enumerate().filter(|(_, letter)| *letter != 'S') {
+    for (index, letter) in letters.chars().enumerate().filter(|(_, letter)| *letter != 'S') {
         assert_eq!(
-            durations.contains(&format!("Test{at}")),
+            durations.contains(&format!("Test{index}")),
             letter != 'R',
-            "test {at} in {durations}"
+            "test {index} in {durations}"
         );
     }
 }
@@ -198,7 +207,7 @@ proptest! {
     #[test]
     fn slow_all_commands_agree(letters in "[PRS]{1,3}|[PFRS]{1,9}", build_passed: Option<bool>) {
         for dialect in DIALECTS {
-            agree(dialect, &letters, build_passed);
+            assert_commands_agree(dialect, &letters, build_passed);
         }
     }
 }
@@ -207,7 +216,7 @@ proptest! {
 fn slow_all_commands_agree_on_every_outcome_and_end() {
     for dialect in DIALECTS {
         for (letters, build_passed) in [("PFRS", None), ("PR", Some(false)), ("S", Some(true))] {
-            agree(dialect, letters, build_passed);
+            assert_commands_agree(dialect, letters, build_passed);
         }
     }
 }

@@ -25,8 +25,8 @@ pub(super) fn write(home: &Path, path: &str, content: &str) {
     fs::write(path, content).unwrap();
 }
 
-/// A build of Prow in `logs/job`.
-fn build(home: &Path, number: u32, passed: bool, cases: &[(&str, &str, bool)]) {
+/// Writes a Prow build to `logs/job`.
+fn write_build(home: &Path, number: u32, passed: bool, cases: &[(&str, &str, bool)]) {
     let write =
         |name: &str, content: &str| write(home, &format!("logs/job/{number}/{name}"), content);
     write("started.json", &format!(r#"{{"timestamp":{number}}}"#));
@@ -52,13 +52,13 @@ fn a_build_that_fails_outside_of_its_tests_or_is_damaged_is_inconclusive() {
         assert!(code == 2 && text.contains("job     broken ") && text.contains(reason), "{text}");
         errors
     };
-    build(home, 1, false, &[("e2e.go", "Extract", true), ("e2e.go", "Up", false)]);
+    write_build(home, 1, false, &[("e2e.go", "Extract", true), ("e2e.go", "Up", false)]);
     inconclusive("Up failed, and no test has a result");
-    build(home, 2, false, &[("suite", "a", true)]);
+    write_build(home, 2, false, &[("suite", "a", true)]);
     inconclusive("it failed outside of its tests");
     for (file, content) in [("artifacts/junit_01.xml", "<testsuite><testc"), ("finished.json", "")]
     {
-        build(home, 2, true, &[("suite", "a", true)]);
+        write_build(home, 2, true, &[("suite", "a", true)]);
         assert_eq!(run(home, &["logs", "--gate"]).0, 0);
         write(home, &format!("logs/job/2/{file}"), content);
         let errors = inconclusive("its results cannot be read");
@@ -67,7 +67,7 @@ fn a_build_that_fails_outside_of_its_tests_or_is_damaged_is_inconclusive() {
 }
 
 #[test]
-fn a_second_attempt_is_a_flake_and_another_package_has_another_test() {
+fn a_passed_retry_is_a_flake_and_tests_are_distinguished_by_package() {
     let home = tempfile::tempdir().unwrap();
     let cases = [
         ("pkg/a", "TestNew", false),
@@ -77,7 +77,7 @@ fn a_second_attempt_is_a_flake_and_another_package_has_another_test() {
         ("suite", "[BeforeSuite]", false),
         ("suite", "[BeforeSuite]", true),
     ];
-    build(home.path(), 1, false, &cases);
+    write_build(home.path(), 1, false, &cases);
     let expected = ["[BeforeSuite] F", "pkg/a.TestNew F", "pkg/a.TestOld R", "pkg/b.TestNew P"];
     assert_eq!(rows(home.path(), "logs"), expected);
 }
@@ -90,11 +90,11 @@ fn all_junit_files_of_a_directory_count_and_failures_link_to_its_page() {
     write(home, "job/1/junit_02.xml", &junit(&[("e2e suite", "second", false)]));
     let packed = Command::new("tar").args(["-cf", "1.tar", "job/1"]).current_dir(home).status();
     assert!(packed.unwrap().success());
-    let of = |args: &[&str]| crate::common::run(multibeam(home).args(args));
+    let run_cli = |args: &[&str]| crate::common::run(multibeam(home).args(args));
     for path in ["job/1", "1.tar"] {
         assert_eq!(rows(home, path), ["first P", "second F"]);
-        assert!(of(&["compare", path]).1.contains("failed second"), "{path}");
-        assert_eq!(of(&["report", path]).0, 0);
+        assert!(run_cli(&["compare", path]).1.contains("failed second"), "{path}");
+        assert_eq!(run_cli(&["report", path]).0, 0);
         let page = fs::read_to_string(home.join(format!("{path}.html"))).unwrap();
         assert!(page.contains("1. late") && !page.contains("Nothing failed"), "{path}");
         assert_eq!(run(home, &[path, "--html", "grid.html"]).0, 0);
@@ -132,7 +132,7 @@ fn only_a_later_pass_in_the_same_file_and_suite_is_a_second_attempt() {
         (&[fails, passes], &[fails], "a F"),
         (&[fails, ("other", "[It] a", true)], &[], "a F"),
     ] {
-        build(home, 1, false, first);
+        write_build(home, 1, false, first);
         write(home, "logs/job/1/artifacts/junit_02.xml", &junit(second));
         for path in ["logs", "logs/job/1/artifacts"] {
             assert_eq!(rows(home, path), [expected], "{first:?} {second:?} {path}");
@@ -172,7 +172,12 @@ fn the_step_that_runs_the_tests_counts_only_if_none_of_them_failed() {
     let home = home.path();
     let night = |number, passed: [bool; 3], step| {
         let tests = ["[It] a", "[It] b", "[It] c"].into_iter().zip(passed);
-        build(home, number, step, &Vec::from_iter(tests.map(|(name, result)| ("s", name, result))));
+        write_build(
+            home,
+            number,
+            step,
+            &Vec::from_iter(tests.map(|(name, result)| ("s", name, result))),
+        );
         let runner = junit(&[("e2e.go", "Test", step)]);
         write(home, &format!("logs/job/{number}/artifacts/junit_runner.xml"), &runner);
     };
@@ -191,21 +196,21 @@ fn the_step_that_runs_the_tests_counts_only_if_none_of_them_failed() {
 fn a_test_keeps_its_row_whatever_else_ran() {
     let home = tempfile::tempdir().unwrap();
     let cases = [("pkg/a", "TestNew", false), ("pkg/b", "TestNew", true)];
-    build(home.path(), 1, false, &cases[..1]);
-    build(home.path(), 2, false, &cases);
+    write_build(home.path(), 1, false, &cases[..1]);
+    write_build(home.path(), 2, false, &cases);
     let rows = rows(home.path(), "logs");
     assert_eq!((rows.len(), rows[0].as_str()), (2, "pkg/a.TestNew FF"), "{rows:?}");
 }
 
 #[test]
-fn a_damaged_run_is_placed_by_its_name() {
+fn a_damaged_run_is_ordered_by_its_name() {
     for [old, middle, new] in [["9", "10", "11"], ["2026-11-30", "2026-12-01", "2026-12-02"]] {
         let home = tempfile::tempdir().unwrap();
         let home = home.path();
         let file = |run: &str| format!("all/{run}/cilium/junit_01.xml");
-        let sound =
+        let intact =
             r#"<testsuite timestamp="2026-01-01T00:00:00"><testcase name="a"/></testsuite>"#;
-        write(home, &file(middle), sound);
+        write(home, &file(middle), intact);
         for (damaged, code) in [(old, 0), (new, 2)] {
             write(home, &file(damaged), "<testsuites><testsu");
             let actual = run(home, &["all", "--gate"]);
@@ -233,7 +238,7 @@ fn an_archive_without_results_is_a_broken_run_only_if_it_is_named_like_one() {
 fn a_log_alone_is_a_run_in_progress_until_it_ends_or_is_old() {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
-    build(home, 1, true, &[("s", "a", true)]);
+    write_build(home, 1, true, &[("s", "a", true)]);
     write(home, "logs/job/2/e2e.log", "Running Suite\n");
     let (code, text, errors) = run(home, &["logs", "--gate"]);
     assert_eq!((code, errors.as_str()), (0, ""), "{text}");
@@ -251,7 +256,7 @@ fn other_xml_files_are_skipped() {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
     let artifacts = "logs/job/1/artifacts";
-    build(home, 1, true, &[("s", "[It] a", true)]);
+    write_build(home, 1, true, &[("s", "[It] a", true)]);
     for file in ["data/test.xml", "junit-config.xml"] {
         write(home, &format!("{artifacts}/{file}"), "<config/>");
     }

@@ -67,7 +67,7 @@ fn a_sonobuoy_tarball_is_read_whatever_its_compression() {
 }
 
 #[test]
-fn archives_with_entries_that_results_cannot_have_are_refused() {
+fn archives_with_unsafe_paths_links_or_devices_are_refused() {
     for path in ["../e2e.log", "/etc/passwd", "a/../../e2e.log", "a\\..\\..\\b"] {
         assert_eq!(fault(EntryType::Regular, path, ""), EntryFault::Path, "{path}");
         assert_eq!(fault(EntryType::Symlink, path, "x"), EntryFault::Path, "{path}");
@@ -84,27 +84,27 @@ fn decompression_bombs_are_stopped() {
     let zeros = archive(|builder| {
         add(builder, EntryType::Regular, "e2e.log", "", &vec![0; 80 << 20]);
     });
-    let said = read(&gzip(&zeros)).unwrap_err().to_string();
-    assert!(said.contains("decompression bomb"), "{said}");
+    let message = read(&gzip(&zeros)).unwrap_err().to_string();
+    assert!(message.contains("decompression bomb"), "{message}");
     // The file is not read, but still counts.
     let zeros = archive(|builder| {
         add(builder, EntryType::Regular, "other", "", &vec![0; 80 << 20]);
     });
-    let said = read(&zstd::encode_all(&zeros[..], 3).unwrap()).unwrap_err().to_string();
-    assert!(said.contains("decompression bomb"), "{said}");
+    let message = read(&zstd::encode_all(&zeros[..], 3).unwrap()).unwrap_err().to_string();
+    assert!(message.contains("decompression bomb"), "{message}");
 
     let name = vec![b'x'; 2 * usize::try_from(MAX_ENTRY_HEADER_BYTES).unwrap()];
     let long = archive(|builder| add(builder, EntryType::GNULongName, "x", "", &name));
-    let said = read(&long).unwrap_err().to_string();
-    assert!(said.contains("header"), "{said}");
+    let message = read(&long).unwrap_err().to_string();
+    assert!(message.contains("header"), "{message}");
 
     let many = archive(|builder| {
         for _ in 0..=MAX_ENTRIES {
             add(builder, EntryType::Directory, "d/", "", b"");
         }
     });
-    let said = read(&many).unwrap_err().to_string();
-    assert!(said.contains("more than 100000 entries"), "{said}");
+    let message = read(&many).unwrap_err().to_string();
+    assert!(message.contains("more than 100000 entries"), "{message}");
 }
 
 #[test]
@@ -128,8 +128,8 @@ fn the_total_length_of_names_is_limited() {
             add(builder, EntryType::Regular, &path, "", b"");
         }
     });
-    let said = read(&many).unwrap_err().to_string();
-    assert!(said.contains("bytes of paths"), "{said}");
+    let message = read(&many).unwrap_err().to_string();
+    assert!(message.contains("bytes of paths"), "{message}");
 }
 
 #[test]
@@ -140,9 +140,9 @@ fn an_archive_with_the_same_file_twice_is_refused() {
             add(builder, EntryType::Regular, second, "", b"<other/>");
         })
     };
-    let said = read(&twice("a/junit_01.xml", "./a/junit_01.xml")).unwrap_err().to_string();
+    let message = read(&twice("a/junit_01.xml", "./a/junit_01.xml")).unwrap_err().to_string();
     assert_eq!(
-        said,
+        message,
         "a.tar/a/junit_01.xml is in the archive twice, expected once (hint: create the archive again)"
     );
     // Another spelling is another file. The one with the right name is read, wherever it is.
@@ -187,11 +187,11 @@ fn an_archive_is_read_to_its_end_and_its_checksum() {
     let whole = gzip(&plain);
     let is_read = |bytes: &[u8]| {
         let mut ignore = |_: &str, content: &mut dyn Read| drop(io::copy(content, &mut io::sink()));
-        crate::input::archive_files(bytes, "a", &mut ignore).is_ok()
+        crate::input::visit_archive_files(bytes, "a", &mut ignore).is_ok()
     };
     assert!(is_read(&zstd) && is_read(&[&first[..], &second].concat()));
     assert!(is_read(&[&whole[..], &[0; 10_240]].concat()), "as BSD's tar writes to a pipe");
-    for (what, damaged) in [
+    for (case, damaged) in [
         ("checksum of gzip", flipped(whole.clone(), 8)),
         ("no checksum", whole[..whole.len() - 8].to_vec()),
         ("checksum of zstd", flipped(zstd, 1)),
@@ -200,6 +200,6 @@ fn an_archive_is_read_to_its_end_and_its_checksum() {
         ("cut between files", plain[..1024].to_vec()),
         ("a header of zeros", [&plain[..1024], &[0; 512], &plain[1536..]].concat()),
     ] {
-        assert!(!is_read(&damaged), "{what}");
+        assert!(!is_read(&damaged), "{case}");
     }
 }

@@ -9,10 +9,10 @@ mod pull_request;
 use multibeam_conformance::rules::Rule;
 use multibeam_fixtures::submission::Submission;
 
-/// The rule that is broken, a name for the mistake, the code that makes it, and how the finding begins.
+/// The violated rule, a name for the mistake, a function that introduces it, and the expected start of the finding.
 pub(crate) type Case = (Rule, &'static str, fn(&mut Submission), &'static str);
 
-/// All of them.
+/// The cases of all rule groups.
 pub(crate) fn all() -> impl Iterator<Item = &'static Case> {
     let families = [pull_request::CASES, files::CASES, product::CASES, junit::CASES, log::CASES];
     families.into_iter().flatten()

@@ -5,7 +5,7 @@ use multibeam_model::event::EventKind;
 use multibeam_model::link::StartProcess;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::record::{ProcessRecord, TargetEnd};
-use multibeam_model::status::Queue;
+use multibeam_model::status::QueueReason;
 use multibeam_sched::RecoveredSession;
 
 use super::*;
@@ -13,30 +13,35 @@ use super::*;
 #[tokio::test]
 async fn a_run_that_waits_for_its_turn_says_for_which_run() {
     let mut hub = hub();
-    begin(&mut hub, "r1", &["a"]);
-    begin(&mut hub, "r2", &["b"]);
-    begin(&mut hub, "r3", &["b", "a"]);
+    start_run(&mut hub, "r1", &["a"]);
+    start_run(&mut hub, "r2", &["b"]);
+    start_run(&mut hub, "r3", &["b", "a"]);
     let queue = |hub: &mut HubTask| {
         let (reply, mut answer) = oneshot::channel();
-        hub.handle(HubMessage::Queue { reply });
+        hub.handle(HubMessage::ListQueuedRuns { reply });
         answer.try_recv().unwrap().into_iter().collect::<Vec<_>>()
     };
     let queued = |hub: &mut HubTask| watch(hub, "r3").status.queued;
-    let behind = |run: &str, cluster| Queue { behind: run.into(), cluster: ClusterId(cluster) };
+    let behind =
+        |run: &str, cluster| QueueReason { behind: run.into(), cluster: ClusterId(cluster) };
     assert_eq!(queue(&mut hub), [("r3".into(), "r2".into())]);
     assert_eq!(queued(&mut hub), Some(behind("r2", 0)));
     assert_eq!(watch(&mut hub, "r3").status.warnings, [""; 0], "it is no warning");
     let (now, mut events) = (hub.clock.now(), watch(&mut hub, "r3").events);
     hub.runs.remove(&RunId("r2".into()));
-    hub.activate_runs(now);
-    hub.activate_runs(now);
+    hub.activate_queued_runs(now);
+    hub.activate_queued_runs(now);
     assert_eq!(queued(&mut hub), Some(behind("r1", 1)));
     hub.runs.remove(&RunId("r1".into()));
-    hub.activate_runs(now);
+    hub.activate_queued_runs(now);
     assert_eq!((queue(&mut hub), queued(&mut hub)), (vec![], None));
-    let told = std::iter::from_fn(|| events.try_recv().ok()).map(|event| event.what);
+    let received = std::iter::from_fn(|| events.try_recv().ok()).map(|event| event.what);
     let queued = EventKind::Queued { behind: "r1".into(), cluster: ClusterId(1) };
-    assert_eq!(told.collect::<Vec<_>>(), [queued, EventKind::Dequeued], "each event comes once");
+    assert_eq!(
+        received.collect::<Vec<_>>(),
+        [queued, EventKind::Dequeued],
+        "each event comes once"
+    );
 }
 
 /// The silent workers of the first cluster of run `r`, as its watchers see them at that time.
@@ -48,8 +53,8 @@ fn silent_at(hub: &mut HubTask, now: Moment) -> Vec<String> {
     watch(hub, "r").status.clusters[0].silent.keys().cloned().collect()
 }
 
-/// A heartbeat of a worker comes in.
-fn hear(hub: &mut HubTask, name: &str, now: Moment) {
+/// Records a heartbeat from a worker.
+fn receive_heartbeat(hub: &mut HubTask, name: &str, now: Moment) {
     assert!(hub.workers.accept_message(&worker(name), 0, 0, now));
 }
 
@@ -57,17 +62,17 @@ fn hear(hub: &mut HubTask, name: &str, now: Moment) {
 async fn watchers_see_silent_workers_before_they_are_given_up() {
     let mut hub = hub();
     connect(&mut hub, "a-1", "a");
-    begin(&mut hub, "r", &["a"]);
+    start_run(&mut hub, "r", &["a"]);
     let (beat, second) = (Limits::default().heartbeat, Duration::from_secs(1));
     let now = hub.clock.now();
-    hear(&mut hub, "a-1", now);
+    receive_heartbeat(&mut hub, "a-1", now);
     assert_eq!(silent_at(&mut hub, now + beat * 3), [""; 0], "a few may be late");
     assert_eq!(silent_at(&mut hub, now + beat * 3 + second), ["a-1"]);
     let silence = watch(&mut hub, "r").status.clusters[0].silent["a-1"];
     let whole = u128::try_from(silence.until.0 - silence.since.0).unwrap();
     assert_eq!(whole, hub.worker_timeout().as_nanos(), "the whole time until it is given up");
     let again = now + beat * 5;
-    hear(&mut hub, "a-1", again);
+    receive_heartbeat(&mut hub, "a-1", again);
     assert_eq!(silent_at(&mut hub, again), [""; 0]);
     let late = again + beat * 4;
     assert_eq!(silent_at(&mut hub, late), ["a-1"]);
@@ -97,15 +102,15 @@ async fn a_worker_that_does_not_reconnect_after_a_takeover_is_silent() {
         resumed: false,
     };
     let recovered = RecoveredRun { takeover: Some(takeover), ..RecoveredRun::default() };
-    hub.take_over(vec![RunSetup { recovered: Some(recovered), ..a_run("r", &["a"]) }]);
+    hub.take_over(vec![RunSetup { recovered: Some(recovered), ..run_setup("r", &["a"]) }]);
     connect(&mut hub, "a-2", "a");
     let now = hub.clock.now();
     assert_eq!(silent_at(&mut hub, now), [""; 0]);
     let late = now + Duration::from_secs(16);
-    hear(&mut hub, "a-2", late);
+    receive_heartbeat(&mut hub, "a-2", late);
     assert_eq!(silent_at(&mut hub, late), ["a-1"]);
     let over = now + patience + Duration::from_secs(1);
-    hear(&mut hub, "a-2", over);
+    receive_heartbeat(&mut hub, "a-2", over);
     assert_eq!(silent_at(&mut hub, over), [""; 0], "it is given up");
 }
 
@@ -113,10 +118,13 @@ async fn a_worker_that_does_not_reconnect_after_a_takeover_is_silent() {
 async fn a_target_that_ended_before_a_takeover_keeps_its_end_time() {
     let mut hub = hub();
     let at = Timestamp(7);
-    let mut past = a_past("old");
+    let mut past = record_with_catalog("old");
     past.targets.get_mut(&TargetId(0)).unwrap().end =
         Some(TargetEnd { verdict: Verdict::Passed, cause: None, at });
-    begin_as(&mut hub, RunSetup { prior_record: Some(past.into()), ..a_run("r", &["a"]) });
+    start_run_with(
+        &mut hub,
+        RunSetup { prior_record: Some(past.into()), ..run_setup("r", &["a"]) },
+    );
     let status = watch(&mut hub, "r").status;
     assert_eq!(status.targets[0].ended, Some(at));
     assert!(status.updated > at, "time does not go back");
@@ -125,12 +133,12 @@ async fn a_target_that_ended_before_a_takeover_keeps_its_end_time() {
 #[tokio::test]
 async fn elapsed_time_counts_from_the_start_or_the_last_resume() {
     let mut hub = hub();
-    let past = Some(Arc::new(a_past("old")));
-    begin_as(&mut hub, RunSetup { prior_record: past.clone(), ..a_run("r", &["a"]) });
+    let past = Some(Arc::new(record_with_catalog("old")));
+    start_run_with(&mut hub, RunSetup { prior_record: past.clone(), ..run_setup("r", &["a"]) });
     let resumed = Some(Timestamp(9));
-    begin_as(
+    start_run_with(
         &mut hub,
-        RunSetup { prior_record: past, resumed_at: resumed, ..a_run("again", &["b"]) },
+        RunSetup { prior_record: past, resumed_at: resumed, ..run_setup("again", &["b"]) },
     );
     let since = |hub: &mut HubTask, run| {
         let status = watch(hub, run).status;
@@ -144,31 +152,38 @@ async fn elapsed_time_counts_from_the_start_or_the_last_resume() {
 #[tokio::test]
 async fn a_worker_that_has_shut_down_cleanly_is_not_waited_for() {
     let mut hub = hub();
-    begin(&mut hub, "r", &["a"]);
+    start_run(&mut hub, "r", &["a"]);
     let mut stream = listen(&mut hub, "a-1");
     let _ = sent(&mut stream);
-    let farewell = WorkerMessage::Heartbeat { sent_at: Moment(7), leaves: true };
-    let heard = [CoordinatorMessage::HeartbeatAck { sent_at: Moment(7) }];
-    let may_live = |hub: &HubTask| hub.workers.last_renewal(&worker("a-1"), &"r".into()).is_some();
-    let here = |hub: &mut HubTask| watch(hub, "r").status.clusters[0].workers.len();
+    let final_heartbeat = WorkerMessage::Heartbeat { sent_at: Moment(7), leaves: true };
+    let ack = [CoordinatorMessage::HeartbeatAck { sent_at: Moment(7) }];
+    let may_have_processes = |hub: &HubTask| {
+        hub.workers.last_lease_renewal_for_run(&worker("a-1"), &"r".into()).is_some()
+    };
+    let worker_count = |hub: &mut HubTask| watch(hub, "r").status.clusters[0].workers.len();
 
     // It may have processes of an earlier coordinator.
-    say(&mut hub, "a-1", 0, farewell.clone());
-    assert_eq!(sent(&mut stream), heard);
-    assert_eq!((here(&mut hub), may_live(&hub)), (1, true));
+    send_from_worker(&mut hub, "a-1", 0, final_heartbeat.clone());
+    assert_eq!(sent(&mut stream), ack);
+    assert_eq!((worker_count(&mut hub), may_have_processes(&hub)), (1, true));
 
-    say(&mut hub, "a-1", 1, WorkerMessage::Inventory { epoch: Epoch(1), processes: Vec::new() });
-    let (run, process) = (RunId("r".into()), a_process().process);
+    send_from_worker(
+        &mut hub,
+        "a-1",
+        1,
+        WorkerMessage::Inventory { epoch: Epoch(1), processes: Vec::new() },
+    );
+    let (run, process) = (RunId("r".into()), sample_process().process);
     let start =
         StartProcess { target: TargetId(0), total: 2, serial_share: Vec::new(), facts: Vec::new() };
     let order = CoordinatorMessage::Process { run, process, order: ProcessOrder::Start(start) };
     hub.workers.send(&worker("a-1"), order, Vec::new());
-    assert!(may_live(&hub));
+    assert!(may_have_processes(&hub));
     let _ = sent(&mut stream);
-    say(&mut hub, "a-1", 0, farewell);
-    assert_eq!((here(&mut hub), may_live(&hub)), (0, false));
+    send_from_worker(&mut hub, "a-1", 0, final_heartbeat);
+    assert_eq!((worker_count(&mut hub), may_have_processes(&hub)), (0, false));
     assert_eq!(sent(&mut stream), [], "the answer comes after the decisions of its run");
     let answer = stream.recv().await.unwrap().unwrap();
-    assert_eq!([CoordinatorMessage::try_from(answer).unwrap()], heard);
+    assert_eq!([CoordinatorMessage::try_from(answer).unwrap()], ack);
     assert!(stream.is_closed());
 }

@@ -1,9 +1,9 @@
 use super::permutation;
 
-/// What Go prints for `rand.New(rand.NewSource(seed)).Perm(12)`.
+/// The expected values are Go's output for `rand.New(rand.NewSource(seed)).Perm(12)`.
 #[test]
 fn permutations_match_go() {
-    let known: [(i64, [usize; 12]); 7] = [
+    let cases: [(i64, [usize; 12]); 7] = [
         (0, [8, 2, 3, 0, 5, 7, 1, 6, 10, 4, 9, 11]),
         (1, [9, 4, 2, 6, 10, 0, 3, 11, 7, 5, 8, 1]),
         (42, [7, 5, 8, 9, 2, 1, 6, 0, 10, 4, 3, 11]),
@@ -12,7 +12,7 @@ fn permutations_match_go() {
         ((1 << 31) - 1, [8, 2, 3, 0, 5, 7, 1, 6, 10, 4, 9, 11]),
         (i64::MIN, [9, 0, 5, 7, 3, 11, 1, 8, 6, 2, 10, 4]),
     ];
-    for (seed, order) in known {
+    for (seed, order) in cases {
         assert_eq!(permutation(seed, 12), order, "{seed}");
     }
     let long = permutation(7, 100_000);

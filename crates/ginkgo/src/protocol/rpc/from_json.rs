@@ -72,7 +72,7 @@ fn write_defined_type(
                     write_gob(
                         out.uint(number - previous_number),
                         types,
-                        field.id,
+                        field.type_id,
                         &field.name,
                         value,
                     )?;

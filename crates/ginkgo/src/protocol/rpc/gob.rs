@@ -48,7 +48,7 @@ pub(super) enum TypeKind {
 #[derive(Debug)]
 pub(super) struct Field {
     pub(super) name: String,
-    pub(super) id: TypeId,
+    pub(super) type_id: TypeId,
 }
 
 /// The bytes of a message that are not read yet.
@@ -56,6 +56,8 @@ pub(super) struct Field {
 pub(super) struct GobReader<'a>(pub(super) &'a [u8]);
 
 impl<'a> GobReader<'a> {
+    /// Reads an unsigned integer: either one byte below 0x80, or a negated byte count followed by that many big-endian
+    /// bytes.
     pub(super) fn uint(&mut self) -> Result<u64, RpcError> {
         let first = *self.0.split_off_first().ok_or(RpcError::Malformed)?;
         match first {
@@ -79,7 +81,8 @@ impl<'a> GobReader<'a> {
         self.take(length)
     }
 
-    /// Reads a struct. `read` gets the index of each field that is not zero, and has to read its value.
+    /// Reads a struct. Calls `read` with the index of each field that is present (gob omits zero values). `read` must
+    /// consume the field's value.
     pub(super) fn each_field(
         &mut self,
         mut read: impl FnMut(usize, &mut Self) -> Result<(), RpcError>,
@@ -99,13 +102,13 @@ impl<'a> GobReader<'a> {
         self.0.split_off(..length).ok_or(RpcError::Malformed)
     }
 
-    /// Reads a name and a type id. Both a field and the head of a definition have this form.
+    /// Reads a name and a type id. Gob uses this pair both to describe a struct field and to start a type definition.
     fn field(&mut self) -> Result<Field, RpcError> {
-        let mut field = Field { name: String::new(), id: 0 };
+        let mut field = Field { name: String::new(), type_id: 0 };
         self.each_field(|index, reader| {
             match index {
                 0 => field.name = String::from_utf8_lossy(reader.bytes()?).into_owned(),
-                _ => field.id = reader.int()?,
+                _ => field.type_id = reader.int()?,
             }
             Ok(())
         })?;
@@ -118,7 +121,8 @@ impl<'a> GobReader<'a> {
 pub(super) struct TypeRegistry(BTreeMap<TypeId, Type>);
 
 impl TypeRegistry {
-    /// Adds a type. Its definition is a struct with exactly one field set, whose number gives the kind of the type.
+    /// Registers a type. `definition` is gob's `wireType` struct, in which exactly one field is set. That field's
+    /// number tells whether the type is a slice, struct, map, or opaque.
     pub(super) fn define(&mut self, id: TypeId, definition: &[u8]) -> Result<(), RpcError> {
         if self.0.len() >= MAX_TYPES || definition.len() > MAX_DEFINITION_BYTES {
             return Err(RpcError::Malformed);
@@ -174,7 +178,7 @@ impl TypeRegistry {
         let mut values = vec![None; fields.len()];
         reader.each_field(|index, reader| {
             *values.get_mut(index).ok_or(RpcError::Malformed)? = Some(*reader);
-            self.skip(fields[index].id, reader, MAX_DEPTH)
+            self.skip(fields[index].type_id, reader, MAX_DEPTH)
         })?;
         Ok(values)
     }
@@ -203,7 +207,7 @@ impl TypeRegistry {
                 self.skip(*item, reader, depth)
             }),
             TypeKind::Struct(fields) => reader.each_field(|index, reader| {
-                self.skip(fields.get(index).ok_or(RpcError::Malformed)?.id, reader, depth)
+                self.skip(fields.get(index).ok_or(RpcError::Malformed)?.type_id, reader, depth)
             }),
         }
     }
@@ -236,7 +240,8 @@ impl GobWriter {
         self
     }
 
-    /// Writes a whole message with a value of the type `id`. With `-id`, the content is the definition of that type.
+    /// Writes a length-prefixed message. If `id` is positive, `content` is a value of that type. If `id` is negative,
+    /// `content` defines the type `-id`.
     pub(super) fn message(&mut self, id: TypeId, content: &[u8]) -> &mut Self {
         let mut head = Self::default();
         head.int(id);
@@ -244,16 +249,16 @@ impl GobWriter {
     }
 }
 
-/// The definition of a struct with at least one field.
+/// Encodes a struct's type definition, in the form that [`TypeRegistry::define`] reads. `fields` must not be empty.
 pub(super) fn define_struct(id: TypeId, name: &str, fields: &[(&str, TypeId)]) -> Vec<u8> {
-    let field = |out: &mut GobWriter, name: &str, id| {
+    let write_name_and_id = |out: &mut GobWriter, name: &str, id| {
         out.uint(1).bytes(name.as_bytes()).uint(1).int(id).uint(0);
     };
     let mut out = GobWriter::default();
-    field(out.uint(3).uint(1), name, id);
+    write_name_and_id(out.uint(3).uint(1), name, id);
     out.uint(1).uint(fields.len() as u64);
     for (name, id) in fields {
-        field(&mut out, name, *id);
+        write_name_and_id(&mut out, name, *id);
     }
     out.uint(0).uint(0);
     out.0

@@ -7,7 +7,7 @@ const STATES: &[&str] =
     &["pending", "skipped", "passed", "failed", "aborted", "panicked", "interrupted", "timedout"];
 
 /// The fields of a spec report that are in its JSON only since Ginkgo 2.33.1.
-pub(super) const NEWER_FIELDS: [&str; 5] = [
+pub(super) const FIELDS_SINCE_2_33_1: [&str; 5] = [
     "LeafNodeComponentSemVerConstraints",
     "SpecPriority",
     "IsSerial",
@@ -25,7 +25,7 @@ pub(super) enum Enumeration {
 }
 
 impl Enumeration {
-    /// The enumeration of an unsigned field with this name.
+    /// The enumeration that a field with this name holds, if any. Gob sends enum values as plain unsigned integers.
     pub(super) fn from_field_name(name: &str) -> Option<Self> {
         Some(match name {
             "State" => Self::Bits(STATES),

@@ -17,7 +17,7 @@ fn stream(methods: &[&str], report: &[u8]) -> BytesMut {
 }
 
 fn read(mut input: BytesMut) -> Result<(Call, ReceivedBody), RpcError> {
-    Codec::new(1 << 20, NewerFields::Always).read(&mut input).map(Option::unwrap)
+    Codec::new(1 << 20, NewerFieldsPolicy::Always).decode_call(&mut input).map(Option::unwrap)
 }
 
 #[test]
@@ -45,12 +45,12 @@ fn a_large_report_is_truncated() {
 #[test]
 fn input_that_no_known_ginkgo_sends_is_rejected() {
     let deep = [vec![3; 100_000], vec![0; 100_001]].concat();
-    for (what, report) in
+    for (case, report) in
         [("state", &[1, 3, 0][..]), ("field", &[9, 1, 0]), ("end", &[1]), ("depth", &deep)]
     {
         assert!(
             matches!(read(stream(&["Server.DidRun"], report)), Err(RpcError::Malformed)),
-            "{what}"
+            "{case}"
         );
     }
     let unknown = read(stream(&["Server.New"], &[0])).unwrap_err();

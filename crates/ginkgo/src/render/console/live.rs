@@ -3,17 +3,17 @@
 use std::borrow::Cow;
 
 use super::{
-    Settings, Verbosity, failure_summary_line, print_header, print_spec, print_suite_result,
+    ConsoleSettings, Verbosity, failure_summary_line, print_header, print_spec, print_suite_result,
 };
 use crate::render::printer::Printer;
-use crate::render::{Dialect, Palette, RenderError, ReportSource, progress};
+use crate::render::{Palette, RenderError, ReportDialect, ReportSource, progress};
 use crate::report::{ProgressReport, SpecReport, SuiteHeader, duration};
 
 /// Buffers the output that Ginkgo's default reporter would print for a parallel run.
 #[derive(Debug)]
 pub struct Console {
     out: Printer<Vec<u8>>,
-    dialect: Dialect,
+    dialect: ReportDialect,
     failures: Vec<String>,
 }
 
@@ -24,8 +24,8 @@ impl Console {
     /// If it cannot be printed.
     pub fn new(
         suite: &SuiteHeader,
-        dialect: Dialect,
-        settings: Settings,
+        dialect: ReportDialect,
+        settings: ConsoleSettings,
     ) -> Result<Self, RenderError> {
         Self::with_palette(suite, dialect, settings, Palette::Plain)
     }
@@ -34,8 +34,8 @@ impl Console {
     #[doc(hidden)]
     pub fn with_palette(
         suite: &SuiteHeader,
-        dialect: Dialect,
-        settings: Settings,
+        dialect: ReportDialect,
+        settings: ConsoleSettings,
         palette: Palette,
     ) -> Result<Self, RenderError> {
         let mut out = Printer::new(Vec::new()).with_settings(settings);
@@ -52,7 +52,8 @@ impl Console {
     ///
     /// # Errors
     /// If this is not the JSON of a spec report.
-    pub fn spec(&mut self, json: &[u8]) -> Result<(), RenderError> {
+    #[doc(hidden)]
+    pub fn add_spec_report(&mut self, json: &[u8]) -> Result<(), RenderError> {
         let spec =
             SpecReport::parse(json).map_err(|source| RenderError::Spec { index: 0, source })?;
         self.failures.extend(failure_summary_line(&spec, self.dialect, self.out.palette));
@@ -80,12 +81,15 @@ impl Console {
     ///
     /// # Errors
     /// If it cannot be printed.
-    pub fn end<S: ReportSource + ?Sized>(&mut self, source: &S) -> Result<(), RenderError> {
+    #[doc(hidden)]
+    pub fn add_summary<S: ReportSource + ?Sized>(&mut self, source: &S) -> Result<(), RenderError> {
         let suite = source.suite();
         if self.out.settings.verbosity == Verbosity::Succinct && suite.suite_succeeded {
             let success = self.out.palette.paint("green", "SUCCESS!");
-            self.out
-                .write_inline(0, format!(" {success} {} ", duration::display(suite.run_time)))?;
+            self.out.write_inline(
+                0,
+                format!(" {success} {} ", duration::format_nanos(suite.run_time)),
+            )?;
         } else {
             print_suite_result(&mut self.out, &self.failures, source)?;
         }
@@ -93,7 +97,8 @@ impl Console {
     }
 
     /// Drains the buffered output. All of it goes through `escape`, except for Ginkgo's own GitHub workflow commands.
-    pub fn take(&mut self, escape: impl Fn(&str) -> Cow<'_, str>) -> String {
+    #[doc(hidden)]
+    pub fn take_output(&mut self, escape: impl Fn(&str) -> Cow<'_, str>) -> String {
         let (bytes, commands) = self.out.take_output();
         let (mut text, mut copied) = (String::new(), 0);
         for command in commands.into_iter().chain(std::iter::once(bytes.len()..bytes.len())) {

@@ -6,20 +6,21 @@ use crate::spec::SpecState;
 
 const LIMIT: usize = 1 << 20;
 
-fn cut(mut cutter: Cutter, json: &[u8], piece: usize) -> Vec<u8> {
+fn truncate(mut truncator: ReportTruncator, json: &[u8], piece: usize) -> Vec<u8> {
     for piece in json.chunks(piece) {
-        cutter.push(piece).unwrap();
+        truncator.push(piece).unwrap();
     }
-    cutter.finish()
+    truncator.finish()
 }
 
-fn cut_spec(spec: &Value) -> SpecReport {
-    SpecReport::parse(&cut(Cutter::of_spec(LIMIT), spec.to_string().as_bytes(), 1000)).unwrap()
+fn truncate_spec(spec: &Value) -> SpecReport {
+    SpecReport::parse(&truncate(ReportTruncator::of_spec(LIMIT), spec.to_string().as_bytes(), 1000))
+        .unwrap()
 }
 
 fn notice(spec: &SpecReport) -> &str {
     let entry = spec.report_entries.last().unwrap();
-    assert_eq!(entry.name, ENTRY);
+    assert_eq!(entry.name, TRUNCATION_ENTRY_NAME);
     &entry.value.representation
 }
 
@@ -29,7 +30,7 @@ fn every_field_can_be_the_large_one() {
     let many = |item: Value| Value::Array(vec![item; 50_000]);
     let step = json!({"SpecEventType": "By", "Message": "one of many steps"});
     let stack = json!([{"Stack": many(json!({"Function": "calls itself again"}))}]);
-    for (key, value, named) in [
+    for (key, value, notice_suffix) in [
         (WRITER_OUTPUT_FIELD, json!(long), "in the middle of CapturedGinkgoWriterOutput"),
         ("CapturedStdOutErr", json!(long), "in the middle of CapturedStdOutErr"),
         ("Failure", json!({"Message": long}), "in the middle of Failure.Message"),
@@ -38,16 +39,19 @@ fn every_field_can_be_the_large_one() {
         ("SpecEvents", many(step), "items at the end of SpecEvents"),
         ("ProgressReports", json!([{"Goroutines": stack}]), "ProgressReports.Goroutines.Stack"),
     ] {
-        let spec = cut_spec(&json!({"LeafNodeText": "a", "State": "failed", key: value}));
+        let spec = truncate_spec(&json!({"LeafNodeText": "a", "State": "failed", key: value}));
         assert_eq!((spec.leaf_node_text.as_str(), spec.state), ("a", SpecState::Failed), "{key}");
         let notice = notice(&spec);
-        assert!(notice.contains("larger than 1 MiB") && notice.ends_with(named), "{notice}");
+        assert!(
+            notice.contains("larger than 1 MiB") && notice.ends_with(notice_suffix),
+            "{notice}"
+        );
     }
 }
 
 #[test]
 fn items_that_are_left_out_are_counted() {
-    let spec = cut_spec(&json!({"SpecEvents": vec![json!({"Message": "step"}); 9000]}));
+    let spec = truncate_spec(&json!({"SpecEvents": vec![json!({"Message": "step"}); 9000]}));
     let missing = 9000 - spec.spec_events.len();
     assert!(missing > 0 && notice(&spec).contains(&format!("\n{missing} items")));
 }
@@ -60,7 +64,8 @@ fn steps_stay_with_their_output() {
     let steps = [step(4), step(middle.len() / 2), step(output.len() - 4)];
     let spec = json!({WRITER_OUTPUT_FIELD: output, "SpecEvents": steps}).to_string();
     let spec = spec.replace('<', "\\u003c").replace('ä', "\\u00e4");
-    let spec = SpecReport::parse(&cut(Cutter::of_spec(LIMIT), spec.as_bytes(), 77)).unwrap();
+    let spec =
+        SpecReport::parse(&truncate(ReportTruncator::of_spec(LIMIT), spec.as_bytes(), 77)).unwrap();
     let around = |step: usize| {
         let offset = spec.spec_events[step].timeline_location.offset;
         spec.captured_ginkgo_writer_output.split_at(usize::try_from(offset).unwrap())
@@ -74,7 +79,7 @@ fn steps_stay_with_their_output() {
 fn the_value_of_an_entry_is_still_json() {
     let value = json!({"key": "x".repeat(LIMIT)}).to_string();
     let entries = [json!({"Value": {"AsJSON": value}}), json!({"Value": {"AsJSON": "[1]"}})];
-    let spec = cut_spec(&json!({"ReportEntries": entries}));
+    let spec = truncate_spec(&json!({"ReportEntries": entries}));
     let values = spec.report_entries.iter().map(|entry| entry.value.as_json.as_str());
     let values: Vec<Value> = values.map(|text| serde_json::from_str(text).unwrap()).collect();
     assert!(values[0].as_str().unwrap().contains("bytes are cut here"));
@@ -87,7 +92,8 @@ fn the_report_of_a_suite_keeps_its_specs() {
     let mut specs = vec![large; 40];
     specs.push(json!({"State": "passed"}));
     let suite = json!({"SpecReports": specs, "SuiteSucceeded": true}).to_string();
-    let report = Report::parse(&cut(Cutter::of_suite(LIMIT), suite.as_bytes(), 999)).unwrap();
+    let report =
+        Report::parse(&truncate(ReportTruncator::of_suite(LIMIT), suite.as_bytes(), 999)).unwrap();
     assert!(report.suite.suite_succeeded);
     let (last, others) = report.specs.split_last().unwrap();
     assert_eq!((others.len(), last.get()), (40, r#"{"State":"passed"}"#));
@@ -100,9 +106,9 @@ fn the_report_of_a_suite_keeps_its_specs() {
 #[test]
 fn memory_is_bounded_for_input_that_is_not_a_report() {
     for piece in ["1", "[", "\"key\":1,"] {
-        let mut cutter = Cutter::of_spec(LIMIT);
+        let mut truncator = ReportTruncator::of_spec(LIMIT);
         let bytes = format!("{{{}", piece.repeat(LIMIT));
-        assert_eq!(cutter.push(bytes.as_bytes()), Err(TruncationError), "{piece}");
+        assert_eq!(truncator.push(bytes.as_bytes()), Err(TruncationError), "{piece}");
     }
 }
 
@@ -112,7 +118,7 @@ proptest! {
         text in "[a\"\\\\\n\u{1}ä€😀]{0,1500}", piece in 1usize..99
     ) {
         let json = json!({"CapturedStdOutErr": text}).to_string();
-        let out = cut(Cutter::of_spec(1 << 16), json.as_bytes(), piece);
+        let out = truncate(ReportTruncator::of_spec(1 << 16), json.as_bytes(), piece);
         let kept = SpecReport::parse(&out).unwrap().captured_std_out_err;
         match kept.split_once("\n[multibeam: ") {
             None => prop_assert_eq!(out, json.into_bytes()),
@@ -127,7 +133,7 @@ proptest! {
 
     #[test]
     fn never_panics(text in r#"([\[\]{},:"\\u0]|x{300}|"AsJSON"){0,60}"#) {
-        for mut cutter in [Cutter::of_spec(1 << 12), Cutter::of_suite(1 << 12)] {
+        for mut cutter in [ReportTruncator::of_spec(1 << 12), ReportTruncator::of_suite(1 << 12)] {
             let _ = cutter.push(text.as_bytes());
         }
     }

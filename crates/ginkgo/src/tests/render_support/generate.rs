@@ -182,17 +182,17 @@ fn components(random: &mut Rng) -> Value {
 }
 
 /// The positions of events in the timeline of a spec.
-struct Clock {
+struct TimelineCursor {
     order: usize,
     offset: usize,
     length: usize,
-    wild: bool,
+    erratic: bool,
 }
 
-impl Clock {
+impl TimelineCursor {
     fn tick(&mut self, random: &mut Rng) -> Value {
         self.order += 1 + random.below(3);
-        if self.wild {
+        if self.erratic {
             self.offset = random.below(self.length + 20);
             // Equal numbers are only allowed where Go's unstable sort does not move them.
             let order = if random.chance(20) { 1 } else { self.order };
@@ -214,7 +214,7 @@ fn goroutine(random: &mut Rng) -> Value {
         "IsSpecGoroutine": random.chance(30)})
 }
 
-fn progress(random: &mut Rng, version: Version, clock: &mut Clock) -> Value {
+fn progress(random: &mut Rng, version: Version, clock: &mut TimelineCursor) -> Value {
     let lines = random.below(14);
     let output = (0..lines).map(|_| text(random) + "\n").collect::<String>();
     json!({"Message": text(random), "ParallelProcess": 2, "RunningInParallel": random.chance(50),
@@ -231,7 +231,7 @@ fn progress(random: &mut Rng, version: Version, clock: &mut Clock) -> Value {
 fn failure(
     random: &mut Rng,
     version: Version,
-    clock: &mut Clock,
+    clock: &mut TimelineCursor,
     containers: usize,
     depth: usize,
 ) -> Value {
@@ -254,22 +254,22 @@ fn failure(
     }
     if depth < 2 && random.chance(30) {
         failure["AdditionalFailure"] = json!({"State": state(random),
-            "Failure": failure_of(random, version, clock, containers, depth + 1)});
+            "Failure": nested_failure(random, version, clock, containers, depth + 1)});
     }
     failure
 }
 
-fn failure_of(
+fn nested_failure(
     random: &mut Rng,
     version: Version,
-    clock: &mut Clock,
+    clock: &mut TimelineCursor,
     containers: usize,
     depth: usize,
 ) -> Value {
     failure(random, version, clock, containers, depth)
 }
 
-fn entry(random: &mut Rng, clock: &mut Clock) -> Value {
+fn entry(random: &mut Rng, clock: &mut TimelineCursor) -> Value {
     const VALUES: [&str; 9] = [
         "null",
         "\"\"",
@@ -288,7 +288,7 @@ fn entry(random: &mut Rng, clock: &mut Clock) -> Value {
         "Value": {"AsJSON": random.pick(&VALUES), "Representation": representation}})
 }
 
-fn event(random: &mut Rng, version: Version, clock: &mut Clock) -> Value {
+fn event(random: &mut Rng, version: Version, clock: &mut TimelineCursor) -> Value {
     const EVENTS: [&str; 6] = ["By", "By (End)", "Node", "Node (End)", "Repeat", "Retry"];
     let kind = if random.chance(3) { Value::Null } else { json!(random.pick(&EVENTS)) };
     json!({"SpecEventType": kind, "CodeLocation": location(random), "TimelineLocation": clock.tick(random),
@@ -301,10 +301,10 @@ fn spec(random: &mut Rng, version: Version) -> Value {
     let state = state(random);
     let output = if random.chance(50) { text(random) + &text(random) } else { String::new() };
     // Ginkgo checks offsets only since 2.27.
-    let wild = version >= Version::new(2, 27, 0) && random.chance(30);
-    let mut clock = Clock { order: 0, offset: 0, length: output.len(), wild };
-    // Go's sort is stable for up to 12 moments.
-    let most = if wild { 2 } else { 6 };
+    let erratic = version >= Version::new(2, 27, 0) && random.chance(30);
+    let mut clock = TimelineCursor { order: 0, offset: 0, length: output.len(), erratic };
+    // Go's sort is stable for up to 12 timeline entries.
+    let max_items = if erratic { 2 } else { 6 };
     let per_container = |random: &mut Rng, item: fn(&mut Rng) -> Value| -> Vec<Value> {
         (0..containers).map(|_| item(random)).collect()
     };
@@ -330,21 +330,22 @@ fn spec(random: &mut Rng, version: Version) -> Value {
     }
     if random.chance(25) {
         spec["AdditionalFailures"] = random
-            .list(most / 2, |random| {
+            .list(max_items / 2, |random| {
                 json!({"State": self::state(random),
                     "Failure": failure(random, version, &mut clock, containers, 1)})
             })
             .into();
     }
     if random.chance(30) {
-        spec["ReportEntries"] = random.list(most, |random| entry(random, &mut clock)).into();
+        spec["ReportEntries"] = random.list(max_items, |random| entry(random, &mut clock)).into();
     }
     if random.chance(20) {
         spec["ProgressReports"] =
             random.list(2, |random| progress(random, version, &mut clock)).into();
     }
     if random.chance(40) {
-        spec["SpecEvents"] = random.list(most, |random| event(random, version, &mut clock)).into();
+        spec["SpecEvents"] =
+            random.list(max_items, |random| event(random, version, &mut clock)).into();
     }
     spec["CapturedGinkgoWriterOutput"] = json!(output);
     spec

@@ -6,18 +6,22 @@ use crate::digest::TestDigest;
 /// In this many of the newest runs, equal results are never merged into one cell.
 const UNMERGED_RUNS: usize = 30;
 
-/// How many specs of a target get a row only because they have stopped running.
+/// The maximum number of rows per target for specs that have stopped running.
 const MAX_STOPPED_ROWS: usize = 100;
 
 /// For each target (configuration under test), a table of the tests that did not always pass, and the durations of the
 /// other tests.
-pub(super) fn render_test_tables(grid: &Grid<'_>, report: &GateReport, link: Link<'_>) -> Markup {
+pub(super) fn render_test_tables(
+    grid: &Grid<'_>,
+    report: &GateReport,
+    link: ReportUrlLookup<'_>,
+) -> Markup {
     let mut targets = Vec::from_iter(grid.series.iter().zip(&report.digest.targets).enumerate());
     targets.sort_by_key(|(_, (series, _))| {
         (report.blockers_for(&series.name).next().is_none(), series.is_stale)
     });
     html! {
-        (filter("test", "Show only tests and targets with", ".tests .test"))
+        (filter_input("test", "Show only tests and targets with", ".tests .test"))
         p.order.on-screen hidden[true] {
             label for="order" { "Order or group by" }
             select #order {
@@ -36,20 +40,23 @@ pub(super) fn render_test_tables(grid: &Grid<'_>, report: &GateReport, link: Lin
     }
 }
 
+/// The table of one target. Tests that fail the CI gate (`multibeam grid --gate`) come first. Tests that never failed
+/// go in a separate collapsed table. `stopped` names the specs that no longer run.
 fn target_table(
     index: usize,
     series: &Series<'_>,
     report: &GateReport,
     digests: &[TestDigest],
     stopped: &BTreeSet<&str>,
-    link: Link<'_>,
+    link: ReportUrlLookup<'_>,
 ) -> Markup {
     let blockers = || report.blockers_for(&series.name);
     let tests_failing_gate =
         BTreeSet::from_iter(blockers().flat_map(|blocker| &blocker.tests).map(String::as_str));
-    let is_unknown = blockers().any(|blocker| blocker.verdict == Verdict::Unknown);
+    let is_inconclusive = blockers().any(|blocker| blocker.verdict == Verdict::Unknown);
     let kind = |row: &Row<'_>| digests.iter().find(|entry| entry.test == row.name);
-    // In a broken run almost every test fails, and none of that counts.
+    // Ignore broken runs, in which most tests failed because of the environment. Outcomes greater than `Passed` are
+    // failures and retries.
     let has_failed = |row: &&Row<'_>| {
         let mut runs = series.runs.iter().enumerate().filter(|(_, run)| run.is_counted());
         runs.any(|(index, _)| row.outcome_at(index) > CellOutcome::Passed)
@@ -61,14 +68,14 @@ fn target_table(
         (!tests_failing_gate.contains(row.name), kind, std::cmp::Reverse(row.flakes), row.name)
     });
     let runs = &series.runs[..series.runs.len().min(MAX_RUNS)];
-    let dates: Vec<String> = runs.iter().map(|run| date(run.column.started)).collect();
+    let dates: Vec<String> = runs.iter().map(|run| format_date_time(run.column.started)).collect();
     let mut columns =
         vec![Heading::Text("Test"), Heading::Text("Results"), Heading::Text("Duration")];
     columns.extend(dates.iter().map(|date| Heading::Turned(date)));
     let rows = html! {
-        tr class=[is_unknown.then_some("gate")] {
+        tr class=[is_inconclusive.then_some("gate")] {
             th scope="row" { "Whole run" }
-            td { (series.good_run_count()) " of " (series.ended_run_count()) " good" (gate_mark(is_unknown)) }
+            td { (series.good_run_count()) " of " (series.ended_run_count()) " good" (gate_mark(is_inconclusive)) }
             td {}
             @for run in runs { (run_state_cell(run, link)) }
         }
@@ -78,14 +85,14 @@ fn target_table(
         series.labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
     let summary = format!("{} never failed", count(never_failed.len(), "test"));
     html! {
-        div.tests data-group={ (visible(&series.name)) " " (visible(&labels.join(" "))) } {
+        div.tests data-group={ (escape_unprintable(&series.name)) " " (escape_unprintable(&labels.join(" "))) } {
             h3 id={ "target-" (index) } tabindex="-1" {
-                (visible(&series.name)) " " span.muted { (visible(&labels.join(" "))) }
+                (escape_unprintable(&series.name)) " " span.muted { (escape_unprintable(&labels.join(" "))) }
                 @if report.retired_targets.contains(&series.name) { " " (badge(CellState::Missing, "retired")) }
             }
             (table(&format!("Tests of {} that did not always pass", series.name), &columns, &rows))
             @if !never_failed.is_empty() {
-                (more(&summary, &never_failed_table(series, &never_failed)))
+                (collapsible(&summary, &never_failed_table(series, &never_failed)))
             }
         }
     }
@@ -100,8 +107,8 @@ fn never_failed_table(series: &Series<'_>, tests: &[&Row<'_>]) -> Markup {
     let rows = html! {
         @for row in tests {
             tr.test data-sig=(sig(row.name)) data-seconds=(newest_seconds(series, row)) {
-                th scope="row" data-find { (visible(row.name)) }
-                td { (duration_sparkline(seconds(series, row).take(SHORT_SPARKLINE_POINTS))) }
+                th scope="row" data-find { (escape_unprintable(row.name)) }
+                td { (duration_sparkline(durations_in_seconds(series, row).take(SHORT_SPARKLINE_POINTS))) }
             }
         }
     };
@@ -110,15 +117,15 @@ fn never_failed_table(series: &Series<'_>, tests: &[&Row<'_>]) -> Markup {
 }
 
 /// The durations of a test, the newest first.
-fn seconds(series: &Series<'_>, row: &Row<'_>) -> impl Iterator<Item = Option<f64>> {
+fn durations_in_seconds(series: &Series<'_>, row: &Row<'_>) -> impl Iterator<Item = Option<f64>> {
     (0..series.runs.len()).map(|run| row.seconds(run).map(f64::from))
 }
 
 fn newest_seconds(series: &Series<'_>, row: &Row<'_>) -> String {
-    format!("{:.3}", seconds(series, row).flatten().next().unwrap_or_default())
+    format!("{:.3}", durations_in_seconds(series, row).flatten().next().unwrap_or_default())
 }
 
-fn run_state_cell(run: &ColumnHeader<'_>, link: Link<'_>) -> Markup {
+fn run_state_cell(run: &ColumnHeader<'_>, link: ReportUrlLookup<'_>) -> Markup {
     let state = match run.state {
         RunState::Running => CellState::Running,
         RunState::Good => CellState::Passed,
@@ -127,7 +134,7 @@ fn run_state_cell(run: &ColumnHeader<'_>, link: Link<'_>) -> Markup {
         RunState::Incomplete(_) => CellState::Interrupted,
         RunState::Broken(_) => CellState::Lost,
     };
-    cell(state, link(run.column, None).as_deref())
+    state_cell(state, link(run.column, None).as_deref())
 }
 
 fn test_row(
@@ -136,7 +143,7 @@ fn test_row(
     row: &Row<'_>,
     (digest, has_stopped, fails_gate): (Option<&TestDigest>, bool, bool),
     runs: &[ColumnHeader<'_>],
-    link: Link<'_>,
+    link: ReportUrlLookup<'_>,
 ) -> Markup {
     let failed =
         (0..series.runs.len()).filter(|index| row.outcome_at(*index) == CellOutcome::Failed);
@@ -144,8 +151,8 @@ fn test_row(
     let message =
         failed.clone().next().and_then(|run| row.normalized_message(run)).unwrap_or_default();
     let description = match digest {
-        Some(digest) if has_stopped => format!("{}; no longer runs", words::test(digest)),
-        Some(digest) => words::test(digest),
+        Some(digest) if has_stopped => format!("{}; no longer runs", words::describe_test(digest)),
+        Some(digest) => words::describe_test(digest),
         None if has_stopped => "no longer runs".to_owned(),
         None if row.flakes == 0 => "failed in earlier runs".to_owned(),
         None => format!("failed {} of {} times", row.flakes, row.results),
@@ -153,28 +160,30 @@ fn test_row(
     let flake_percent = 100.0 * row.flakes as f64 / row.results.max(1) as f64;
     let state = match digest.map(|entry| entry.kind) {
         _ if fails_gate => CellState::Failed,
-        Some(Kind::Failing) if !series.is_stale => CellState::Failed,
-        Some(Kind::New | Kind::Flaky) => CellState::Flaky,
-        Some(Kind::Mended) => CellState::Passed,
-        Some(Kind::Failing | Kind::Old | Kind::Known) => CellState::Skipped,
+        Some(TestClassification::Failing) if !series.is_stale => CellState::Failed,
+        Some(TestClassification::New | TestClassification::Flaky) => CellState::Flaky,
+        Some(TestClassification::Mended) => CellState::Passed,
+        Some(TestClassification::Failing | TestClassification::Old | TestClassification::Known) => {
+            CellState::Skipped
+        }
         None => CellState::Missing,
     };
     html! {
         tr.test.gate[fails_gate] id={ "test-" (target) "-" (row_index(series, row.name).unwrap_or_default()) }
-            data-failures=(failed.clone().count()) data-sig=(sig(row.name)) data-message=(visible(message))
+            data-failures=(failed.clone().count()) data-sig=(sig(row.name)) data-message=(escape_unprintable(message))
             data-flakes=(format!("{flake_percent:.1}")) data-seconds=(newest_seconds(series, row))
         {
-            th scope="row" data-find { (visible(row.name)) }
+            th scope="row" data-find { (escape_unprintable(row.name)) }
             td data-find { (badge(state, &description)) (gate_mark(fails_gate)) }
-            td { (duration_sparkline(seconds(series, row))) }
+            td { (duration_sparkline(durations_in_seconds(series, row))) }
             (result_cells(row, runs, link))
         }
     }
 }
 
-/// The result cells of a test. In older runs, adjacent equal results are merged into one wide cell unless they have a
-/// link. This keeps a long history small.
-fn result_cells(row: &Row<'_>, runs: &[ColumnHeader<'_>], link: Link<'_>) -> Markup {
+/// The result cells of a test. In older runs, adjacent equal results are merged into one wide cell, to keep the page
+/// small. Failures are never merged, because each links to its run's report.
+fn result_cells(row: &Row<'_>, runs: &[ColumnHeader<'_>], link: ReportUrlLookup<'_>) -> Markup {
     let state = |outcome| match outcome {
         CellOutcome::Nothing => CellState::Missing,
         CellOutcome::Skipped => CellState::Skipped,
@@ -197,11 +206,11 @@ fn result_cells(row: &Row<'_>, runs: &[ColumnHeader<'_>], link: Link<'_>) -> Mar
             @match part {
                 [CellOutcome::Failed] => {
                     @let state = if runs[from].is_counted() { CellState::Failed } else { CellState::Lost };
-                    (cell(state, link(runs[from].column, Some(row.name)).as_deref()))
+                    (state_cell(state, link(runs[from].column, Some(row.name)).as_deref()))
                 }
-                [outcome] => (cell(state(*outcome), None)),
+                [outcome] => (state_cell(state(*outcome), None)),
                 _ => td class=(state(part[0]).class()) colspan=(part.len()) {
-                    i { (state(part[0]).word()) " " (words::times(part.len())) }
+                    i { (state(part[0]).label()) " " (words::format_times(part.len())) }
                 },
             }
         }

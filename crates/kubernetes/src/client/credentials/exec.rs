@@ -16,8 +16,8 @@ use tokio::time::{Instant, sleep_until};
 
 use super::prompt::LoginPrompt;
 use super::{CredentialSource, Credentials};
+use crate::client::bounded_file::MAX_RESPONSE_BYTES;
 use crate::client::error::ClusterError;
-use crate::client::input::MAX_RESPONSE_BYTES;
 use crate::client::redact::redact;
 use crate::client::tls::ClientIdentity;
 
@@ -62,35 +62,36 @@ struct Status {
     client_key_data: Option<String>,
 }
 
-pub(super) async fn fetch(
+/// Runs the exec plugin, and returns the credentials that it prints.
+pub(super) async fn fetch_credentials(
     source: &CredentialSource<'_>,
     exec: &ExecConfig,
 ) -> Result<Credentials, ClusterError> {
     let name = exec.command.clone().unwrap_or_default();
-    let failed = |reason: String, stderr: String| ClusterError::ExecPlugin {
+    let plugin_error = |reason: String, stderr: String| ClusterError::ExecPlugin {
         cluster: source.cluster.to_owned(),
         command: name.clone(),
         reason,
         stderr,
     };
-    validate_config(exec).map_err(|error| failed(error.to_string(), String::new()))?;
-    let child = command(source, exec)?.spawn().map_err(|error| {
+    validate_config(exec).map_err(|error| plugin_error(error.to_string(), String::new()))?;
+    let child = build_command(source, exec)?.spawn().map_err(|error| {
         let hint = exec.install_hint.as_deref().unwrap_or_default();
-        failed(format!("cannot be started ({error})"), redact(hint, []))
+        plugin_error(format!("cannot be started ({error})"), redact(hint, []))
     })?;
     let label = format!("cluster {}: `{name}`", source.cluster);
     let mut prompt = LoginPrompt::new(label, secrets(exec), source.awaits_login);
     let reason = match wait_with_output(child, source.timeout, &mut prompt).await {
         Ok((status, stdout)) if status.success() => {
             let parsed = parse_credentials(source, &stdout)
-                .map_err(|error| failed(error.to_string(), String::new()));
+                .map_err(|error| plugin_error(error.to_string(), String::new()));
             return Ok(Credentials { needed_login: prompt.awaits_login(), ..parsed? });
         }
         Ok((status, _)) => format!("failed ({status})"),
         Err(error) if error.kind() == io::ErrorKind::TimedOut => error.to_string(),
-        Err(error) => return Err(failed(format!("failed ({error})"), String::new())),
+        Err(error) => return Err(plugin_error(format!("failed ({error})"), String::new())),
     };
-    Err(failed(reason, prompt.stderr_tail()))
+    Err(plugin_error(reason, prompt.stderr_tail()))
 }
 
 /// Waits for a plugin to exit, and returns its standard output. A plugin that prints too much is killed.
@@ -113,11 +114,11 @@ async fn wait_with_output(
         );
         tokio::select! {
             biased;
-            () = sleep_until(prompt_deadline.unwrap_or(started_at)), if prompt_deadline.is_some() => prompt.advance(),
+            () = sleep_until(prompt_deadline.unwrap_or(started_at)), if prompt_deadline.is_some() => prompt.handle_deadline(),
             read = stderr.read_buf(&mut prompt.stderr), if stderr_is_open => {
                 stderr_is_open = read? > 0;
                 check_size(&prompt.stderr)?;
-                prompt.note_output();
+                prompt.on_stderr_output();
             }
             exit = &mut exit => {
                 let (status, stdout) = exit?;
@@ -165,7 +166,10 @@ fn validate_config(exec: &ExecConfig) -> Result<(), PluginError> {
     }
 }
 
-fn command(source: &CredentialSource<'_>, exec: &ExecConfig) -> Result<Command, ClusterError> {
+fn build_command(
+    source: &CredentialSource<'_>,
+    exec: &ExecConfig,
+) -> Result<Command, ClusterError> {
     let mut spec = json!({"interactive": false});
     if exec.provide_cluster_info {
         let mut cluster = source.selected.cluster();
@@ -231,6 +235,7 @@ fn parse_credentials(
     })
 }
 
+/// The values to redact from the plugin's standard error: those of its environment variables and `key=value` arguments.
 fn secrets(exec: &ExecConfig) -> Vec<String> {
     let values = exec.env.iter().flatten().filter_map(|variable| variable.get("value").cloned());
     // In an argument such as `--secret=x`, the value is treated as a secret too.

@@ -18,20 +18,21 @@ use tower::{BoxError, ServiceExt};
 use tracing::warn;
 
 use super::{CredentialSource, Credentials};
+use crate::client::bounded_file::{self, MAX_RESPONSE_BYTES};
 use crate::client::error::ClusterError;
 use crate::client::explain::short_cause;
-use crate::client::input::{self, MAX_RESPONSE_BYTES};
 use crate::client::kubeconfig::private::replace_in_kubeconfigs;
 use crate::client::proxy::{ProxyError, environment_proxy};
 use crate::client::redact::redact;
 use crate::client::tls::{self, ServerTrust, TlsError};
 use crate::client::transport::{self, ConnectOptions, HttpClient, basic_auth_header};
 
-/// How long before their expiry tokens are renewed. Suites read them from a file once a minute.
+/// How long before its expiry a token is renewed. The margin gives suite processes, which reread their token file once
+/// a minute, time to pick up the new token.
 const RENEWAL_MARGIN: SignedDuration = SignedDuration::from_secs(120);
 
-/// Caches renewed tokens, keyed by the kubeconfig's refresh token. That token may be single-use, and its replacement
-/// cannot be saved in a read-only kubeconfig.
+/// The most recently renewed tokens, keyed by the refresh token in the kubeconfig. A refresh token may be single-use,
+/// so if the kubeconfig is read-only, this cache holds the only refresh token that still works.
 #[derive(Default)]
 pub(crate) struct OidcTokenCache(Mutex<Option<(String, Tokens)>>);
 
@@ -79,7 +80,8 @@ struct Tokens {
     refresh: String,
 }
 
-pub(super) async fn fetch(
+/// Returns the current ID token as credentials. Renews the token first if it is about to expire.
+pub(super) async fn fetch_credentials(
     source: &CredentialSource<'_>,
     provider: &AuthProviderConfig,
 ) -> Result<Credentials, ClusterError> {
@@ -108,7 +110,7 @@ pub(super) async fn fetch(
             source.oidc_tokens.set(configured.refresh, tokens.clone());
             credentials(source, &tokens.id)
         }
-        // The old token is still valid for a moment.
+        // The renewal failed, but the old token has not expired yet, so keep using it.
         Err(_) if remaining.is_some_and(|remaining| remaining > SignedDuration::from_secs(10)) => {
             credentials(source, &current.id)
         }
@@ -160,6 +162,7 @@ fn remaining_lifetime(token: &str) -> Option<SignedDuration> {
     Some(expires.duration_since(Timestamp::now()))
 }
 
+/// Exchanges the refresh token for new tokens at the token endpoint that the provider's discovery document names.
 async fn renew(
     source: &CredentialSource<'_>,
     config: &HashMap<String, String>,
@@ -176,7 +179,7 @@ async fn renew(
     }
     let field = |name: &str| config.get(name).map(String::as_str).filter(|text| !text.is_empty());
     let required = |name| field(name).ok_or(RenewError::Missing(name));
-    let (issuer, client) = (required("idp-issuer-url")?, required("client-id")?);
+    let (issuer, client_id) = (required("idp-issuer-url")?, required("client-id")?);
     if current.refresh.is_empty() {
         return Err(RenewError::Missing("refresh-token"));
     }
@@ -186,7 +189,7 @@ async fn renew(
             super::decode_base64_field(data).ok_or(RenewError::AuthorityData)?,
         ),
         (None, Some(file)) => ServerTrust::Authorities(
-            input::read(file)
+            bounded_file::read(file)
                 .map_err(|source| RenewError::AuthorityFile { file: file.to_owned(), source })?,
         ),
         (None, None) => ServerTrust::System,
@@ -194,7 +197,7 @@ async fn renew(
     let discovery = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
     let address: Uri = discovery.parse()?;
     let http = transport::http_client(ConnectOptions {
-        tls: tls::config(&trust, None)?,
+        tls: tls::client_config(&trust, None)?,
         server_name: None,
         proxy: environment_proxy(&address)?,
         connect_timeout: source.connect_timeout,
@@ -202,43 +205,46 @@ async fn renew(
     let exchange = async {
         let provider: Provider = send(&http, Request::get(address).body(Full::default())?).await?;
         let secret = field("client-secret").unwrap_or_default();
-        let form = |with_client: bool| {
+        let form = |include_client_credentials: bool| {
             let mut form = form_urlencoded::Serializer::new(String::new());
             form.append_pair("grant_type", "refresh_token");
             form.append_pair("refresh_token", &current.refresh);
-            if with_client {
-                form.append_pair("client_id", client);
+            if include_client_credentials {
+                form.append_pair("client_id", client_id);
                 if !secret.is_empty() {
                     form.append_pair("client_secret", secret);
                 }
             }
             form.finish()
         };
-        let post = |login: Option<HeaderValue>, form: String| {
+        let post = |authorization: Option<HeaderValue>, form: String| {
             let mut post = Request::post(&provider.token_endpoint)
                 .header(CONTENT_TYPE, "application/x-www-form-urlencoded");
-            if let Some(login) = login {
-                post = post.header(AUTHORIZATION, login);
+            if let Some(authorization) = authorization {
+                post = post.header(AUTHORIZATION, authorization);
             }
             post.body(Full::from(form))
         };
-        // Some providers want the client's secret in the header, others in the form, and none says which.
+        // Some providers expect the client secret in the `Authorization` header, and others in the form. Try the header
+        // first.
         let encode =
             |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
         if !secret.is_empty()
-            && let Ok(response) =
-                send(&http, post(basic_auth_header(&encode(client), &encode(secret)), form(false))?)
-                    .await
+            && let Ok(response) = send(
+                &http,
+                post(basic_auth_header(&encode(client_id), &encode(secret)), form(false))?,
+            )
+            .await
         {
             return Ok(response);
         }
         send::<TokenResponse>(&http, post(None, form(true))?).await
     };
-    let failed = |source| RenewError::Provider { issuer: issuer.to_owned(), source };
+    let provider_error = |source| RenewError::Provider { issuer: issuer.to_owned(), source };
     let response = tokio::time::timeout(source.timeout, exchange).await;
     let response =
-        response.unwrap_or(Err(ProviderError::Timeout(source.timeout))).map_err(failed)?;
-    let id = response.id_token.ok_or_else(|| failed(ProviderError::NoIdToken))?;
+        response.unwrap_or(Err(ProviderError::Timeout(source.timeout))).map_err(provider_error)?;
+    let id = response.id_token.ok_or_else(|| provider_error(ProviderError::NoIdToken))?;
     let refresh = response.refresh_token.filter(|token| !token.is_empty());
     Ok(Tokens { id, refresh: refresh.unwrap_or_else(|| current.refresh.clone()) })
 }

@@ -32,7 +32,8 @@ pub fn set_login_prompt_handler(show: fn(&str)) {
     let _ = PROMPT_HANDLER.set(show);
 }
 
-/// The standard error of one plugin invocation.
+/// Collects the standard error of one plugin invocation, shows it to the user, and detects when the plugin waits for a
+/// login.
 pub(super) struct LoginPrompt<'a> {
     /// Names the cluster and the plugin.
     label: String,
@@ -40,11 +41,13 @@ pub(super) struct LoginPrompt<'a> {
     /// True while the plugin waits for the user to log in.
     awaits_login: &'a watch::Sender<bool>,
     pub(super) stderr: Vec<u8>,
-    /// The text so far, without secrets.
-    shown: String,
+    /// The redacted output that has been handled so far, whether it was shown or suppressed as a repeat.
+    handled_text: String,
     /// Whether some text was suppressed because an earlier invocation had printed it.
-    is_repeated: bool,
+    has_suppressed_text: bool,
+    /// When to show the pending output, if there is any.
     show_at: Option<Instant>,
+    /// When to assume that the plugin awaits a login. Set once it has printed a login URL.
     login_at: Option<Instant>,
 }
 
@@ -55,42 +58,52 @@ impl<'a> LoginPrompt<'a> {
         awaits_login: &'a watch::Sender<bool>,
     ) -> Self {
         let (bytes, shown, is_repeated, show_at, login_at) = Default::default();
-        Self { label, secrets, awaits_login, stderr: bytes, shown, is_repeated, show_at, login_at }
+        Self {
+            label,
+            secrets,
+            awaits_login,
+            stderr: bytes,
+            handled_text: shown,
+            has_suppressed_text: is_repeated,
+            show_at,
+            login_at,
+        }
     }
 
     /// Records that [`Self::stderr`] has grown.
-    pub(super) fn note_output(&mut self) {
+    pub(super) fn on_stderr_output(&mut self) {
         if self.stderr.len() <= MAX_BYTES {
             self.show_at.get_or_insert(Instant::now() + SHOW_DELAY);
         }
     }
 
-    /// When [`Self::advance`] has to be called.
+    /// When [`Self::handle_deadline`] has to be called.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.show_at.or(self.login_at.filter(|_| !self.awaits_login()))
     }
 
-    /// Shows new text, or else notes that the plugin waits for its user.
-    pub(super) fn advance(&mut self) {
+    /// At the `show_at` deadline, shows the pending output. At the `login_at` deadline, marks the plugin as awaiting a
+    /// login, and shows any text that was suppressed as a repeat.
+    pub(super) fn handle_deadline(&mut self) {
         if self.show_at.take().is_none() {
             self.awaits_login.send_replace(true);
-            if self.is_repeated {
-                self.show(&self.shown);
+            if self.has_suppressed_text {
+                self.show(&self.handled_text);
             }
             return;
         }
         // Redact the whole text, because a secret may span chunks.
         let full_text = without_secrets(&String::from_utf8_lossy(&self.stderr), &self.secrets);
-        let new_text = full_text.strip_prefix(&self.shown).unwrap_or(&full_text).trim();
+        let new_text = full_text.strip_prefix(&self.handled_text).unwrap_or(&full_text).trim();
         if check_and_mark_shown(new_text) {
-            self.is_repeated = true;
+            self.has_suppressed_text = true;
         } else if !new_text.is_empty() {
             self.show(new_text);
         }
         if full_text.split(' ').any(is_login_url) {
             self.login_at.get_or_insert(Instant::now() + LOGIN_DELAY);
         }
-        self.shown = full_text;
+        self.handled_text = full_text;
     }
 
     pub(super) fn has_login_url(&self) -> bool {
@@ -101,7 +114,7 @@ impl<'a> LoginPrompt<'a> {
         *self.awaits_login.borrow()
     }
 
-    /// The end of the text, for an error.
+    /// The redacted end of the plugin's standard error, for use in an error message.
     pub(super) fn stderr_tail(&self) -> String {
         redact(&String::from_utf8_lossy(&self.stderr), self.secrets.iter().map(String::as_str))
     }
@@ -194,11 +207,11 @@ mod tests {
             let flag = watch::Sender::new(false);
             let mut prompt = LoginPrompt::new(String::new(), Vec::new(), &flag);
             prompt.stderr.extend(text.bytes());
-            prompt.note_output();
-            prompt.advance();
+            prompt.on_stderr_output();
+            prompt.handle_deadline();
             assert!(!prompt.awaits_login());
             while prompt.next_deadline().is_some() {
-                prompt.advance();
+                prompt.handle_deadline();
             }
             assert_eq!(*flag.borrow(), awaits_login);
             drop(prompt);

@@ -8,9 +8,9 @@ use base64::engine::general_purpose::STANDARD;
 use http::Uri;
 use kube::config::{AuthInfo, Cluster, Kubeconfig};
 
-use super::Access;
+use super::ClusterAccess;
+use crate::client::bounded_file;
 use crate::client::error::ClusterError;
-use crate::client::input;
 
 /// Advice for credentials that expire, or only work on this host.
 pub const LONG_LIVED_TOKEN_HINT: &str = "use a long-lived service account token with cluster-admin rights; see \"Kubeconfigs\" in docs/services.md";
@@ -26,7 +26,7 @@ pub enum PodKubeconfigError {
     Local {
         /// Name of the cluster.
         cluster: String,
-        /// The dependency, and a hint. Contains no credentials.
+        /// What the kubeconfig needs from this host, with a hint for fixing it. Contains no credentials.
         why: String,
     },
 }
@@ -35,7 +35,7 @@ pub enum PodKubeconfigError {
 ///
 /// # Errors
 /// If the kubeconfig or one of its files cannot be read, or it needs this host.
-pub fn kubeconfig_for_pod(access: &Access) -> Result<Vec<u8>, PodKubeconfigError> {
+pub fn kubeconfig_for_pod(access: &ClusterAccess) -> Result<Vec<u8>, PodKubeconfigError> {
     let Kubeconfig {
         mut clusters,
         mut auth_infos,
@@ -66,7 +66,8 @@ pub fn kubeconfig_for_pod(access: &Access) -> Result<Vec<u8>, PodKubeconfigError
 }
 
 fn make_cluster_portable(cluster: &mut Cluster) -> Result<(), String> {
-    // Behind a proxy, a loopback address refers to the proxy's host.
+    // If there is a proxy, only the proxy must be reachable from the pod. A loopback `server` is then fine, because the
+    // proxy connects to it.
     let (key, url) = match cluster.proxy_url.as_deref().filter(|url| !url.is_empty()) {
         Some(url) => ("proxy-url", url),
         None => ("server", cluster.server.as_deref().unwrap_or_default()),
@@ -81,7 +82,7 @@ fn make_cluster_portable(cluster: &mut Cluster) -> Result<(), String> {
              pods can reach; for kind, `kind get kubeconfig --internal` has one)"
         ));
     }
-    inline(&mut cluster.certificate_authority, &mut cluster.certificate_authority_data)
+    inline_file(&mut cluster.certificate_authority, &mut cluster.certificate_authority_data)
 }
 
 fn make_user_portable(user: &mut AuthInfo) -> Result<(), String> {
@@ -98,17 +99,22 @@ fn make_user_portable(user: &mut AuthInfo) -> Result<(), String> {
     }
     // As in kubectl, a token file takes precedence over an inline token.
     if let Some(file) = user.token_file.take().filter(|file| !file.is_empty()) {
-        let token = input::read_text(&file).map_err(|error| read_error_message(&file, &error))?;
+        let token =
+            bounded_file::read_text(&file).map_err(|error| read_error_message(&file, &error))?;
         user.token = Some(token.trim().into());
     }
-    inline(&mut user.client_certificate, &mut user.client_certificate_data)?;
-    inline(&mut user.client_key, &mut user.client_key_data)
+    inline_file(&mut user.client_certificate, &mut user.client_certificate_data)?;
+    inline_file(&mut user.client_key, &mut user.client_key_data)
 }
 
 /// Moves the content of `file` into `data` as base64, unless `data` is already set.
-fn inline<T: From<String>>(file: &mut Option<String>, data: &mut Option<T>) -> Result<(), String> {
+fn inline_file<T: From<String>>(
+    file: &mut Option<String>,
+    data: &mut Option<T>,
+) -> Result<(), String> {
     if let Some(file) = file.take().filter(|file| !file.is_empty() && data.is_none()) {
-        let content = input::read(&file).map_err(|error| read_error_message(&file, &error))?;
+        let content =
+            bounded_file::read(&file).map_err(|error| read_error_message(&file, &error))?;
         *data = Some(STANDARD.encode(content).into());
     }
     Ok(())

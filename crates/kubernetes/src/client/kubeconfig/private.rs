@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use kube::config::Kubeconfig;
 use multibeam_files::AtomicFile;
 
-use super::Access;
+use super::ClusterAccess;
 use crate::client::error::ClusterError;
 
 /// Writes a kubeconfig for the suite processes to `dir/kubeconfig`, and returns that path. `dir` must exist. The file
@@ -16,7 +16,7 @@ use crate::client::error::ClusterError;
 ///
 /// # Errors
 /// If the user's kubeconfig cannot be read, lacks the context, or the copy cannot be written.
-pub fn write_private(access: &Access, dir: &Path) -> Result<PathBuf, ClusterError> {
+pub fn write_private_copy(access: &ClusterAccess, dir: &Path) -> Result<PathBuf, ClusterError> {
     write_kubeconfig(&access.cluster, &access.load_context()?.kubeconfig, dir)
 }
 
@@ -34,7 +34,7 @@ pub(crate) fn write_kubeconfig(
     }
 }
 
-/// Writes a file next to `path` first, so that readers find either the old or the new content.
+/// Replaces the file atomically, so that readers see either the old or the new content.
 pub(crate) fn replace_file(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     AtomicFile::new(path, path.with_added_extension("partial")).mode(mode).synced().write(content)
 }
@@ -48,8 +48,8 @@ pub(crate) enum ReplaceError {
     NotFound,
 }
 
-/// Replaces texts in the user's kubeconfig files and leaves everything else as it is, including comments. It
-/// uses kubectl's lock file.
+/// Applies the `(old, new)` string replacements to the user's kubeconfig files, and preserves everything else,
+/// including comments. Holds kubectl's lock file while writing.
 pub(crate) fn replace_in_kubeconfigs(
     files: &[PathBuf],
     replacements: &[(&str, &str)],
@@ -59,7 +59,7 @@ pub(crate) fn replace_in_kubeconfigs(
     let mut is_replaced = changes.is_empty();
     for file in files {
         let failed = |source| ReplaceError::Io { file: file.clone(), source };
-        let old = String::from_utf8(crate::client::input::read(file).map_err(failed)?);
+        let old = String::from_utf8(crate::client::bounded_file::read(file).map_err(failed)?);
         let old = old.map_err(|error| failed(io::Error::other(error)))?;
         let new = changes.iter().fold(old.clone(), |text, (old, new)| text.replace(old, new));
         if new == old {

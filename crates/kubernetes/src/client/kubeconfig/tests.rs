@@ -5,7 +5,7 @@ use std::path::Path;
 use super::private::replace_in_kubeconfigs;
 use super::*;
 
-const TWO: &str = "
+const SAMPLE_KUBECONFIG: &str = "
 apiVersion: v1
 kind: Config
 current-context: one
@@ -27,13 +27,17 @@ users:
   user: {token: top-secret-token, exec: {command: ./bin/login, args: [a], env: [{name: K, value: v}]}}
 ";
 
-fn access(dir: &Path, context: Option<&str>) -> Access {
+fn access(dir: &Path, context: Option<&str>) -> ClusterAccess {
     let file = dir.join("config");
-    fs::write(&file, TWO).unwrap();
-    Access { cluster: "lab".into(), kubeconfig: Some(file), context: context.map(Into::into) }
+    fs::write(&file, SAMPLE_KUBECONFIG).unwrap();
+    ClusterAccess {
+        cluster: "lab".into(),
+        kubeconfig: Some(file),
+        context: context.map(Into::into),
+    }
 }
 
-fn refused(dir: &Path, context: &str) -> String {
+fn load_error(dir: &Path, context: &str) -> String {
     match access(dir, Some(context)).load_context() {
         Ok(_) => panic!("{context} was accepted"),
         Err(error) => error.to_string(),
@@ -44,7 +48,7 @@ fn refused(dir: &Path, context: &str) -> String {
 fn the_private_copy_has_one_context_absolute_paths_and_mode_600() {
     let dir = tempfile::tempdir().unwrap();
     let out = tempfile::tempdir().unwrap();
-    let path = write_private(&access(dir.path(), None), out.path()).unwrap();
+    let path = write_private_copy(&access(dir.path(), None), out.path()).unwrap();
     assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
 
     let copy = Kubeconfig::read_from(&path).unwrap();
@@ -66,7 +70,7 @@ fn the_private_copy_keeps_tokens_and_exec_plugins_and_is_written_again() {
     let out = tempfile::tempdir().unwrap();
     fs::write(out.path().join("kubeconfig.partial"), "left by a killed worker").unwrap();
     for _ in 0..2 {
-        let path = write_private(&access(dir.path(), Some("two")), out.path()).unwrap();
+        let path = write_private_copy(&access(dir.path(), Some("two")), out.path()).unwrap();
         let text = fs::read_to_string(path).unwrap();
         assert!(text.contains("top-secret-token"), "{text}");
         assert!(text.contains(&format!("{}/./bin/login", dir.path().display())), "{text}");
@@ -77,7 +81,7 @@ fn the_private_copy_keeps_tokens_and_exec_plugins_and_is_written_again() {
 #[test]
 fn the_error_for_a_missing_context_lists_the_available_ones() {
     let dir = tempfile::tempdir().unwrap();
-    let text = refused(dir.path(), "three");
+    let text = load_error(dir.path(), "three");
     assert!(text.contains("cluster `lab`") && text.contains("no context `three`"), "{text}");
     assert!(text.contains("`one`, `two`"), "{text}");
 }
@@ -85,26 +89,27 @@ fn the_error_for_a_missing_context_lists_the_available_ones() {
 #[test]
 fn servers_are_compared_by_url_and_proxy_but_not_by_user() {
     let dir = tempfile::tempdir().unwrap();
-    let server = |context| check(&access(dir.path(), Some(context))).unwrap();
+    let server = |context| resolve_server(&access(dir.path(), Some(context))).unwrap();
     assert_eq!(server("one"), server("anonymous"), "who asks makes no difference");
     assert_ne!(server("one"), server("two"));
     assert_eq!(server("one").to_string(), "https://one:6443");
     let file = dir.path().join("config");
-    let through = TWO.replace("'https://two:6443'", "'https://one:6443/', proxy-url: 'http://p'");
-    fs::write(&file, through).unwrap();
+    let proxied = SAMPLE_KUBECONFIG
+        .replace("'https://two:6443'", "'https://one:6443/', proxy-url: 'http://p'");
+    fs::write(&file, proxied).unwrap();
     let two = Some("two".into());
-    let two = Access { cluster: "lab".into(), kubeconfig: Some(file), context: two };
-    let through = check(&two).unwrap();
-    assert_eq!(through.to_string(), "https://one:6443");
-    assert_ne!(through, server("one"), "another network");
+    let two = ClusterAccess { cluster: "lab".into(), kubeconfig: Some(file), context: two };
+    let proxied = resolve_server(&two).unwrap();
+    assert_eq!(proxied.to_string(), "https://one:6443");
+    assert_ne!(proxied, server("one"), "another network");
 }
 
 #[test]
 fn incomplete_contexts_say_what_is_missing() {
     let dir = tempfile::tempdir().unwrap();
-    assert!(refused(dir.path(), "lost-cluster").contains("there is no cluster `nowhere`"));
-    assert!(refused(dir.path(), "lost-user").contains("there is no user `nobody`"));
-    assert!(refused(dir.path(), "no-server").contains("has no `server`"));
+    assert!(load_error(dir.path(), "lost-cluster").contains("there is no cluster `nowhere`"));
+    assert!(load_error(dir.path(), "lost-user").contains("there is no user `nobody`"));
+    assert!(load_error(dir.path(), "no-server").contains("has no `server`"));
     assert!(access(dir.path(), Some("anonymous")).load_context().is_ok());
 }
 
@@ -112,7 +117,8 @@ fn incomplete_contexts_say_what_is_missing() {
 fn unreadable_and_invalid_files_are_named_without_their_content() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("nothing-here");
-    let access = Access { cluster: "lab".into(), kubeconfig: Some(file.clone()), context: None };
+    let access =
+        ClusterAccess { cluster: "lab".into(), kubeconfig: Some(file.clone()), context: None };
     let error = access.load_context().err().unwrap();
     assert!(matches!(error, ClusterError::UnreadableKubeconfig { .. }), "{error}");
     assert!(error.to_string().contains(file.to_str().unwrap()));
@@ -136,15 +142,15 @@ fn the_first_file_that_sets_a_value_wins_in_a_merge() {
     fs::write(&files[1], first).unwrap();
     let second = "{current-context: two, users: [{name: me, user: {token: other}}, {name: you}]}";
     fs::write(&files[2], second).unwrap();
-    let access = Access { cluster: "lab".into(), kubeconfig: None, context: None };
-    let (merged, read) = access.merge(&files, true).unwrap();
+    let access = ClusterAccess { cluster: "lab".into(), kubeconfig: None, context: None };
+    let (merged, read) = access.merge_files(&files, true).unwrap();
     assert_eq!(merged.current_context.as_deref(), Some("two"));
     let users: Vec<_> = merged.auth_infos.iter().map(|user| user.name.as_str()).collect();
     assert_eq!(users, ["me", "you"]);
     let file = merged.auth_infos[0].auth_info.as_ref().unwrap().token_file.clone();
     assert_eq!(file.as_deref(), dir.path().join("t").to_str());
     assert_eq!(read, files[1..]);
-    assert!(access.merge(&files, false).is_err());
+    assert!(access.merge_files(&files, false).is_err());
 }
 
 #[test]
@@ -161,7 +167,7 @@ fn renewed_tokens_replace_old_ones_and_nothing_else() {
     assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o640);
     assert!(!dir.path().join("config.lock").exists());
 
-    // kubectl is writing to it.
+    // A lock file means that kubectl is writing the kubeconfig.
     fs::write(dir.path().join("config.lock"), "").unwrap();
     assert!(
         replace_in_kubeconfigs(&files, &[("new-1", "new-3")])

@@ -15,7 +15,7 @@ use crate::client::{Cluster, RetryBudget, read};
 /// The pod capacity of a node that is reserved for specs. It is enough for three typical specs.
 const PODS_RESERVED_FOR_SPECS: u32 = 12;
 
-/// While specs run, the probe may use at most 1/N of a node's free pod capacity.
+/// While specs run, the probe may use at most a node's free pod capacity divided by this number.
 const FREE_CAPACITY_DIVISOR: u32 = 4;
 
 /// The network probe's pods per node: a client, a server, and possibly the pod that tests the scheduler.
@@ -69,14 +69,17 @@ impl PodAllowance {
         let nodes = read::list_all(cluster, "nodes", RetryBudget::Short, NodeView::from_node);
         let pods = read::list_all(cluster, "pods", RetryBudget::Short, PodView::new);
         let (nodes, pods, ()) = join3(nodes, pods, quotas).await;
-        let is_unsure =
+        let is_capacity_unknown =
             activity == ClusterActivity::SpecsRunning && (has_shared_quota || pods.is_err());
         let (nodes, requested) =
             (nodes.unwrap_or_default(), NodeRequests::from_pods(pods.unwrap_or_default()));
         let usable = nodes.iter().filter(|node| node.is_usable() && node.os != "windows");
         let limits = usable.filter_map(|node| {
             let free = requested.free_pod_capacity(node)?;
-            Some((node.name.clone(), if is_unsure { 0 } else { allowance(free, activity) }))
+            Some((
+                node.name.clone(),
+                if is_capacity_unknown { 0 } else { allowance(free, activity) },
+            ))
         });
         Self(limits.collect())
     }
@@ -88,7 +91,7 @@ impl PodAllowance {
 
     /// The smallest allowance of any node.
     #[must_use]
-    pub fn minimum(&self) -> u32 {
+    pub fn min_per_node(&self) -> u32 {
         self.0.values().copied().min().unwrap_or(u32::MAX)
     }
 
@@ -120,10 +123,10 @@ impl ProbeCapacity {
     }
 
     fn divide(limits: &PodAllowance) -> Self {
-        let nodes_fitting =
+        let count_nodes_with_room =
             |checkup| limits.0.values().filter(|free| **free >= NETWORK_PODS + checkup).count();
-        let is_scarce = nodes_fitting(CHECKUP_PODS) < limits.0.len().min(2)
-            || nodes_fitting(FIRST_NODE_CHECKUP_PODS) < limits.0.len().min(1);
+        let is_scarce = count_nodes_with_room(CHECKUP_PODS) < limits.0.len().min(2)
+            || count_nodes_with_room(FIRST_NODE_CHECKUP_PODS) < limits.0.len().min(1);
         let network = limits.map(|free| if free < NETWORK_PODS { 0 } else { NETWORK_PODS });
         // If capacity is scarce, the checkup starts only after the network probe's pods are deleted.
         let checkup =
@@ -131,7 +134,7 @@ impl ProbeCapacity {
         Self { network, checkup, is_scarce }
     }
 
-    /// The most pods that a probe has at once, in a cluster of a few nodes.
+    /// Estimates the peak number of pods that the probe runs at once. Counts at most three nodes.
     #[must_use]
     pub fn peak_pod_count(&self) -> u32 {
         let sum = |limits: &PodAllowance, max_per_node: u32| -> u32 {
@@ -143,7 +146,7 @@ impl ProbeCapacity {
     }
 
     /// Runs the two parts of a probe concurrently, or sequentially if capacity is scarce.
-    pub async fn run_parts<N: Future, T: Future>(
+    pub async fn run_network_and_checkup<N: Future, T: Future>(
         &self,
         network: N,
         checkup: T,

@@ -7,8 +7,8 @@ mod servers;
 use multibeam_text::count;
 
 use super::collect::ObservedCluster;
-use super::start::{StartupState, UserWaitFlags};
-use super::{CLUSTER_STARTING_CHECK, Diagnosis, Facts, Finding, RunRequirements, Severity};
+use super::startup::{StartupState, UserWaitFlags};
+use super::{CLUSTER_STARTING_CHECK, ClusterFacts, Diagnosis, Finding, RunRequirements, Severity};
 
 /// How many objects a finding names.
 const MAX_NAMES: usize = 5;
@@ -50,11 +50,11 @@ pub(super) fn run_all(observed: &ObservedCluster, requirements: &RunRequirements
     checker.check_nodes();
     checker.check_pods();
     checker.report_unreadable();
-    checker.allow_for_startup();
+    checker.downgrade_startup_errors();
     let mut findings = checker.findings;
     findings.sort_by_key(|finding| finding.severity);
     let usable = nodes.iter().filter(|node| node.is_usable());
-    let facts = Facts {
+    let facts = ClusterFacts {
         git_version: observed.version.git_version().to_owned(),
         nodes: observed.nodes.as_ref().map(Vec::len),
         usable_nodes: usable.map(|node| node.name.clone()).collect(),
@@ -75,9 +75,15 @@ impl ClusterChecker<'_> {
         &mut self,
         check: &'static str,
         severity: Severity,
-        (what, why, todo): FindingTexts,
+        (summary, impact, fix): FindingTexts,
     ) {
-        self.findings.push(Finding { check, severity, what, why: why.to_owned(), todo });
+        self.findings.push(Finding {
+            check,
+            severity,
+            what: summary,
+            why: impact.to_owned(),
+            todo: fix,
+        });
     }
 
     /// The severity of a problem that makes conformance specs fail.
@@ -87,9 +93,9 @@ impl ClusterChecker<'_> {
 
     /// A single snapshot cannot tell a starting cluster from a broken one, so errors that startup may explain become
     /// warnings.
-    fn allow_for_startup(&mut self) {
-        let Some(starting) = self.startup.pending(self.observed.waited) else { return };
-        let starting_nodes = self.startup.starting_nodes(self.observed.waited).len();
+    fn downgrade_startup_errors(&mut self) {
+        let Some(starting) = self.startup.still_starting(self.observed.time_waited) else { return };
+        let starting_nodes = self.startup.starting_nodes(self.observed.time_waited).len();
         let has_enough_nodes =
             self.startup.usable_node_count() + starting_nodes >= nodes::MIN_NODES;
         self.findings.retain(|finding| finding.check != "nodes" || !has_enough_nodes);
@@ -98,30 +104,40 @@ impl ClusterChecker<'_> {
                 finding.severity = finding.severity.max(Severity::Warning);
             }
         }
-        let what = format!("the cluster may still be starting: {}", starting.description);
-        let todo =
+        let summary = format!("the cluster may still be starting: {}", starting.description);
+        let fix =
             "check again in a few minutes, or use `doctor --probe`, which waits too".to_owned();
-        let why = "a run waits for that before its first spec".to_owned();
+        let impact = "a run waits for that before its first spec".to_owned();
         self.findings.insert(
             0,
-            Finding { check: CLUSTER_STARTING_CHECK, severity: Severity::Warning, what, why, todo },
+            Finding {
+                check: CLUSTER_STARTING_CHECK,
+                severity: Severity::Warning,
+                what: summary,
+                why: impact,
+                todo: fix,
+            },
         );
     }
 
     fn report_unreadable(&mut self) {
         let Some((_, first_error)) = self.observed.read_errors.first() else { return };
-        let mut missing: Vec<String> =
-            self.observed.read_errors.iter().map(|(what, _)| (*what).to_owned()).collect();
-        missing.dedup();
-        let what = format!(
+        let mut unreadable_resources: Vec<String> = self
+            .observed
+            .read_errors
+            .iter()
+            .map(|(description, _)| (*description).to_owned())
+            .collect();
+        unreadable_resources.dedup();
+        let description = format!(
             "some checks were skipped, because these cannot be read: {}",
-            abbreviated_list(&missing)
+            abbreviated_list(&unreadable_resources)
         );
-        let todo = format!("use credentials that can read them; the first error is: {first_error}");
+        let fix = format!("use credentials that can read them; the first error is: {first_error}");
         self.add_finding(
             "unseen",
             Severity::Warning,
-            (what, "they may hide another problem", todo),
+            (description, "they may hide another problem", fix),
         );
     }
 }

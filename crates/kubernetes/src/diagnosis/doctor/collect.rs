@@ -15,15 +15,15 @@ use kube::api::{ListParams, PostParams};
 use kube::{Api, Client};
 use multibeam_text::version::ClusterVersion;
 
-use super::hook::{Backend, BlockingWebhook};
 use super::kubelet::dns_servers;
 use super::node::NodeView;
 use super::pod::PodView;
+use super::webhook::{BackendService, BlockingWebhook};
 use crate::client::cluster::VersionInfo;
 use crate::client::{
     Cluster, ClusterError, RetryBudget, list_mapped, message_without_cluster, read, server_now,
 };
-use crate::leftovers::clean::{Leftover, survey};
+use crate::leftovers::clean::{Leftover, scan_for_leftovers};
 
 /// The usual names and `k8s-app` labels of the cluster DNS Service.
 const DNS_SERVICE_NAMES: [&str; 2] = ["kube-dns", "coredns"];
@@ -35,22 +35,21 @@ pub(super) struct ObservedCluster {
     /// The server's time.
     pub(super) now: Timestamp,
     /// How long the caller has already waited for the cluster to start.
-    pub(super) waited: Duration,
+    pub(super) time_waited: Duration,
     /// By how much this host's clock is ahead.
     pub(super) clock_ahead: SignedDuration,
     /// Whether the user may do everything with every object.
     pub(super) is_admin: Option<bool>,
-    /// Whether the user may read all non-resource URLs.
-    pub(super) can_read_urls: Option<bool>,
+    pub(super) can_read_non_resource_urls: Option<bool>,
     pub(super) nodes: Option<Vec<NodeView>>,
     pub(super) pods: Option<Vec<PodView>>,
     /// Aggregated API services that are not available, and why.
-    pub(super) broken_apis: Vec<(String, String)>,
-    pub(super) hooks: Vec<BlockingWebhook>,
+    pub(super) unavailable_apis: Vec<(String, String)>,
+    pub(super) webhooks: Vec<BlockingWebhook>,
     /// The Services for DNS that pods may be using.
-    pub(super) dns: Vec<Backend>,
+    pub(super) dns_services: Vec<BackendService>,
     /// For each webhook and DNS Service, whether it has a ready endpoint.
-    pub(super) backend_ready: BTreeMap<Backend, bool>,
+    pub(super) backend_ready: BTreeMap<BackendService, bool>,
     /// `IPv4` and `IPv6`, the main one first.
     pub(super) ip_families: Vec<String>,
     /// Descriptions of the runs in progress.
@@ -86,18 +85,18 @@ pub(super) async fn read_cluster(
     let mut observed = read_version_and_clock(cluster).await?;
     let client = cluster.connection.client(RetryBudget::Short);
     let services = Api::<Service>::namespaced(client.clone(), "kube-system");
-    let api_service = Api::<Service>::namespaced(client.clone(), "default");
+    let kubernetes_service = Api::<Service>::namespaced(client.clone(), "default");
     let (
         is_admin,
         can_read_urls,
         nodes,
         pods,
-        apis,
+        unavailable_apis,
         validating,
         mutating,
         services,
-        api_service,
-        survey,
+        kubernetes_service,
+        leftover_scan,
     ) = tokio::join!(
         is_allowed(cluster, &client, all_resources_review()),
         is_allowed(cluster, &client, all_urls_review()),
@@ -117,48 +116,65 @@ pub(super) async fn read_cluster(
             BlockingWebhook::from_mutating
         ),
         list_mapped(cluster, "services", &services, ListParams::default(), as_dns_service),
-        cluster
-            .connection
-            .with_context("read the service kubernetes", api_service.get_opt("kubernetes")),
-        OptionFuture::from(with_leftovers.then(|| survey(cluster, false))),
+        cluster.connection.with_error_context(
+            "read the service kubernetes",
+            kubernetes_service.get_opt("kubernetes")
+        ),
+        OptionFuture::from(with_leftovers.then(|| scan_for_leftovers(cluster, false))),
     );
     observed.is_admin = observed.ok_or_record("rights", is_admin);
-    observed.can_read_urls = observed.ok_or_record("rights", can_read_urls);
+    observed.can_read_non_resource_urls = observed.ok_or_record("rights", can_read_urls);
     observed.nodes = observed.ok_or_record("nodes", nodes);
     observed.pods = observed.ok_or_record("pods", pods);
-    observed.broken_apis =
-        observed.ok_or_record("API services", apis).into_iter().flatten().flatten().collect();
+    observed.unavailable_apis = observed
+        .ok_or_record("API services", unavailable_apis)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .collect();
     let hooks = [
         observed.ok_or_record("webhooks", validating),
         observed.ok_or_record("webhooks", mutating),
     ];
-    observed.hooks = hooks.into_iter().flatten().flatten().flatten().collect();
-    let dns: Vec<(Backend, String)> =
+    observed.webhooks = hooks.into_iter().flatten().flatten().flatten().collect();
+    let dns: Vec<(BackendService, String)> =
         observed.ok_or_record("services", services).into_iter().flatten().flatten().collect();
-    observed.dns = dns.iter().map(|(backend, _)| backend.clone()).collect();
+    observed.dns_services = dns.iter().map(|(backend, _)| backend.clone()).collect();
     observed.ip_families = observed
-        .ok_or_record("services", api_service)
+        .ok_or_record("services", kubernetes_service)
         .flatten()
         .and_then(|service| service.spec?.ip_families)
         .unwrap_or_default();
-    if let Some(survey) = survey.and_then(|survey| observed.ok_or_record("leftovers", survey)) {
-        let not_terminating = survey.leftovers.iter().filter(|leftover| !leftover.is_terminating);
+    if let Some(leftover_scan) =
+        leftover_scan.and_then(|leftover_scan| observed.ok_or_record("leftovers", leftover_scan))
+    {
+        let not_terminating =
+            leftover_scan.leftovers.iter().filter(|leftover| !leftover.is_terminating);
         observed.leftovers = not_terminating.map(Leftover::name).collect();
-        observed.active_runs = survey.busy;
+        observed.active_runs = leftover_scan.busy;
     }
 
-    let backends =
-        observed.hooks.iter().filter_map(|hook| hook.backend.clone()).chain(observed.dns.clone());
+    let backends = observed
+        .webhooks
+        .iter()
+        .filter_map(|hook| hook.backend.clone())
+        .chain(observed.dns_services.clone());
     let requests = backends.map(|backend| has_ready_endpoint(cluster, &client, backend));
     for (backend, is_ready) in join_all(requests).await {
         if let Some(Some(is_ready)) = observed.ok_or_record("endpoints", is_ready) {
             observed.backend_ready.insert(backend, is_ready);
         }
     }
-    if observed.dns.iter().any(|backend| observed.backend_ready.get(backend) == Some(&false)) {
+    if observed
+        .dns_services
+        .iter()
+        .any(|backend| observed.backend_ready.get(backend) == Some(&false))
+    {
         let node = observed.nodes.iter().flatten().find(|node| node.is_usable());
-        let servers = OptionFuture::from(node.map(|node| dns_servers(cluster, &node.name))).await;
-        observed.dns = used_dns(dns, &servers.unwrap_or_default(), &observed.backend_ready);
+        let kubelet_dns_ips =
+            OptionFuture::from(node.map(|node| dns_servers(cluster, &node.name))).await;
+        observed.dns_services =
+            dns_services_in_use(dns, &kubelet_dns_ips.unwrap_or_default(), &observed.backend_ready);
     }
     Ok(observed)
 }
@@ -172,7 +188,7 @@ async fn read_version_and_clock(cluster: &Cluster) -> Result<ObservedCluster, Cl
     let version = match response.status {
         // Some clusters restrict access to `/version`.
         403 => ClusterVersion::default(),
-        _ => connection.parse::<VersionInfo>("read /version", &response)?.version(),
+        _ => connection.parse_response::<VersionInfo>("read /version", &response)?.version(),
     };
     Ok(ObservedCluster {
         version,
@@ -182,15 +198,15 @@ async fn read_version_and_clock(cluster: &Cluster) -> Result<ObservedCluster, Cl
     })
 }
 
-/// How far this host's clock is ahead of a server that reported the time `server` between `before` and `after`. The
-/// server truncates to whole seconds.
-fn clock_skew(before: Timestamp, after: Timestamp, server: Timestamp) -> SignedDuration {
+/// How far this host's clock is ahead of the server's. `before` and `after` are the local times around a request, and
+/// `server_time` is the time in the response, which is truncated to whole seconds.
+fn clock_skew(before: Timestamp, after: Timestamp, server_time: Timestamp) -> SignedDuration {
     let second = SignedDuration::from_secs(1);
-    let latest = server.checked_add(second).unwrap_or(server);
+    let latest = server_time.checked_add(second).unwrap_or(server_time);
     if before > latest {
         before.duration_since(latest)
-    } else if after < server {
-        after.duration_since(server)
+    } else if after < server_time {
+        after.duration_since(server_time)
     } else {
         SignedDuration::ZERO
     }
@@ -221,7 +237,8 @@ async fn is_allowed(
     let (params, review) =
         (PostParams::default(), SelfSubjectAccessReview { spec, ..Default::default() });
     let response = api.create(&params, &review);
-    let response = cluster.connection.with_context("review the user's rights", response).await?;
+    let response =
+        cluster.connection.with_error_context("review the user's rights", response).await?;
     Ok(response.status.is_some_and(|status| status.allowed))
 }
 
@@ -233,22 +250,25 @@ fn unavailable_api(service: APIService) -> Option<(String, String)> {
     (available.status == "False").then(|| (service.metadata.name.unwrap_or_default(), reason))
 }
 
-/// Selects the DNS Services that pods may be using: those whose cluster IP is among the kubelet's `servers`. If
-/// `servers` is empty, a ready Service is assumed to have replaced the others, and none is returned.
-fn used_dns(
-    services: Vec<(Backend, String)>,
-    servers: &[String],
-    backend_ready: &BTreeMap<Backend, bool>,
-) -> Vec<Backend> {
-    let is_replaced = services.iter().any(|(backend, _)| backend_ready.get(backend) == Some(&true));
+/// Selects the DNS Services that pods may be using: those whose cluster IP is in `kubelet_dns_ips`.
+///
+/// If the kubelet's DNS addresses are unknown, returns all Services if none is ready. If one is ready, DNS is assumed
+/// to work, and the result is empty.
+fn dns_services_in_use(
+    services: Vec<(BackendService, String)>,
+    kubelet_dns_ips: &[String],
+    backend_ready: &BTreeMap<BackendService, bool>,
+) -> Vec<BackendService> {
+    let is_any_ready =
+        services.iter().any(|(backend, _)| backend_ready.get(backend) == Some(&true));
     let used = services.into_iter().filter(|(_, address)| {
-        if servers.is_empty() { !is_replaced } else { servers.contains(address) }
+        if kubelet_dns_ips.is_empty() { !is_any_ready } else { kubelet_dns_ips.contains(address) }
     });
     used.map(|(backend, _)| backend).collect()
 }
 
 /// A Service and its address, if it may be the cluster's DNS.
-fn as_dns_service(service: Service) -> Option<(Backend, String)> {
+fn as_dns_service(service: Service) -> Option<(BackendService, String)> {
     let address = service.spec.and_then(|spec| spec.cluster_ip).unwrap_or_default();
     let name = service.metadata.name?;
     let labels = service.metadata.labels.unwrap_or_default();
@@ -257,12 +277,13 @@ fn as_dns_service(service: Service) -> Option<(Backend, String)> {
         .then(|| (("kube-system".to_owned(), name), address))
 }
 
-/// Returns `None` for an ExternalName Service, which needs no endpoints.
+/// Returns the Service, and whether it has a ready endpoint. The answer is `None` for an ExternalName Service, which
+/// needs no endpoints.
 async fn has_ready_endpoint(
     cluster: &Cluster,
     client: &Client,
-    backend: Backend,
-) -> (Backend, Result<Option<bool>, ClusterError>) {
+    backend: BackendService,
+) -> (BackendService, Result<Option<bool>, ClusterError>) {
     let api: Api<EndpointSlice> = Api::namespaced(client.clone(), &backend.0);
     let selector =
         ListParams::default().labels(&format!("kubernetes.io/service-name={}", backend.1));
@@ -310,7 +331,7 @@ mod tests {
             ];
             let servers: Vec<String> = servers.iter().map(|&server| server.to_owned()).collect();
             let answers = [(service("old"), false), (service("new"), other_answers)].into();
-            used_dns(all, &servers, &answers).contains(&service("old"))
+            dns_services_in_use(all, &servers, &answers).contains(&service("old"))
         };
         assert!(used(&["10.0.0.10"], true) && used(&[], false));
         assert!(!used(&["169.254.169.254"], false) && !used(&[], true));

@@ -22,9 +22,10 @@ use crate::pods::namespace::ScratchPurpose;
 const PENDING_PODS_PATH: &str =
     "/api/v1/pods?fieldSelector=status.phase%3DPending&resourceVersion=0";
 
-/// Some specs keep a pod pending on purpose. So a measurement needs this many pods, and ignores those older than
-/// [`MAX_PENDING_AGE`].
+/// With fewer pending pods than this, the startup latency is reported as zero, because some specs keep a pod pending on
+/// purpose.
 const MIN_PENDING_PODS: usize = 3;
+/// Older pending pods are assumed to be pending on purpose, and are ignored.
 const MAX_PENDING_AGE: Duration = Duration::from_secs(120);
 
 /// The CPUs that minikube gives a node by default.
@@ -44,9 +45,9 @@ struct ResourceAmounts {
 /// The nodes of a cluster at one time.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
-pub struct Nodes(Vec<NodeView>);
+pub struct NodeSnapshot(Vec<NodeView>);
 
-impl Nodes {
+impl NodeSnapshot {
     /// Reads the nodes of a cluster.
     ///
     /// # Errors
@@ -69,13 +70,14 @@ impl Nodes {
     }
 }
 
-/// Identifies a node's machine by its boot id. Not for Windows, where the boot id is a counter and so is not unique.
+/// Identifies a node's machine by its boot id. Returns `None` for Windows nodes, whose boot id is a counter and is not
+/// unique.
 fn machine_of(node: &NodeView) -> Option<&str> {
     (!node.boot_id.is_empty() && node.os != "windows").then_some(&node.boot_id)
 }
 
-/// This process's CPU quota if it runs on `machine`, or else infinity. Nodes that a CI job starts in its own container
-/// share that quota, but report the whole machine.
+/// Returns this process's CPU quota if the process runs on `machine`, or else infinity. When a CI job starts nodes
+/// inside its own container, the nodes share the job's quota, although they report all CPUs of the machine.
 fn local_cpu_quota(machine: &str) -> f64 {
     static BOOT_ID: LazyLock<String> = LazyLock::new(|| {
         std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default()
@@ -86,8 +88,8 @@ fn local_cpu_quota(machine: &str) -> f64 {
 }
 
 impl NodeRequests {
-    /// Reads the resource requests of all current pods. Before a run, these requests are the capacity that specs cannot
-    /// use.
+    /// Reads the resource requests of all current pods. Read before a run, they show how much capacity other workloads
+    /// occupy.
     ///
     /// # Errors
     /// If the pods cannot be read.
@@ -103,8 +105,8 @@ impl NodeRequests {
         for pod in pods.into_iter().filter(|pod| !pod.is_terminated()) {
             let Some(node) = pod.node else { continue };
             let sum = nodes.entry(node).or_default();
-            sum.cpu += pod.cpu;
-            sum.memory += pod.memory;
+            sum.cpu += pod.requested_cpus;
+            sum.memory += pod.requested_memory;
             sum.pods += 1.0;
         }
         Self(nodes)
@@ -115,15 +117,19 @@ impl NodeRequests {
     ///
     /// # Errors
     /// If the nodes cannot be read.
-    pub async fn room(&self, cluster: &Cluster) -> Result<Option<Capacity>, ClusterError> {
-        Ok(self.free_capacity_on(&Nodes::read(cluster).await?))
+    #[doc(hidden)]
+    pub async fn read_free_capacity(
+        &self,
+        cluster: &Cluster,
+    ) -> Result<Option<Capacity>, ClusterError> {
+        Ok(self.free_capacity_on(&NodeSnapshot::read(cluster).await?))
     }
 
     /// Returns the free capacity of those `nodes` that are usable and have no resource pressure, or `None` if there are
     /// none.
     #[doc(hidden)]
     #[must_use]
-    pub fn free_capacity_on(&self, nodes: &Nodes) -> Option<Capacity> {
+    pub fn free_capacity_on(&self, nodes: &NodeSnapshot) -> Option<Capacity> {
         self.sum_free_capacity(&nodes.0)
     }
 
@@ -132,8 +138,8 @@ impl NodeRequests {
         let taken = self.0.get(&node.name).copied().unwrap_or_default();
         let fits =
             |quantity, free: f64| parse_quantity(quantity).is_none_or(|quantity| quantity <= free);
-        fits(cpu, node.cpu - taken.cpu)
-            && fits(memory, node.memory - taken.memory)
+        fits(cpu, node.allocatable_cpus - taken.cpu)
+            && fits(memory, node.allocatable_memory - taken.memory)
             && self.free_pod_capacity(node) != Some(0)
     }
 
@@ -141,15 +147,15 @@ impl NodeRequests {
     pub(super) fn free_pod_capacity(&self, node: &NodeView) -> Option<u32> {
         let taken = self.0.get(&node.name).map_or(0.0, |requested| requested.pods);
         // The cast saturates.
-        (node.pods > 0.0).then_some((node.pods - taken) as u32)
+        (node.allocatable_pods > 0.0).then_some((node.allocatable_pods - taken) as u32)
     }
 
-    /// Nodes in containers, such as kind's, each report their whole host, so each machine's CPUs and memory are counted
-    /// once.
+    /// Sums the free capacity of the healthy nodes. Each machine's CPUs and memory are counted once, because
+    /// containerized nodes, such as kind's, each report their whole host.
     fn sum_free_capacity(&self, nodes: &[NodeView]) -> Option<Capacity> {
-        let is_healthy = |node: &&NodeView| node.is_usable() && node.pressure.is_empty();
+        let is_healthy = |node: &&NodeView| node.is_usable() && node.pressure_conditions.is_empty();
         let mut usable = Vec::from_iter(nodes.iter().filter(is_healthy));
-        // Specs run on Windows only if the Linux nodes are tainted.
+        // Count Windows nodes only if no Linux node is usable, since specs otherwise run on Linux.
         if usable.iter().any(|node| node.os != "windows") {
             usable.retain(|node| node.os != "windows");
         }
@@ -158,18 +164,19 @@ impl NodeRequests {
         for node in usable {
             let requested = self.0.get(&node.name).copied().unwrap_or_default();
             let machine = machine_of(node).unwrap_or(&node.name);
-            let (size, taken, quota) = machines.entry(machine).or_default();
-            *quota += if node.has_hidden_quota { MINIKUBE_CPUS } else { f64::INFINITY };
-            size.cpu = size.cpu.max(node.cpu);
-            size.memory = size.memory.max(node.memory);
+            let (allocatable, taken, cpu_quota) = machines.entry(machine).or_default();
+            *cpu_quota += if node.is_minikube_container { MINIKUBE_CPUS } else { f64::INFINITY };
+            allocatable.cpu = allocatable.cpu.max(node.allocatable_cpus);
+            allocatable.memory = allocatable.memory.max(node.allocatable_memory);
             taken.cpu += requested.cpu;
             taken.memory += requested.memory;
-            free.pods += (node.pods - requested.pods).max(0.0);
+            free.pods += (node.allocatable_pods - requested.pods).max(0.0);
             count += 1;
         }
-        for (machine, (size, taken, quota)) in machines {
-            free.cpu += (size.cpu - taken.cpu).min(quota).min(local_cpu_quota(machine)).max(0.0);
-            free.memory += (size.memory - taken.memory).max(0.0);
+        for (machine, (allocatable, taken, cpu_quota)) in machines {
+            free.cpu +=
+                (allocatable.cpu - taken.cpu).min(cpu_quota).min(local_cpu_quota(machine)).max(0.0);
+            free.memory += (allocatable.memory - taken.memory).max(0.0);
         }
         // The casts saturate.
         (count > 0).then(|| Capacity {
@@ -182,9 +189,12 @@ impl NodeRequests {
 }
 
 /// The median age of the pods that wait for the scheduler or for their node. `None` if they cannot be read in time.
-pub async fn pod_wait(cluster: &Cluster, deadline: Duration) -> Option<Duration> {
-    let response =
-        cluster.connection.get_within(PENDING_PODS_PATH, RetryBudget::None, deadline).await.ok()?;
+pub async fn median_pending_pod_age(cluster: &Cluster, deadline: Duration) -> Option<Duration> {
+    let response = cluster
+        .connection
+        .get_with_timeout(PENDING_PODS_PATH, RetryBudget::None, deadline)
+        .await
+        .ok()?;
     let pods: List<Pod> = serde_json::from_slice(&response.body).ok()?;
     Some(median_wait(&pods.items, server_now(&response.headers)))
 }
@@ -201,7 +211,8 @@ fn median_wait(pods: &[Pod], now: Timestamp) -> Duration {
     if ages.len() < MIN_PENDING_PODS { Duration::ZERO } else { ages[(ages.len() - 1) / 2] }
 }
 
-/// Whether a pod only waits for its turn, and not for an init container, a missing image, or a node that fits.
+/// Whether a pod is pending only because the scheduler or the kubelet has not finished with it yet. False if it is
+/// unschedulable, or waits for an init container or a missing image.
 fn is_starting(pod: &Pod) -> bool {
     let Some(status) = pod.status.as_ref() else { return true };
     let mut conditions = status.conditions.iter().flatten();
@@ -226,20 +237,21 @@ mod tests {
         let node = |name: &str| NodeView {
             name: name.to_owned(),
             ready: true,
-            pods: 110.0,
-            cpu: 4.0,
-            memory: 8e9,
+            allocatable_pods: 110.0,
+            allocatable_cpus: 4.0,
+            allocatable_memory: 8e9,
             ..NodeView::default()
         };
         let pod = |phase: &str| PodView {
             node: Some("a".to_owned()),
             phase: phase.to_owned(),
-            cpu: 0.5,
-            memory: 1e9,
+            requested_cpus: 0.5,
+            requested_memory: 1e9,
             ..PodView::default()
         };
         let requested = NodeRequests::from_pods(vec![pod("Running"), pod("Succeeded")]);
-        let under_pressure = NodeView { pressure: vec!["MemoryPressure".to_owned()], ..node("c") };
+        let under_pressure =
+            NodeView { pressure_conditions: vec!["MemoryPressure".to_owned()], ..node("c") };
         let nodes =
             [node("a"), node("b"), under_pressure, NodeView { cordoned: true, ..node("d") }];
         let capacity = Capacity { nodes: 2, millicores: 7500, memory: 15_000_000_000, pods: 219 };
@@ -261,7 +273,7 @@ mod tests {
         let mixed = [on("linux", "one", "a"), on("windows", "3", "b"), on("windows", "3", "c")];
         assert_eq!(size(&mixed), Some((3500, 7, 109)));
         assert_eq!(size(&mixed[1..]), Some((8000, 16, 220)));
-        let host = |nodes: &[NodeView]| Nodes(nodes.to_vec()).shared_host();
+        let host = |nodes: &[NodeView]| NodeSnapshot(nodes.to_vec()).shared_host();
         assert_eq!(host(&kind), Some(HostId("one".to_owned())));
         assert_eq!([&mixed[..], &mixed[1..], &nodes, &[]].map(host), [None, None, None, None]);
     }

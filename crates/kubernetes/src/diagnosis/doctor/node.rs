@@ -19,14 +19,15 @@ pub(crate) struct NodeView {
     pub(crate) ready: bool,
     /// Whether the kubelet has stopped reporting.
     pub(super) has_stopped_reporting: bool,
-    /// An upper bound for when the node's readiness or taints last changed.
+    /// When the node's readiness or taints last changed. This may be later than the real change, because the time of a
+    /// taint is taken from `managedFields`.
     pub(super) changed_at: Option<Timestamp>,
     pub(crate) cordoned: bool,
     /// Keys of the taints that keep pods away.
     pub(crate) taints: Vec<String>,
-    /// Such as `linux`.
+    /// The operating system, such as `linux`.
     pub(crate) os: String,
-    /// Such as `amd64`.
+    /// The CPU architecture, such as `amd64`.
     pub(super) arch: String,
     /// Identifies the running kernel, which nodes in containers share with their host. Empty if unknown.
     pub(super) boot_id: String,
@@ -34,15 +35,13 @@ pub(crate) struct NodeView {
     pub(crate) ips: Vec<IpAddr>,
     pub(super) external_ips: Vec<IpAddr>,
     /// The active pressure conditions, such as `DiskPressure`.
-    pub(super) pressure: Vec<String>,
-    /// Allocatable pods.
-    pub(super) pods: f64,
-    /// Allocatable CPUs.
-    pub(super) cpu: f64,
+    pub(super) pressure_conditions: Vec<String>,
+    pub(super) allocatable_pods: f64,
+    pub(super) allocatable_cpus: f64,
     /// Whether the node is a minikube container, which has a CPU quota but reports all CPUs of its host.
-    pub(super) has_hidden_quota: bool,
-    /// Allocatable memory in bytes.
-    pub(super) memory: f64,
+    pub(super) is_minikube_container: bool,
+    /// In bytes.
+    pub(super) allocatable_memory: f64,
 }
 
 impl NodeView {
@@ -87,20 +86,20 @@ impl NodeView {
             boot_id: status.node_info.as_ref().map(|info| info.boot_id.clone()).unwrap_or_default(),
             ips: if internal_ips.is_empty() { external_ips.clone() } else { internal_ips },
             external_ips,
-            pressure: pressure
+            pressure_conditions: pressure
                 .into_iter()
                 .filter(|kind| is_true(kind) == Some(true))
                 .map(str::to_owned)
                 .collect(),
-            pods: allocatable("pods"),
-            cpu: allocatable("cpu"),
+            allocatable_pods: allocatable("pods"),
+            allocatable_cpus: allocatable("cpu"),
             // minikube's virtual machines, unlike its containers, run Buildroot.
-            has_hidden_quota: labels.contains_key("minikube.k8s.io/name")
+            is_minikube_container: labels.contains_key("minikube.k8s.io/name")
                 && status
                     .node_info
                     .as_ref()
                     .is_some_and(|info| !info.os_image.starts_with("Buildroot")),
-            memory: allocatable("memory"),
+            allocatable_memory: allocatable("memory"),
             name: node.metadata.name.unwrap_or_default(),
         }
     }
@@ -119,7 +118,8 @@ impl NodeView {
         if self.cordoned {
             reasons.push("cordoned".to_owned());
         }
-        // Controllers repeat the two reasons above as taints.
+        // Skip the taints that Kubernetes adds to unready and cordoned nodes, which would only repeat the reasons
+        // above.
         let is_repeated =
             |key: &str| (!self.ready || self.cordoned) && key.starts_with("node.kubernetes.io/");
         let other_taints = self.taints.iter().filter(|key| !is_repeated(key));

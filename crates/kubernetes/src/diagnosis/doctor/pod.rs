@@ -25,10 +25,9 @@ pub(super) struct PodView {
     pub(super) has_controller: bool,
     /// Why it was not assigned to a node, if the scheduler has said so.
     pub(super) unscheduled_reason: Option<String>,
-    /// Requested CPUs.
-    pub(super) cpu: f64,
-    /// Requested memory in bytes.
-    pub(super) memory: f64,
+    pub(super) requested_cpus: f64,
+    /// In bytes.
+    pub(super) requested_memory: f64,
 }
 
 impl PodView {
@@ -57,8 +56,8 @@ impl PodView {
             changed_at: find("Ready").and_then(changed).or(created),
             unscheduled_reason: unscheduled.and_then(|condition| condition.message.clone()),
             has_controller: owners.iter().any(|owner| owner.controller == Some(true)),
-            cpu: total_request(&spec, "cpu"),
-            memory: total_request(&spec, "memory"),
+            requested_cpus: total_request(&spec, "cpu"),
+            requested_memory: total_request(&spec, "memory"),
             node: spec.node_name.filter(|name| !name.is_empty()),
             phase: status.phase.unwrap_or_default(),
             namespace: metadata.namespace.unwrap_or_default(),

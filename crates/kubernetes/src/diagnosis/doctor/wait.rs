@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::collect::nodes_and_system_pods;
-use super::start::{StartupState, UserWaitFlags};
+use super::startup::{StartupState, UserWaitFlags};
 use crate::client::Cluster;
 
 const POLL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -18,7 +18,8 @@ const MAX_FAILED_POLLS: u32 = 30;
 /// How often the first poll is retried.
 const MAX_FIRST_POLL_RETRIES: u32 = 3;
 
-/// Keeps the suite from waiting for its nodes a second time.
+/// The flag that makes the suite fail at once instead of waiting for nodes again, after this module's wait has timed
+/// out.
 const NO_SECOND_WAIT: &str = "--node-schedulable-timeout=1s";
 
 /// The result of [`wait_for_cluster_startup`].
@@ -30,8 +31,8 @@ pub struct StartupWaitResult {
     pub usable_nodes: usize,
 }
 
-/// Waits until the suite can start, or until waiting no longer helps. `notify` receives progress messages. Gives up if
-/// the nodes cannot be listed, which leaves the wait to the suite.
+/// Waits until the suite can start, or until waiting no longer helps. `notify` receives progress messages. If the nodes
+/// cannot be listed, returns no flags, and the suite does its own waiting.
 pub async fn wait_for_cluster_startup<Notification: Future<Output = ()>>(
     cluster: &Cluster,
     user_flags: &UserWaitFlags,
@@ -39,14 +40,18 @@ pub async fn wait_for_cluster_startup<Notification: Future<Output = ()>>(
 ) -> StartupWaitResult {
     let (started_at, name) = (Instant::now(), cluster.name());
     // The deadline that was last announced to the user.
-    let mut announced: Option<Instant> = None;
-    let (mut failed_polls, mut usable, mut last_progress) = (0, None, None);
+    let mut announced_deadline: Option<Instant> = None;
+    let (mut failed_polls, mut last_usable_count, mut last_progress) = (0, None, None);
     loop {
         let (nodes, pods, now) = match timeout(POLL_TIMEOUT, nodes_and_system_pods(cluster)).await {
             Ok(Ok(snapshot)) => snapshot,
             Ok(Err(error)) if !error.is_transient() => return StartupWaitResult::default(),
             _ if failed_polls
-                >= if announced.is_some() { MAX_FAILED_POLLS } else { MAX_FIRST_POLL_RETRIES } =>
+                >= if announced_deadline.is_some() {
+                    MAX_FAILED_POLLS
+                } else {
+                    MAX_FIRST_POLL_RETRIES
+                } =>
             {
                 return StartupWaitResult::default();
             }
@@ -59,31 +64,33 @@ pub async fn wait_for_cluster_startup<Notification: Future<Output = ()>>(
         failed_polls = 0;
         let mut startup =
             StartupState { nodes: &nodes, pods: &pods, now, user_flags, last_progress };
-        if usable
+        if last_usable_count
             .replace(startup.usable_node_count())
             .is_some_and(|before| before < startup.usable_node_count())
         {
             last_progress = Some(now);
             startup.last_progress = last_progress;
         }
-        if let Some(starting) = startup.pending(started_at.elapsed()) {
+        if let Some(starting) = startup.still_starting(started_at.elapsed()) {
             let deadline = Instant::now() + starting.remaining;
-            if announced.is_none_or(|announced| deadline > announced + POLL_TIMEOUT) {
-                announced = Some(deadline);
+            if announced_deadline
+                .is_none_or(|announced_deadline| deadline > announced_deadline + POLL_TIMEOUT)
+            {
+                announced_deadline = Some(deadline);
                 notify(format!("cluster {name} may still be starting: {starting}")).await;
             }
             sleep(POLL_INTERVAL).await;
             continue;
         }
         let mut flags = startup.suite_flags();
-        let timed_out = announced.is_some() && startup.usable_node_count() == 0;
+        let timed_out = announced_deadline.is_some() && startup.usable_node_count() == 0;
         flags
             .extend((timed_out && user_flags.timeout.is_none()).then(|| NO_SECOND_WAIT.to_owned()));
         if let Some(reason) = startup.permanent_blocker() {
             notify(format!("cluster {name} is not ready: {reason}")).await;
         } else if timed_out {
             notify(format!("cluster {name} is not ready: no node has become usable")).await;
-        } else if announced.is_some() && !flags.is_empty() {
+        } else if announced_deadline.is_some() && !flags.is_empty() {
             notify(format!(
                 "cluster {name}: the suite continues without some nodes, with {}",
                 flags.join(" ")

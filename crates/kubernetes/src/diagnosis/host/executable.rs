@@ -11,10 +11,11 @@ use std::process::Command;
 /// The file that the kernel executed. The link still works after that file is replaced by another version.
 const PROC_SELF_EXE: &str = "/proc/self/exe";
 
-/// The name of the loader among the libraries.
+/// The key under which [`Executable::libraries`] lists the dynamic loader.
 const LOADER: &str = "ld.so";
 
-/// Libraries that glibc before 2.34 loads lazily for name resolution. They must match its version.
+/// Libraries that glibc before 2.34 loads lazily for name resolution. They must come from the same glibc version as
+/// `libc.so.6`.
 const RESOLVERS: [&str; 3] = ["libnss_dns.so.2", "libnss_files.so.2", "libresolv.so.2"];
 
 /// A binary, and how to start it.
@@ -43,10 +44,11 @@ impl Executable {
         Self { file: file.into(), loader_options: None }
     }
 
-    /// The current process's binary. Unlike `/proc/self/exe`, this is correct even if it was started through an
-    /// explicit loader.
+    /// The current process's binary. This also works if the process was started as `ld.so BINARY`, in which case
+    /// `/proc/self/exe` points to the loader.
     #[must_use]
-    pub fn running() -> Self {
+    #[doc(hidden)]
+    pub fn current() -> Self {
         Self::through_loader().unwrap_or_else(|| Self::at(PROC_SELF_EXE))
     }
 
@@ -57,8 +59,8 @@ impl Executable {
         exe.file_name().filter(|name| name.as_bytes().starts_with(b"ld"))?;
         let cmdline = fs::read("/proc/self/cmdline").ok()?;
         let args: Vec<&[u8]> = cmdline.strip_suffix(b"\0")?.split(|byte| *byte == 0).collect();
-        let hidden = args.len().checked_sub(std::env::args_os().len())?;
-        let (file, options) = args.get(1..=hidden)?.split_last()?;
+        let loader_arg_count = args.len().checked_sub(std::env::args_os().len())?;
+        let (file, options) = args.get(1..=loader_arg_count)?.split_last()?;
         let options = options.iter().map(|arg| OsStr::from_bytes(arg).to_owned()).collect();
         let file = std::path::absolute(OsStr::from_bytes(file)).ok()?;
         Some(Self { file, loader_options: Some(options) })
@@ -74,8 +76,8 @@ impl Executable {
         self.loader_options.is_some()
     }
 
-    /// A command that starts the binary. The library path is not set in the environment, so its children do not inherit
-    /// it.
+    /// A command that starts the binary. Any library path is passed as a loader option and not in `LD_LIBRARY_PATH`, so
+    /// that the binary's child processes do not inherit it.
     #[must_use]
     pub fn command(&self) -> Command {
         let Some(options) = &self.loader_options else { return Command::new(&self.file) };
@@ -98,7 +100,7 @@ impl Executable {
             None => loader_of(&self.file),
         };
         let Some(loader) = loader else { return Ok(BTreeMap::new()) };
-        // In the loader's process, /proc/self would be the loader.
+        // Resolve the path first. If it is `/proc/self/exe`, the loader would otherwise inspect itself.
         let file = fs::canonicalize(&self.file).unwrap_or_else(|_| self.file.clone());
         let mut list = Command::new(&loader);
         list.args(self.loader_options.iter().flatten()).arg("--list").arg(file);

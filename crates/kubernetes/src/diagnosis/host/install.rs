@@ -16,8 +16,8 @@ const BINARY_NAME: &str = "multibeam";
 /// The directory next to the [`LAUNCHER_SCRIPT`] that holds the binary, the loader, and the libraries.
 pub(crate) const LIBRARY_DIR: &str = "multibeam.lib";
 
-/// The script that starts the binary with the bundled loader. It makes paths absolute, because the binary also starts
-/// itself from other directories.
+/// The script that starts the binary with the bundled loader. The script passes absolute paths, because the binary
+/// reuses them to start copies of itself in other working directories.
 pub(crate) const LAUNCHER_SCRIPT: &str = r#"#!/bin/sh
 lib=${0%/*}/multibeam.lib
 case $lib in /*) ;; *) lib=$PWD/$lib ;; esac

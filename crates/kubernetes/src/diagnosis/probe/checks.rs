@@ -1,4 +1,4 @@
-//! Runs the checks of the probe, which tests a cluster's pods, networking, and controllers. A [`Path`] identifies a
+//! Runs the checks of the probe, which tests a cluster's pods, networking, and controllers. A [`CheckPath`] identifies a
 //! check and the nodes involved. The [`CheckTracker`] records each check as passed, failing, waiting, or skipped, and
 //! decides when the probe is finished.
 
@@ -7,12 +7,14 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use futures::future::{join, join_all, join4};
 use kube::Api;
 use kube::client::UpgradeConnectionError;
-use multibeam_probe::{Check, CheckTracker, Outcome, Path, ProbeTopology, Role};
+use multibeam_probe::{Check, CheckPath, CheckTracker, Outcome, ProbePodRole, ProbeTopology};
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::ProbeSettings;
-use super::objects::{self, CONTAINER_NAME, CONTROLLER_CHECKS, ControllerCheck, IDLE_OBJECT_NAME};
+use super::manifests::{
+    self, CONTAINER_NAME, CONTROLLER_CHECKS, ControllerCheck, IDLE_OBJECT_NAME,
+};
 use crate::client::redact::redact;
 use crate::client::{Cluster, ClusterError, RetryBudget, message_without_cluster, status_message};
 use crate::diagnosis::admission::detect_admission_mutations;
@@ -20,11 +22,12 @@ use crate::diagnosis::doctor::capacity::PodAllowance;
 use crate::pods::exec::{self, ExecOutcome};
 use crate::pods::namespace::ScratchNamespace;
 
-/// The output limit for one round (a script of network checks). It prints a short line for each of at most a hundred
-/// checks.
+/// The output limit for one round of network checks. A round is a script that runs at most a hundred checks, and prints
+/// a short line for each.
 const MAX_OUTPUT_BYTES: u64 = 64 << 10;
 
-/// Pods on healthy nodes start within this many polls. Events and nodes are read only after that.
+/// Pods on healthy nodes start within this many polls. If a pod takes longer, events and its Node are read to find out
+/// why.
 const POD_START_POLLS: u32 = 6;
 
 /// Why an object cannot be read.
@@ -53,7 +56,7 @@ impl ProbeRunner<'_> {
     /// Runs all checks, until each has an outcome.
     pub(super) async fn run(&self) {
         for node in &self.topology.nodes {
-            self.tracker().wait(Path::at(Check::Create, &node.name), "");
+            self.tracker().mark_pending(CheckPath::at(Check::Create, &node.name), "");
         }
         let nodes = join_all((0..self.topology.nodes.len()).map(|index| self.check_node(index)));
         let controllers =
@@ -89,7 +92,8 @@ impl ProbeRunner<'_> {
         }
     }
 
-    /// Polls the pods and their endpoints. The checks' timers advance only while these polls succeed.
+    /// Polls the pods and EndpointSlices until every check has an outcome. The tracker's clock advances only after a
+    /// successful poll, so that an API server outage does not make checks time out.
     async fn poll_until_finished(&self) {
         let (mut last_poll, mut polls) = (Instant::now(), 0);
         while !self.tracker().is_settled() {
@@ -98,9 +102,11 @@ impl ProbeRunner<'_> {
             let overdue_nodes = |check| {
                 let is_late = move |name: &&String| {
                     polls > POD_START_POLLS
-                        && self.tracker().outcome(&Path::at(check, name)) != Outcome::Passed
+                        && self.tracker().outcome(&CheckPath::at(check, name)) != Outcome::Passed
                 };
-                Vec::from_iter(self.topology.nodes.iter().map(|node| &node.name).filter(is_late))
+                Vec::from_iter(
+                    self.topology.nodes.iter().map(|read_node| &read_node.name).filter(is_late),
+                )
             };
             let events = async {
                 let path = self.scratch.collection_path("v1", "events");
@@ -110,37 +116,37 @@ impl ProbeRunner<'_> {
                     self.read(&path).await.ok()
                 }
             };
-            let node = |name| async move { self.read(&format!("/api/v1/nodes/{name}")).await };
+            let read_node = |name| async move { self.read(&format!("/api/v1/nodes/{name}")).await };
             let (pods, slices, events, nodes) = join4(
                 self.read(&self.scratch.collection_path("v1", "pods")),
                 self.read(&self.scratch.collection_path("discovery.k8s.io/v1", "endpointslices")),
                 events,
-                join_all(overdue_nodes(Check::Start).into_iter().map(node)),
+                join_all(overdue_nodes(Check::Start).into_iter().map(read_node)),
             )
             .await;
             let elapsed = std::mem::replace(&mut last_poll, Instant::now()).elapsed();
             let (pods, slices) = match pods.and_then(|pods| Ok((pods, slices?))) {
                 Ok(both) => both,
                 Err(ReadError::Forbidden(refusal)) => {
-                    return self.tracker().skip(Path::at(Check::Setup, ""), &refusal);
+                    return self.tracker().skip(CheckPath::at(Check::Setup, ""), &refusal);
                 }
                 Err(ReadError::Unavailable) => continue,
             };
             let nodes = Vec::from_iter(nodes.into_iter().flatten());
             let mut tracker = self.tracker();
             tracker.tick(elapsed);
-            tracker.see_pods(&pods, &events.unwrap_or_default(), &nodes);
-            tracker.see_scheduling(&pods, IDLE_OBJECT_NAME);
-            tracker.see_endpoints(&slices);
+            tracker.update_from_pods(&pods, &events.unwrap_or_default(), &nodes);
+            tracker.update_scheduling_check(&pods, IDLE_OBJECT_NAME);
+            tracker.update_endpoint_checks(&slices);
         }
     }
 
     async fn check_controller(&self, controller: &ControllerCheck) {
         let [version, plural, name] = controller.object;
-        let path = || Path::at(Check::Controller, controller.resource);
-        self.tracker().wait(path(), "");
+        let path = || CheckPath::at(Check::Controller, controller.resource);
+        self.tracker().mark_pending(path(), "");
         if name == IDLE_OBJECT_NAME {
-            let workload = objects::workload(self.scratch, self.settings, plural);
+            let workload = manifests::idle_workload(self.scratch, self.settings, plural);
             if let Err(error) = self.scratch.create_object(version, plural, &workload).await {
                 return self.tracker().skip(path(), &message_without_cluster(&error));
             }
@@ -158,58 +164,64 @@ impl ProbeRunner<'_> {
                 Ok(_) => self.tracker().fail(path(), Some("nothing happens in a new namespace")),
                 Err(ReadError::Forbidden(refusal)) => return self.tracker().skip(path(), &refusal),
                 Err(ReadError::Unavailable) => {
-                    self.tracker().wait(path(), "the API server does not show it")
+                    self.tracker().mark_pending(path(), "the API server does not show it")
                 }
             }
             sleep(self.settings.poll * 2).await;
         }
     }
 
+    /// Creates the probe's pods on one node. Once they run, checks exec, logs, proxying, and the network. If they are
+    /// slow to start, also checks the kubelet.
     async fn check_node(&self, index: usize) {
         let name = &self.topology.nodes[index].name;
         if !self.create_pods(index).await {
             return;
         }
-        let started = async {
+        let pods_started = async {
             while !self.tracker().is_running(index) {
                 self.pause().await;
             }
         };
-        // This endpoint also tests the container runtime, which the kubelet must query.
-        let health = format!("/api/v1/nodes/{name}/proxy/runningpods/");
-        let kubelet = async {
+        // Requesting `runningpods` tests both the kubelet and the container runtime, which the kubelet must query to
+        // answer.
+        let kubelet_url = format!("/api/v1/nodes/{name}/proxy/runningpods/");
+        let check_kubelet = async {
             sleep(self.settings.poll * POD_START_POLLS).await;
-            self.check_proxied_request(Path::at(Check::Kubelet, name), &health, "").await;
+            self.check_proxied_request(CheckPath::at(Check::Kubelet, name), &kubelet_url, "").await;
             std::future::pending().await
         };
         tokio::select! {
-            () = started => {}
-            () = kubelet => {}
+            () = pods_started => {}
+            () = check_kubelet => {}
         }
-        let (pods, client) = (self.scratch.collection_path("v1", "pods"), Role::Client.pod(index));
-        let log = format!("{pods}/{client}/log?container={CONTAINER_NAME}&limitBytes=1024");
-        let proxy = format!("{pods}/{client}:{}/proxy/", Role::Client.port());
-        let logs = self.check_proxied_request(Path::at(Check::Logs, name), &log, "Started");
-        let proxy = self.check_proxied_request(Path::at(Check::Proxy, name), &proxy, &client);
+        let (pods, client) =
+            (self.scratch.collection_path("v1", "pods"), ProbePodRole::Client.pod(index));
+        let log_url = format!("{pods}/{client}/log?container={CONTAINER_NAME}&limitBytes=1024");
+        let proxy = format!("{pods}/{client}:{}/proxy/", ProbePodRole::Client.port());
+        let logs =
+            self.check_proxied_request(CheckPath::at(Check::Logs, name), &log_url, "Started");
+        let proxy = self.check_proxied_request(CheckPath::at(Check::Proxy, name), &proxy, &client);
         join(self.run_rounds(index), join(logs, proxy)).await;
     }
 
     /// Creates the probe's pods on one node, and returns whether the cluster has accepted them.
     async fn create_pods(&self, index: usize) -> bool {
         let name = &self.topology.nodes[index].name;
-        let pod = |role| objects::pod(self.scratch, self.settings, index, name, role);
+        let pod = |role| manifests::echo_pod(self.scratch, self.settings, index, name, role);
         let idle = (index == 0).then(|| {
-            let mut idle = objects::idle_pod(self.scratch, self.settings);
-            if self.capacity.minimum() == 0 {
-                objects::pin_to_node(&mut idle, name);
+            let mut idle = manifests::idle_pod(self.scratch, self.settings);
+            if self.capacity.min_per_node() == 0 {
+                manifests::pin_to_node(&mut idle, name);
             }
             idle
         });
-        let path = || Path::at(Check::Create, name);
-        for pod in Role::ALL.map(pod).into_iter().chain(idle) {
+        let path = || CheckPath::at(Check::Create, name);
+        for pod in ProbePodRole::ALL.map(pod).into_iter().chain(idle) {
             while let Err(error) = self.scratch.create_object("v1", "pods", &pod).await {
                 let detail = message_without_cluster(&error);
-                // A policy that rejects only probe pods, and admits those of specs, is not a fault.
+                // A rejection by admission control is a fault only if it would affect specs too, which a dry run with a
+                // plain pod shows.
                 let is_policy = detail.contains("webhook") || detail.contains("AdmissionPolicy");
                 let (namespace, image) = (&self.scratch.name, &self.settings.image);
                 if is_policy
@@ -217,7 +229,7 @@ impl ProbeRunner<'_> {
                 {
                     self.tracker().fail(path(), Some(&detail));
                 } else if error.is_transient() {
-                    self.tracker().wait(path(), &detail);
+                    self.tracker().mark_pending(path(), &detail);
                 } else {
                     self.tracker().skip(path(), &detail);
                     return false;
@@ -227,21 +239,22 @@ impl ProbeRunner<'_> {
         }
         let mut tracker = self.tracker();
         tracker.pass(path());
-        tracker.wait(Path::at(Check::Start, name), "");
+        tracker.mark_pending(CheckPath::at(Check::Start, name), "");
         if index == 0 {
-            tracker.wait(Path::at(Check::Schedule, ""), "");
+            tracker.mark_pending(CheckPath::at(Check::Schedule, ""), "");
         }
         true
     }
 
     /// Repeats a request that the API server proxies, until the response contains `expected`.
-    async fn check_proxied_request(&self, path: Path, url: &str, expected: &str) {
+    async fn check_proxied_request(&self, path: CheckPath, url: &str, expected: &str) {
         self.tracker().fail(path.clone(), None);
         loop {
             if let Ok(response) = self.cluster.connection.get(url, RetryBudget::None).await {
                 let text = status_message(&response.body);
                 let detail = format!("status {}: {}", response.status, redact(&text, []));
-                // A 403 may also come from the kubelet, and that is a fault.
+                // A 403 from the API server only means that the user lacks a permission. A 403 from the kubelet may be
+                // a fault.
                 let is_from_api_server = text.contains(" is forbidden: ");
                 match response.status {
                     200 if text.contains(expected) => return self.tracker().pass(path),
@@ -249,7 +262,7 @@ impl ProbeRunner<'_> {
                     403..=405 if path.check == Check::Kubelet => {
                         return self.tracker().skip(path, &detail);
                     }
-                    429 => self.tracker().wait(path.clone(), &detail),
+                    429 => self.tracker().mark_pending(path.clone(), &detail),
                     _ => self.tracker().fail(path.clone(), Some(&detail)),
                 }
             }
@@ -259,15 +272,15 @@ impl ProbeRunner<'_> {
 
     /// Runs rounds of network checks in a node's client pod, while any are pending.
     async fn run_rounds(&self, index: usize) {
-        let path = || Path::at(Check::Exec, &self.topology.nodes[index].name);
+        let path = || CheckPath::at(Check::Exec, &self.topology.nodes[index].name);
         let pods =
             Api::namespaced(self.cluster.connection.client(RetryBudget::None), &self.scratch.name);
-        let client = Role::Client.pod(index);
+        let client = ProbePodRole::Client.pod(index);
         self.tracker().fail(path(), None);
         loop {
             let started_at = Instant::now();
             self.pause().await;
-            let Some(round) = self.tracker().round(index) else { continue };
+            let Some(round) = self.tracker().next_round(index) else { continue };
             let script = round.script();
             let command = ["/bin/sh", "-c", &script];
             let run =
@@ -294,7 +307,7 @@ impl ProbeRunner<'_> {
                     }
                     detail
                 }
-                Ok(Err(error)) => match self.cluster.connection.info.explain("exec", error) {
+                Ok(Err(error)) => match self.cluster.connection.info.explain_error("exec", error) {
                     ClusterError::Unreachable { .. } => continue,
                     error => message_without_cluster(&error),
                 },

@@ -7,10 +7,10 @@ use k8s_openapi::api::core::v1 as core;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::Api;
 use kube::api::ListParams;
-use multibeam_probe::{Dns, Node, ProbeTopology, Role, Service, sample_nodes};
+use multibeam_probe::{Dns, Node, ProbePodRole, ProbeTopology, Service, sample_nodes};
 use serde_json::json;
 
-use super::objects::{self, SERVICE_ACCOUNT_NAME};
+use super::manifests::{self, SERVICE_ACCOUNT_NAME};
 use crate::client::{Cluster, ClusterError, RetryBudget, message_without_cluster, read};
 use crate::diagnosis::doctor::capacity::PodAllowance;
 use crate::diagnosis::doctor::node::NodeView;
@@ -37,7 +37,7 @@ pub(super) enum ProbeError {
 }
 
 /// Picks the nodes to probe, and creates a Service for each. Returns the addresses that the checks connect to.
-pub(super) async fn prepare(
+pub(super) async fn prepare_topology(
     cluster: &Cluster,
     scratch: &ScratchNamespace,
     domain: &str,
@@ -45,21 +45,23 @@ pub(super) async fn prepare(
 ) -> Result<ProbeTopology, ProbeError> {
     let client = cluster.connection.client(RetryBudget::Short);
     let services = Api::namespaced(client, "default");
-    let account = json!({"metadata": scratch.metadata(SERVICE_ACCOUNT_NAME)});
-    let (views, api, account, dns) = join4(
+    let account = json!({"metadata": scratch.object_metadata(SERVICE_ACCOUNT_NAME)});
+    let (all_nodes, api, account, dns) = join4(
         read::list_all(cluster, "nodes", RetryBudget::Short, NodeView::from_node),
-        cluster.connection.with_context("read the Service kubernetes", services.get("kubernetes")),
+        cluster
+            .connection
+            .with_error_context("read the Service kubernetes", services.get("kubernetes")),
         scratch.create_object("v1", "serviceaccounts", &account),
         find_cluster_dns(cluster),
     )
     .await;
-    let (views, api) = (account.and(views)?, api?);
+    let (all_nodes, api) = (account.and(all_nodes)?, api?);
     let api = addresses(&api)
         .first()
         .zip(ports(&api).first())
         .and_then(|(address, port)| Some(SocketAddr::new(*address, port.port.try_into().ok()?)));
     let api = api.ok_or(ProbeError::NoApiAddress)?;
-    let usable = views.iter().filter(|node| node.is_usable() && node.os != "windows");
+    let usable = all_nodes.iter().filter(|node| node.is_usable() && node.os != "windows");
     let with_capacity = usable.filter(|node| capacity.for_node(&node.name) > 0);
     let sampled =
         sample_nodes(with_capacity.map(|node| (node.name.clone(), node.ips.clone())).collect());
@@ -76,7 +78,7 @@ pub(super) async fn prepare(
     let dns = dns.map(|mut dns| {
         // A server without a node name uses the host network, so find its node by IP.
         for (name, server) in dns.servers.iter_mut().filter(|(name, _)| name.is_empty()) {
-            let host = views.iter().find(|node| node.ips.contains(&server.ip()));
+            let host = all_nodes.iter().find(|node| node.ips.contains(&server.ip()));
             *name = host.map_or_else(|| server.ip().to_string(), |node| node.name.clone());
         }
         dns
@@ -89,17 +91,19 @@ async fn create_service(
     scratch: &ScratchNamespace,
     index: usize,
 ) -> Result<Service, ClusterError> {
-    scratch.create_object("v1", "services", &objects::service(scratch, index)).await?;
+    scratch.create_object("v1", "services", &manifests::service(scratch, index)).await?;
     let services = Api::namespaced(cluster.connection.client(RetryBudget::Short), &scratch.name);
     let name = Service::name(index);
-    let service = cluster.connection.with_context("read a Service", services.get(&name)).await?;
-    let port =
-        ports(&service).iter().find(|port| port.name.as_deref() == Some(Role::Server.name()));
+    let service =
+        cluster.connection.with_error_context("read a Service", services.get(&name)).await?;
+    let port = ports(&service)
+        .iter()
+        .find(|port| port.name.as_deref() == Some(ProbePodRole::Server.name()));
     let node_port = port.and_then(|port| port.node_port?.try_into().ok());
     Ok(Service { addresses: addresses(&service), node_port })
 }
 
-/// The cluster's DNS, if it is where kubeadm and most others put it.
+/// Finds the cluster's DNS Service and its servers, by the conventional label `k8s-app=kube-dns` in kube-system.
 async fn find_cluster_dns(cluster: &Cluster) -> Option<Dns> {
     let client = cluster.connection.client(RetryBudget::None);
     let labelled = |label: &str| ListParams::default().labels(label).limit(10);

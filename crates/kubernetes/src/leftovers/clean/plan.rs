@@ -8,12 +8,12 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Namespace;
 
 use super::tool::{Tool, ToolNamespace, is_multibeam_run_object, role_belongs_to};
-use super::{Leftover, Survey};
-use crate::leftovers::cleanup::others::OtherObject;
+use super::{Leftover, LeftoverScan};
+use crate::leftovers::cleanup::other_kinds::DiscoveredObject;
 use crate::leftovers::cleanup::{
-    Action, ClusterScopedObjects, E2E_RUN_LABEL, Entry, Kind, LeftoverEvidence, NodeState, Object,
-    Snapshot, Step, is_e2e_suite_manager, is_key_added_by_spec, is_spec_namespace, is_test_binary,
-    name_and_origin,
+    Action, CleanupEntry, CleanupStep, ClusterScopedObjects, E2E_RUN_LABEL, LeftoverEvidence,
+    LeftoverKind, NodeState, ObjectOrigin, Snapshot, is_e2e_suite_manager, is_key_added_by_spec,
+    is_spec_namespace, is_test_binary, name_and_origin,
 };
 use crate::leftovers::mark::SuiteMark;
 
@@ -21,8 +21,8 @@ use crate::leftovers::mark::SuiteMark;
 const PROTECTED_NAMESPACES: [&str; 4] =
     ["default", "kube-node-lease", "kube-public", "kube-system"];
 
-/// Suites create a namespace for each spec, and few specs take longer than this. If the last namespace is older, the
-/// suite has probably ended.
+/// A suite is assumed to have ended if its newest namespace is older than this. Suites create a namespace for each
+/// spec, and few specs take longer.
 const ACTIVE_SUITE_WINDOW: SignedDuration = SignedDuration::from_mins(60);
 
 /// A namespace that is terminating for longer than this is probably stuck.
@@ -31,9 +31,10 @@ const DELETION_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 /// The objects of a cluster, with what is known about their origin.
 #[derive(Debug, Default)]
 pub(super) struct Inventory {
+    /// The suites' namespaces, and the nodes, webhook configurations, APIServices, and CRDs.
     state: Snapshot,
     /// Objects of the kinds that `state` does not cover.
-    others: Vec<OtherObject>,
+    others: Vec<DiscoveredObject>,
     /// Namespaces used by Sonobuoy, Hydrophone, or Multibeam.
     tools: Vec<ToolNamespace>,
     /// Creation times, by UID.
@@ -44,7 +45,7 @@ pub(super) struct Inventory {
     spec_namespaces: BTreeSet<String>,
     /// The UIDs of the namespaces that recently started terminating.
     terminating: BTreeSet<String>,
-    /// Whether the binary name alone identifies Kubernetes' suite.
+    /// Whether a field manager named `e2e.test` counts as Kubernetes' suite even without a mark.
     trusts_binary_name: bool,
     /// Suites that may still be running.
     active_suites: Vec<String>,
@@ -60,14 +61,14 @@ enum RemovalDecision {
 impl Inventory {
     pub(super) fn new(
         lists: ClusterScopedObjects,
-        others: Vec<OtherObject>,
+        others: Vec<DiscoveredObject>,
         trusts_binary_name: bool,
     ) -> Self {
         let mut created_at = lists.creation_times();
         created_at.extend(
             others
                 .iter()
-                .filter_map(|other| Some((other.object.uid.clone(), other.created_at.as_ref()?.0))),
+                .filter_map(|other| Some((other.origin.uid.clone(), other.created_at.as_ref()?.0))),
         );
         let other_writers = lists.third_party_writers();
         let namespaces = || lists.namespaces.iter().filter(|namespace| !is_protected(namespace));
@@ -100,8 +101,9 @@ impl Inventory {
     }
 
     /// The tools whose pods may indicate an active run, each with its namespace.
-    pub(super) fn tools(&self) -> impl Iterator<Item = (Tool, &str)> {
-        // A Multibeam run in a namespace that it did not create is detected by the run lock instead.
+    pub(super) fn tool_namespaces(&self) -> impl Iterator<Item = (Tool, &str)> {
+        // Skip namespaces that Multibeam uses but did not create. The cluster's run lock shows whether a run is active
+        // there.
         let tools = self
             .tools
             .iter()
@@ -110,75 +112,85 @@ impl Inventory {
     }
 
     /// Sorts the objects into leftovers to remove and objects to keep.
-    pub(super) fn plan(&self) -> Survey {
-        let mut survey =
-            Survey { now: self.now, busy: self.active_suites.clone(), ..Survey::default() };
+    pub(super) fn classify(&self) -> LeftoverScan {
+        let mut scan = LeftoverScan {
+            now: self.now,
+            busy: self.active_suites.clone(),
+            ..LeftoverScan::default()
+        };
         let kinds = [
-            (Kind::ValidatingWebhook, &self.state.validating_webhooks),
-            (Kind::MutatingWebhook, &self.state.mutating_webhooks),
-            (Kind::ApiService, &self.state.api_services),
-            (Kind::CustomResource, &self.state.custom_resources),
+            (LeftoverKind::ValidatingWebhook, &self.state.validating_webhooks),
+            (LeftoverKind::MutatingWebhook, &self.state.mutating_webhooks),
+            (LeftoverKind::ApiService, &self.state.api_services),
+            (LeftoverKind::CustomResource, &self.state.custom_resources),
         ];
         for (kind, objects) in kinds {
             for (name, object) in objects {
-                self.plan_object(&mut survey, kind, name, object);
+                self.plan_object(&mut scan, kind, name, object);
             }
         }
         for (name, node) in &self.state.nodes {
-            self.plan_node(&mut survey, name, node);
+            self.plan_node(&mut scan, name, node);
         }
         for other in &self.others {
             let (collection, name) = (other.collection.clone(), other.name.clone());
             let action =
-                Action::DeleteOther { place: collection, name, uid: other.object.uid.clone() };
-            self.record_decision(&mut survey, action, self.decide_other(other));
+                Action::DeleteOther { place: collection, name, uid: other.origin.uid.clone() };
+            self.record_decision(&mut scan, action, self.decide_for_other_kind(other));
         }
         for (name, namespace) in &self.state.namespaces {
             let (uid, id) = (&namespace.object.uid, &namespace.e2e_run);
             if self.spec_namespaces.contains(uid) {
                 let reason = format!("created for a spec, labelled e2e-run={id}");
-                self.plan_deletion(&mut survey, Kind::Namespace, name, uid, reason);
+                self.plan_deletion(&mut scan, LeftoverKind::Namespace, name, uid, reason);
             } else {
                 let reason = format!("labelled e2e-run={id}, but not as Kubernetes' suite does it");
-                record_kept(&mut survey, Kind::Namespace, name, reason);
+                record_kept(&mut scan, LeftoverKind::Namespace, name, reason);
             }
         }
         for ToolNamespace { tool, name, uid, is_created_by_tool } in &self.tools {
             if *is_created_by_tool {
                 let reason = format!("created by {tool}, which keeps results there");
-                self.plan_deletion(&mut survey, Kind::Namespace, name, uid, reason);
+                self.plan_deletion(&mut scan, LeftoverKind::Namespace, name, uid, reason);
             } else {
                 let reason = format!("{tool} has used it, but may not have created it");
-                record_kept(&mut survey, Kind::Namespace, name, reason);
+                record_kept(&mut scan, LeftoverKind::Namespace, name, reason);
             }
         }
-        survey
+        scan
     }
 
-    fn plan_object(&self, survey: &mut Survey, kind: Kind, name: &str, object: &Object) {
-        // Deleting a CRD deletes all its objects, so an unmarked one must also be named like those of Kubernetes'
-        // tests.
-        let is_foreign = kind == Kind::CustomResource
+    fn plan_object(
+        &self,
+        scan: &mut LeftoverScan,
+        kind: LeftoverKind,
+        name: &str,
+        object: &ObjectOrigin,
+    ) {
+        // Deleting a CRD deletes all its objects, so be stricter: a CRD without a mark is removed only if it is in an
+        // `example.com` group, like the CRDs of Kubernetes' tests.
+        let may_be_users_crd = kind == LeftoverKind::CustomResource
             && object.marks.is_empty()
             && !name.ends_with(".example.com");
         let decision = match self.decide_by_creator(object, self.other_writers.get(&object.uid)) {
-            Some(RemovalDecision::Remove(reason)) if is_foreign => {
+            Some(RemovalDecision::Remove(reason)) if may_be_users_crd => {
                 Some(RemovalDecision::Keep(with_purpose_caveat(&reason)))
             }
             decision => decision,
         };
         let action = Action::Delete { kind, name: name.to_owned(), uid: object.uid.clone() };
-        self.record_decision(survey, action, decision);
+        self.record_decision(scan, action, decision);
     }
 
-    fn decide_other(&self, other: &OtherObject) -> Option<RemovalDecision> {
-        let creator = other.object.creator.as_deref();
+    /// Decides whether to remove an object from `others`. Returns `None` if it does not look like a leftover.
+    fn decide_for_other_kind(&self, other: &DiscoveredObject) -> Option<RemovalDecision> {
+        let creator = other.origin.creator.as_deref();
         let Some(tool) = Tool::from_object(other) else {
-            let decision = self.decide_by_creator(&other.object, other.other_writer.as_ref());
+            let decision = self.decide_by_creator(&other.origin, other.third_party_writer.as_ref());
             return decision.filter(|_| !other.has_kubelet);
         };
         let belongs_to_tool = match tool {
-            Tool::Multibeam => is_multibeam_run_object(&other.labels, &other.object),
+            Tool::Multibeam => is_multibeam_run_object(&other.labels, &other.origin),
             _ => {
                 creator.and_then(Tool::from_creator) == Some(tool)
                     || self.tools.iter().any(|namespace| {
@@ -193,10 +205,11 @@ impl Inventory {
         })
     }
 
-    /// Decides on an object that a test binary created. It is kept if another client has also written to it.
+    /// Decides whether to remove an object, or returns `None` unless a test binary created it. The object is kept if
+    /// another client has also written to it.
     fn decide_by_creator(
         &self,
-        object: &Object,
+        object: &ObjectOrigin,
         other_writer: Option<&String>,
     ) -> Option<RemovalDecision> {
         let creator = object.creator.as_deref().filter(|creator| is_test_binary(creator))?;
@@ -208,7 +221,7 @@ impl Inventory {
         })
     }
 
-    /// Decides on a change made by the test binary `client`.
+    /// Decides whether to undo a change that the test binary with the field manager name `client` made.
     fn decide_by_client(&self, client: &str) -> RemovalDecision {
         let reason = format!("made by {client}");
         if self.is_kubernetes_suite(client) {
@@ -218,14 +231,15 @@ impl Inventory {
         }
     }
 
-    fn plan_node(&self, survey: &mut Survey, name: &str, node: &NodeState) {
+    fn plan_node(&self, scan: &mut LeftoverScan, name: &str, node: &NodeState) {
         let node_name = || name.to_owned();
         let by_owner = |owner: Option<&str>| {
             owner.filter(|owner| is_test_binary(owner)).map(|owner| self.decide_by_client(owner))
         };
         for key in node.labels.keys() {
             let owner = node.label_owners.get(key).map(String::as_str);
-            // A suite may have changed the value of a label that the node needs.
+            // Never remove a standard Kubernetes label merely because a suite wrote it last. The suite may only have
+            // changed its value, and the node needs the label.
             let is_standard = key.split('/').next().is_some_and(|domain| {
                 domain.ends_with("kubernetes.io") || domain.ends_with("k8s.io")
             });
@@ -235,59 +249,59 @@ impl Inventory {
                     (by_key, _) => by_key,
                 };
             let action = Action::RestoreLabel { node: node_name(), key: key.clone(), value: None };
-            self.record_decision(survey, action, decision);
+            self.record_decision(scan, action, decision);
         }
         for taint in &node.taints {
             let action = Action::RemoveTaint { node: node_name(), taint: taint.clone() };
             self.record_decision(
-                survey,
+                scan,
                 action,
                 decide_by_key(&taint.key, node.taints_owner.as_deref()),
             );
         }
         for (key, owner) in &node.resources {
             let action = Action::RemoveResource { node: node_name(), key: key.clone() };
-            self.record_decision(survey, action, by_owner(Some(owner)));
+            self.record_decision(scan, action, by_owner(Some(owner)));
         }
         let owner = node.unschedulable_owner.as_deref().filter(|_| node.unschedulable);
-        self.record_decision(survey, Action::Uncordon { node: node_name() }, by_owner(owner));
+        self.record_decision(scan, Action::Uncordon { node: node_name() }, by_owner(owner));
     }
 
     fn record_decision(
         &self,
-        survey: &mut Survey,
+        scan: &mut LeftoverScan,
         action: Action,
         decision: Option<RemovalDecision>,
     ) {
         match decision {
-            Some(RemovalDecision::Remove(reason)) => self.plan_removal(survey, action, reason),
+            Some(RemovalDecision::Remove(reason)) => self.plan_removal(scan, action, reason),
             Some(RemovalDecision::Keep(reason)) => {
-                record_kept(survey, action.kind(), &action.name(), reason)
+                record_kept(scan, action.kind(), &action.name(), reason)
             }
             None => {}
         }
     }
 
-    /// Whether a field manager is certainly Kubernetes' suite. Multibeam's mark proves that. The name `e2e.test` does
-    /// not, because every Go package called `e2e` produces it.
+    /// Whether a field manager counts as Kubernetes' suite. A mark proves that it is. The name `e2e.test` counts only
+    /// with `trusts_binary_name`, because the test binary of any Go package called `e2e` has that name.
     fn is_kubernetes_suite(&self, client: &str) -> bool {
-        SuiteMark::of_manager(client).is_some()
+        SuiteMark::from_field_manager(client).is_some()
             || (self.trusts_binary_name && is_e2e_suite_manager(client))
     }
 
     fn plan_deletion(
         &self,
-        survey: &mut Survey,
-        kind: Kind,
+        scan: &mut LeftoverScan,
+        kind: LeftoverKind,
         name: &str,
         uid: &str,
         reason: String,
     ) {
         let action = Action::Delete { kind, name: name.to_owned(), uid: uid.to_owned() };
-        self.plan_removal(survey, action, reason);
+        self.plan_removal(scan, action, reason);
     }
 
-    fn plan_removal(&self, survey: &mut Survey, action: Action, reason: String) {
+    fn plan_removal(&self, scan: &mut LeftoverScan, action: Action, reason: String) {
         let created = match &action {
             Action::Delete { uid, .. } | Action::DeleteOther { uid, .. } => {
                 self.created_at.get(uid)
@@ -296,12 +310,13 @@ impl Inventory {
         };
         let is_terminating =
             matches!(&action, Action::Delete { uid, .. } if self.terminating.contains(uid));
-        let step = Step { action, why: LeftoverEvidence::Leftover(reason) };
-        survey.leftovers.push(Leftover { made: created.copied(), is_terminating, step });
+        let step = CleanupStep { action, why: LeftoverEvidence::Leftover(reason) };
+        scan.leftovers.push(Leftover { made: created.copied(), is_terminating, step });
     }
 }
 
-/// Describes the suites that may still be running. Multibeam's own are left out, because the run lock shows them.
+/// Describes the suites that may still be running. Omits suites that Multibeam started, because the cluster's run lock
+/// already shows whether those are running.
 fn possibly_active_suites<'a>(
     namespaces: impl Iterator<Item = &'a Namespace>,
     now: Timestamp,
@@ -333,8 +348,8 @@ fn is_protected(namespace: &Namespace) -> bool {
     namespace.metadata.name.as_deref().is_some_and(|name| PROTECTED_NAMESPACES.contains(&name))
 }
 
-fn record_kept(survey: &mut Survey, kind: Kind, name: &str, reason: String) {
-    survey.kept.push(Entry { kind, name: name.to_owned(), why: reason });
+fn record_kept(scan: &mut LeftoverScan, kind: LeftoverKind, name: &str, reason: String) {
+    scan.kept.push(CleanupEntry { kind, name: name.to_owned(), why: reason });
 }
 
 fn with_purpose_caveat(reason: &str) -> String {

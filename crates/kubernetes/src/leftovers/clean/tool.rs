@@ -8,8 +8,8 @@ use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::Value;
 
-use crate::leftovers::cleanup::others::OtherObject;
-use crate::leftovers::cleanup::{Object, name_and_origin};
+use crate::leftovers::cleanup::other_kinds::DiscoveredObject;
+use crate::leftovers::cleanup::{ObjectOrigin, name_and_origin};
 use crate::pods::namespace::is_multibeam_namespace_name;
 use crate::pods::objects::{MANAGED_BY, RUN_LABEL};
 use crate::pods::state::terminated_state;
@@ -51,7 +51,7 @@ pub(super) struct ToolNamespace {
 impl ToolNamespace {
     /// Returns `None` if no [`Tool`] has used the namespace. `objects` must include the ClusterRoles and their
     /// bindings.
-    pub(super) fn new(metadata: &ObjectMeta, objects: &[OtherObject]) -> Option<Self> {
+    pub(super) fn new(metadata: &ObjectMeta, objects: &[DiscoveredObject]) -> Option<Self> {
         let (name, object) = name_and_origin(metadata);
         let labels = metadata.labels.clone().unwrap_or_default();
         let (tool, is_created_by_tool) =
@@ -78,13 +78,16 @@ impl ToolNamespace {
 
 /// Whether a role belongs to a tool's namespace. Sonobuoy records the namespace in a label, and Hydrophone in the
 /// role's name.
-pub(super) fn role_belongs_to(role: &OtherObject, namespace: &str) -> bool {
+pub(super) fn role_belongs_to(role: &DiscoveredObject, namespace: &str) -> bool {
     let name_suffix = role.name.rsplit_once(':').map(|(_, end)| end);
     role.labels.get("namespace").map(String::as_str).or(name_suffix) == Some(namespace)
 }
 
 /// Whether an object has Multibeam's run label, and no other client created it.
-pub(super) fn is_multibeam_run_object(labels: &BTreeMap<String, String>, object: &Object) -> bool {
+pub(super) fn is_multibeam_run_object(
+    labels: &BTreeMap<String, String>,
+    object: &ObjectOrigin,
+) -> bool {
     labels.contains_key(RUN_LABEL) && may_be_created_by_multibeam(object)
 }
 
@@ -93,15 +96,16 @@ fn has_multibeam_label(labels: &BTreeMap<String, String>) -> bool {
     labels.get(key).map(String::as_str) == Some(value)
 }
 
-/// Whether no other client has created an object. The API server calls a client without a user agent `unknown`.
-fn may_be_created_by_multibeam(object: &Object) -> bool {
+/// Whether an object's creator is Multibeam or is unidentified. The API server records a client without a user agent as
+/// `unknown`.
+fn may_be_created_by_multibeam(object: &ObjectOrigin) -> bool {
     matches!(object.creator.as_deref(), None | Some("" | "unknown" | "multibeam"))
 }
 
 impl Tool {
     /// Identifies the tool from an object's labels. Outside of their namespaces, Sonobuoy and Hydrophone create only a
     /// ClusterRole and its binding.
-    pub(super) fn from_object(object: &OtherObject) -> Option<Self> {
+    pub(super) fn from_object(object: &DiscoveredObject) -> Option<Self> {
         let is_role =
             ["ClusterRole", "ClusterRoleBinding"].contains(&&*object.collection.kind.kind);
         let is_role_with_prefix = |prefix: &str| is_role && object.name.starts_with(prefix);

@@ -12,7 +12,8 @@ use crate::leftovers::mark::SuiteMark;
 /// The kind of object or node property that an action changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Kind {
+#[serde(rename = "Kind")]
+pub enum LeftoverKind {
     /// A namespace.
     Namespace,
     /// A ValidatingWebhookConfiguration.
@@ -35,7 +36,7 @@ pub enum Kind {
     Other,
 }
 
-impl fmt::Display for Kind {
+impl fmt::Display for LeftoverKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Namespace => "namespace",
@@ -57,11 +58,11 @@ impl fmt::Display for Kind {
 pub enum LeftoverEvidence {
     /// The killed suite process with this id created the leftover.
     MadeBy(SuiteMark),
-    /// It carries the `e2e-run` id of a dead process.
+    /// The leftover has an `e2e-run` label with this value, which is the id of a killed suite process.
     E2eRun(String),
-    /// It did not exist when the run started, and no suite process is running.
+    /// The leftover did not exist when the run started, and no suite process is running that could still need it.
     NewAndAlone,
-    /// An earlier run left it behind. The text describes the evidence.
+    /// `multibeam clean` attributed the leftover to an earlier run. The text describes the evidence.
     Leftover(String),
 }
 
@@ -84,7 +85,7 @@ pub enum Action {
     /// Delete an object, if it still has this UID.
     Delete {
         /// A namespace, webhook configuration, APIService, or CustomResourceDefinition.
-        kind: Kind,
+        kind: LeftoverKind,
         /// The object's name.
         name: String,
         /// The object's UID.
@@ -131,14 +132,14 @@ pub enum Action {
 
 impl Action {
     /// The kind of object or node property that the action changes.
-    pub fn kind(&self) -> Kind {
+    pub fn kind(&self) -> LeftoverKind {
         match self {
             Self::Delete { kind, .. } => *kind,
-            Self::RestoreLabel { .. } => Kind::NodeLabel,
-            Self::RemoveTaint { .. } => Kind::NodeTaint,
-            Self::Uncordon { .. } => Kind::NodeCordon,
-            Self::DeleteOther { .. } => Kind::Other,
-            Self::RemoveResource { .. } => Kind::NodeResource,
+            Self::RestoreLabel { .. } => LeftoverKind::NodeLabel,
+            Self::RemoveTaint { .. } => LeftoverKind::NodeTaint,
+            Self::Uncordon { .. } => LeftoverKind::NodeCordon,
+            Self::DeleteOther { .. } => LeftoverKind::Other,
+            Self::RemoveResource { .. } => LeftoverKind::NodeResource,
         }
     }
 
@@ -149,7 +150,9 @@ impl Action {
             Self::RestoreLabel { node, key, .. } | Self::RemoveResource { node, key } => {
                 format!("{node} {key}")
             }
-            Self::DeleteOther { place, name, .. } => place.object_display_name(name),
+            Self::DeleteOther { place: collection, name, .. } => {
+                collection.object_display_name(name)
+            }
             Self::RemoveTaint { node, taint } => {
                 format!("{node} {}={}:{}", taint.key, taint.value, taint.effect)
             }
@@ -160,7 +163,7 @@ impl Action {
 
 /// An action and its reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Step {
+pub struct CleanupStep {
     /// The change to make.
     pub action: Action,
     /// The reason for the action.

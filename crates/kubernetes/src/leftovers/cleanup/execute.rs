@@ -9,11 +9,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use super::action::{Action, Kind, Step};
+use super::action::{Action, CleanupStep, LeftoverKind};
 use super::lists::{ClusterScopedObjects, list_crd_metadata};
-use super::others;
+use super::other_kinds;
 use super::perform::perform_action;
-use super::plan::{Scope, plan};
+use super::plan::{CleanupScope, plan};
 use super::state::{Baseline, Snapshot};
 use crate::client::{Cluster, ClusterError, RetryBudget, read};
 
@@ -22,9 +22,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// One line of a [`CleanupReport`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
+#[serde(rename = "Entry")]
+pub struct CleanupEntry {
     /// The kind of object or node property.
-    pub kind: Kind,
+    pub kind: LeftoverKind,
     /// The name of the object, or the node and the key.
     pub name: String,
     /// Why it was removed, could not be removed, or was kept.
@@ -35,11 +36,11 @@ pub struct Entry {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CleanupReport {
     /// Items that were deleted or restored.
-    pub removed: Vec<Entry>,
+    pub removed: Vec<CleanupEntry>,
     /// Items that could not be removed.
-    pub failed: Vec<Entry>,
+    pub failed: Vec<CleanupEntry>,
     /// Items that are new since the run started, but were kept.
-    pub kept: Vec<Entry>,
+    pub kept: Vec<CleanupEntry>,
     /// Whether a failure was transient, so that a retry may succeed.
     #[serde(skip)]
     pub is_cut_short: bool,
@@ -58,7 +59,7 @@ impl Baseline {
     /// # Errors
     /// If the cluster cannot be read.
     pub async fn take(cluster: &Cluster) -> Result<Self, ClusterError> {
-        Ok(Self::of(Snapshot::take(cluster).await?))
+        Ok(Self::from_snapshot(Snapshot::take(cluster).await?))
     }
 }
 
@@ -81,46 +82,52 @@ impl Snapshot {
 pub async fn clean_up(
     cluster: &Cluster,
     baseline: &Baseline,
-    scope: &Scope,
+    scope: &CleanupScope,
     timeout: Duration,
 ) -> Result<CleanupReport, ClusterError> {
-    clean_up_checked(cluster, baseline, scope, timeout, async { true }).await
+    clean_up_with_idle_check(cluster, baseline, scope, timeout, async { true }).await
 }
 
-/// Like [`clean_up`], for a cluster in which specs can start at any time. `still_alone` is awaited after the objects
-/// are listed, and must confirm that no suite process is running. Otherwise [`Scope::alone`] is ignored, because the
-/// lists may include objects of a spec that started meanwhile.
+/// Like [`clean_up`], for a cluster in which specs can start at any time.
+///
+/// [`CleanupScope::alone`] claims that no suite process is running, but a spec may start while the objects are being
+/// listed. So `is_still_idle` is awaited after the listing, and the claim is honored only if it returns true.
 ///
 /// # Errors
 /// See [`clean_up`].
-pub async fn clean_up_checked(
+pub async fn clean_up_with_idle_check(
     cluster: &Cluster,
     baseline: &Baseline,
-    scope: &Scope,
+    scope: &CleanupScope,
     timeout: Duration,
-    still_alone: impl Future<Output = bool>,
+    is_still_idle: impl Future<Output = bool>,
 ) -> Result<CleanupReport, ClusterError> {
     let current = Snapshot::take(cluster).await?;
-    // Baselines of older versions do not say when they were taken.
+    // Objects of the remaining kinds are judged by their creation time, which needs the baseline's timestamp. Baselines
+    // saved by older Multibeam versions have none.
     let should_scan_other_kinds = baseline.state().taken.is_some() && !scope.dead.is_empty();
     let other_objects = if should_scan_other_kinds {
-        Some(others::list_deletable_objects(cluster).await?)
+        Some(other_kinds::list_deletable_objects(cluster).await?)
     } else {
         None
     };
-    let scope = &Scope { alone: scope.alone && still_alone.await, ..scope.clone() };
+    let scope = &CleanupScope { alone: scope.alone && is_still_idle.await, ..scope.clone() };
     let plan = plan(baseline, &current, scope);
     let mut report = CleanupReport::default();
     for kept in plan.kept {
-        report.kept.push(Entry { kind: kept.kind, name: kept.name, why: kept.why });
+        report.kept.push(CleanupEntry { kind: kept.kind, name: kept.name, why: kept.why });
     }
     let mut steps = plan.steps;
     if let Some((objects, list_errors)) = other_objects {
-        steps.extend(others::plan_removals(objects, baseline.state(), &current, scope));
+        steps.extend(other_kinds::plan_removals(objects, baseline.state(), &current, scope));
         for error in list_errors {
             report.is_cut_short |= error.is_transient();
             let name = "of some kind".to_owned();
-            report.failed.push(Entry { kind: Kind::Other, name, why: error.to_string() });
+            report.failed.push(CleanupEntry {
+                kind: LeftoverKind::Other,
+                name,
+                why: error.to_string(),
+            });
         }
     }
     execute_steps(cluster, steps, timeout, &mut report).await;
@@ -130,13 +137,13 @@ pub async fn clean_up_checked(
 /// Executes a plan's steps, deleting namespaces last and concurrently. Waits at most `timeout` for deletions to finish.
 pub(crate) async fn execute_steps(
     cluster: &Cluster,
-    steps: Vec<Step>,
+    steps: Vec<CleanupStep>,
     timeout: Duration,
     report: &mut CleanupReport,
 ) {
-    let (namespaces, other_steps): (Vec<Step>, Vec<Step>) =
-        steps.into_iter().partition(|step| step.action.kind() == Kind::Namespace);
-    // In order, because a webhook without its backend can block everything after it.
+    let (namespaces, other_steps): (Vec<CleanupStep>, Vec<CleanupStep>) =
+        steps.into_iter().partition(|step| step.action.kind() == LeftoverKind::Namespace);
+    // Run these steps in plan order, webhooks first, because a webhook whose backend is down can block later requests.
     let mut terminating = Vec::new();
     for step in other_steps {
         match perform_action(cluster, &step.action).await {
@@ -154,10 +161,10 @@ pub(crate) async fn execute_steps(
         }
     }
     for step in &terminating {
-        if let Action::Delete { kind: Kind::Namespace, name, uid } = &step.action
+        if let Action::Delete { kind: LeftoverKind::Namespace, name, uid } = &step.action
             && let Err(error) = super::finalizers::unblock_namespace(cluster, name, uid).await
         {
-            // If a finalizer then blocks the namespace, the report names it.
+            // Logging is enough: if the namespace gets stuck as a result, the report will name the blocking finalizer.
             tracing::debug!(%error, namespace = step.action.name(), "cannot look for finalizers");
         }
     }
@@ -165,19 +172,19 @@ pub(crate) async fn execute_steps(
 }
 
 fn may_delete_slowly(action: &Action) -> bool {
-    matches!(action.kind(), Kind::CustomResource | Kind::Other)
+    matches!(action.kind(), LeftoverKind::CustomResource | LeftoverKind::Other)
 }
 
 impl CleanupReport {
-    fn record(&mut self, step: &Step, failure: Option<String>) {
-        let entry = |why| Entry { kind: step.action.kind(), name: step.action.name(), why };
+    fn record(&mut self, step: &CleanupStep, failure: Option<String>) {
+        let entry = |why| CleanupEntry { kind: step.action.kind(), name: step.action.name(), why };
         match failure {
             None => self.removed.push(entry(step.why.to_string())),
             Some(why) => self.failed.push(entry(why)),
         }
     }
 
-    fn record_error(&mut self, step: &Step, error: &ClusterError) {
+    fn record_error(&mut self, step: &CleanupStep, error: &ClusterError) {
         self.is_cut_short |= error.is_transient();
         self.record(step, Some(error.to_string()));
     }
@@ -185,7 +192,7 @@ impl CleanupReport {
 
 async fn wait_for_deletion(
     cluster: &Cluster,
-    mut terminating: Vec<Step>,
+    mut terminating: Vec<CleanupStep>,
     timeout: Duration,
     report: &mut CleanupReport,
 ) {
@@ -227,7 +234,7 @@ async fn wait_for_deletion(
 /// Maps the UIDs of objects that still exist to the reasons that block their deletion.
 async fn remaining_objects(
     cluster: &Cluster,
-    terminating: &[Step],
+    terminating: &[CleanupStep],
 ) -> Result<BTreeMap<String, Vec<String>>, ClusterError> {
     let namespaces =
         read::list_all(cluster, "namespaces", RetryBudget::Full, |namespace: Namespace| {
@@ -244,10 +251,10 @@ async fn remaining_objects(
         let api = collection.api(cluster.connection.client(RetryBudget::Full));
         let operation = format!("read a {}", collection.kind.kind);
         let existing =
-            cluster.connection.with_context(&operation, api.get_metadata_opt(name)).await?;
+            cluster.connection.with_error_context(&operation, api.get_metadata_opt(name)).await?;
         remaining.extend(existing.map(|object| with_finalizers(object.metadata)));
     }
-    if terminating.iter().any(|step| step.action.kind() == Kind::CustomResource) {
+    if terminating.iter().any(|step| step.action.kind() == LeftoverKind::CustomResource) {
         remaining.extend(list_crd_metadata(cluster).await?.into_iter().map(with_finalizers));
     }
     Ok(remaining)

@@ -1,9 +1,10 @@
-//! Removes finalizers that no controller handles. Some specs add their own, such as `example.com/test-finalizer`, and
-//! remove them when they finish. If the spec is killed, they block its namespace's deletion forever. All other
-//! finalizers are left to their controllers.
+//! Unblocks the deletion of a killed spec's namespace. Some specs add a finalizer of their own, such as
+//! `example.com/test-finalizer`, and remove it when they finish. If the spec is killed, the finalizer would block the
+//! deletion forever, so this module removes it. All other finalizers are left to their controllers.
 //!
-//! Jobs can also deadlock the deletion. For some Jobs, the controller releases a pod only after creating the next one.
-//! A terminating namespace rejects new pods, and deletes Jobs only after pods. So this module deletes the Jobs first.
+//! Jobs can also deadlock the deletion. For some Jobs, the controller removes a pod's finalizer only after creating the
+//! next pod. But a terminating namespace rejects new pods, and does not delete its Jobs until all pods have been
+//! deleted. So this module deletes the Jobs first.
 
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Namespace, Pod};
@@ -18,7 +19,7 @@ use crate::client::{Cluster, ClusterError, RetryBudget};
 /// The finalizer of the job controller.
 const JOB_TRACKING: &str = "batch.kubernetes.io/job-tracking";
 
-/// Returns `None` if no finalizer has to be removed.
+/// Returns `finalizers` without those that specs added, or `None` if specs added none.
 fn finalizers_to_keep(finalizers: &[String]) -> Option<Vec<&String>> {
     let kept: Vec<&String> = finalizers.iter().filter(|name| !is_spec_finalizer(name)).collect();
     (kept.len() < finalizers.len()).then_some(kept)
@@ -37,35 +38,35 @@ pub(super) async fn unblock_namespace(
     let connection = &cluster.connection;
     let client = connection.client(RetryBudget::Full);
     let namespaces: Api<Namespace> = Api::all(client.clone());
-    let read = || connection.with_context("read a namespace", namespaces.get(name));
-    if read().await?.uid().as_deref() != Some(uid) {
+    let read_namespace = || connection.with_error_context("read a namespace", namespaces.get(name));
+    if read_namespace().await?.uid().as_deref() != Some(uid) {
         return Ok(());
     }
     let pods: Api<Pod> = Api::namespaced(client, name);
     let list_params = ListParams::default();
     let pod_list =
-        connection.with_context("list pods", pods.list_metadata(&list_params)).await?.items;
+        connection.with_error_context("list pods", pods.list_metadata(&list_params)).await?.items;
     let has_jobs =
         pod_list.iter().flat_map(ResourceExt::finalizers).any(|name| name == JOB_TRACKING);
-    let deleted = if has_jobs { delete_jobs(cluster, name).await } else { Ok(()) };
+    let job_deletion_result = if has_jobs { delete_jobs(cluster, name).await } else { Ok(()) };
     for pod in pod_list {
         let Some(kept) = finalizers_to_keep(pod.finalizers()) else { continue };
         let version = pod.resource_version();
         let patch = json!({"metadata": {"finalizers": kept, "resourceVersion": version}});
         let (name, params, patch) = (pod.name_any(), patch_params(), Patch::Merge(patch));
         let patched = pods.patch_metadata(&name, &params, &patch);
-        connection.with_context("patch a pod", patched).await?;
+        connection.with_error_context("patch a pod", patched).await?;
     }
-    let mut namespace = read().await?;
+    let mut namespace = read_namespace().await?;
     let current =
         namespace.spec.as_ref().and_then(|spec| spec.finalizers.clone()).unwrap_or_default();
     if let (Some(kept), Some(spec)) = (finalizers_to_keep(&current), &mut namespace.spec) {
         spec.finalizers = Some(kept.into_iter().cloned().collect());
         let params = PostParams::default();
         let finalized = namespaces.replace_subresource("finalize", name, &params, &namespace);
-        connection.with_context("finalize a namespace", finalized).await?;
+        connection.with_error_context("finalize a namespace", finalized).await?;
     }
-    deleted
+    job_deletion_result
 }
 
 /// Deletes all Jobs in a namespace. Continues after an error, and returns the first one.
@@ -74,9 +75,12 @@ async fn delete_jobs(cluster: &Cluster, namespace: &str) -> Result<(), ClusterEr
     let jobs: Api<Job> = Api::namespaced(connection.client(RetryBudget::Full), namespace);
     let (list_params, params) = (ListParams::default(), DeleteParams::background());
     let mut deleted = Ok(());
-    for job in connection.with_context("list jobs", jobs.list_metadata(&list_params)).await?.items {
+    for job in
+        connection.with_error_context("list jobs", jobs.list_metadata(&list_params)).await?.items
+    {
         let name = job.name_any();
-        let result = connection.with_context("delete a job", jobs.delete(&name, &params)).await;
+        let result =
+            connection.with_error_context("delete a job", jobs.delete(&name, &params)).await;
         deleted = deleted.and(result.map(drop));
     }
     deleted

@@ -81,6 +81,6 @@ pub(super) async fn list_crd_metadata(cluster: &Cluster) -> Result<Vec<ObjectMet
     let api: Api<CustomResourceDefinition> = Api::all(cluster.connection.client(RetryBudget::Full));
     let params = ListParams::default();
     let listed =
-        cluster.connection.with_context("list custom resources", api.list_metadata(&params));
+        cluster.connection.with_error_context("list custom resources", api.list_metadata(&params));
     Ok(listed.await?.items.into_iter().map(|definition| definition.metadata).collect())
 }

@@ -22,19 +22,24 @@ const CONTROLLERS: [&str; 6] = [
 ];
 
 /// All marked suite processes that wrote to an object.
-pub(super) fn marks(managed: &[ManagedFieldsEntry]) -> BTreeSet<SuiteMark> {
-    managed.iter().filter_map(|entry| SuiteMark::of_manager(entry.manager.as_deref()?)).collect()
+pub(super) fn writer_marks(managed: &[ManagedFieldsEntry]) -> BTreeSet<SuiteMark> {
+    managed
+        .iter()
+        .filter_map(|entry| SuiteMark::from_field_manager(entry.manager.as_deref()?))
+        .collect()
 }
 
-/// The field manager that wrote first, unless that is a suite that may only have modified the object. Status writes are
-/// ignored, because they come from other clients.
+/// The field manager that most likely created the object, which is normally the one with the earliest entry. If that is
+/// a suite that may only have modified the object, another writer is returned instead. Writes to the status are
+/// ignored.
 pub(super) fn creator(metadata: &ObjectMeta) -> Option<String> {
     if let Some(entry) = namespace_creator(metadata) {
         return entry.manager.clone();
     }
-    // Times are whole seconds, and controllers annotate new objects within one.
+    // Timestamps have one-second resolution, and controllers often annotate a new object within the same second. So on
+    // a tie, controllers and clients that wrote only metadata rank last.
     let rank = |entry: &&ManagedFieldsEntry| {
-        (entry.time.as_ref().map(|time| time.0), is_controller(entry), only_annotates(entry))
+        (entry.time.as_ref().map(|time| time.0), is_controller(entry), wrote_only_metadata(entry))
     };
     let first = writers(metadata).min_by_key(rank)?;
     match first.manager.as_deref() {
@@ -50,14 +55,14 @@ pub(super) fn creator(metadata: &ObjectMeta) -> Option<String> {
 /// A namespace's creator is the owner of its immutable name label, which the API server adds on creation.
 fn namespace_creator(metadata: &ObjectMeta) -> Option<&ManagedFieldsEntry> {
     let label = ["f:metadata", "f:labels", "f:kubernetes.io/metadata.name"];
-    // A client that applies the label only shares it.
+    // Ignore server-side apply, with which any client can become a co-owner of the label later.
     let mut updaters =
         writers(metadata).filter(|entry| entry.operation.as_deref() != Some("Apply"));
     updaters.find(|entry| field(entry, &label).is_some())
 }
 
 /// Whether a client has written nothing but metadata.
-fn only_annotates(entry: &ManagedFieldsEntry) -> bool {
+fn wrote_only_metadata(entry: &ManagedFieldsEntry) -> bool {
     let fields = field(entry, &[]).and_then(Value::as_object);
     fields.is_some_and(|fields| fields.len() == 1 && fields.contains_key("f:metadata"))
 }
@@ -78,18 +83,23 @@ fn is_created_by_suite(metadata: &ObjectMeta) -> bool {
         |entry: &&ManagedFieldsEntry| entry.time.as_ref().is_some_and(|at| Some(at) <= created_at);
     // Only kube-controller-manager can be ruled out as the creator. The other controllers share their field manager
     // name with their API server, which also creates objects.
-    let creates_nothing =
+    let is_controller_manager =
         |entry: &ManagedFieldsEntry| entry.manager.as_deref() == Some(CONTROLLERS[0]);
     suites.iter().any(at_creation)
-        || (!suites.is_empty() && others.into_iter().all(creates_nothing))
+        || (!suites.is_empty() && others.into_iter().all(is_controller_manager))
 }
 
-/// Whether a marked suite process certainly created the object. This holds even for objects older than the run. False
-/// if the process wrote again later, or if another client wrote in the same second, because times have one-second
-/// resolution.
+/// Whether a marked suite process certainly created the object.
+///
+/// Except for namespaces, this requires the process's entry to have the object's creation time. So the result is false
+/// if the process wrote to the object again later. It is also false if an unmarked client other than a controller wrote
+/// in the same second.
 pub(super) fn is_created_by_marked_process(metadata: &ObjectMeta) -> bool {
     let is_marked = |entry: &&ManagedFieldsEntry| {
-        entry.manager.as_deref().is_some_and(|manager| SuiteMark::of_manager(manager).is_some())
+        entry
+            .manager
+            .as_deref()
+            .is_some_and(|manager| SuiteMark::from_field_manager(manager).is_some())
     };
     if let Some(creator) = namespace_creator(metadata) {
         return is_marked(&creator);
@@ -105,7 +115,7 @@ fn is_controller(entry: &ManagedFieldsEntry) -> bool {
     entry.manager.as_deref().is_some_and(|manager| CONTROLLERS.contains(&manager))
 }
 
-/// The latest write by any owner of the field at `path`. The field has not changed since.
+/// When an owner of the field at `path` last wrote to the object. The field last changed at or before that time.
 pub(crate) fn field_last_written_at(
     managed: &[ManagedFieldsEntry],
     path: &[&str],
@@ -120,7 +130,7 @@ fn writers(metadata: &ObjectMeta) -> impl Iterator<Item = &ManagedFieldsEntry> {
     managed.iter().filter(|entry| entry.subresource.as_deref().unwrap_or_default().is_empty())
 }
 
-/// The client that owns the field at `path`, such as `f:spec`, `f:unschedulable`.
+/// The client that owns the field at `path`, such as `["f:spec", "f:unschedulable"]`.
 pub(super) fn field_owner(managed: &[ManagedFieldsEntry], path: &[&str]) -> Option<String> {
     // Several clients may own a field if they agree on it. The last one that wrote it counts.
     managed
@@ -148,12 +158,12 @@ pub(super) fn label_owners(managed: &[ManagedFieldsEntry]) -> BTreeMap<String, S
 
 /// Whether a field manager is a process of Kubernetes' suite, whoever started it.
 pub(crate) fn is_e2e_suite_manager(manager: &str) -> bool {
-    SuiteMark::of_manager(manager).is_some() || manager == "e2e.test"
+    SuiteMark::from_field_manager(manager).is_some() || manager == "e2e.test"
 }
 
 /// Whether a field manager is a test program of any project.
 pub(crate) fn is_test_binary(manager: &str) -> bool {
-    SuiteMark::of_manager(manager).is_some() || manager.ends_with(".test")
+    SuiteMark::from_field_manager(manager).is_some() || manager.ends_with(".test")
 }
 
 fn field<'a>(entry: &'a ManagedFieldsEntry, path: &[&str]) -> Option<&'a Value> {
@@ -282,6 +292,6 @@ mod tests {
 
     #[test]
     fn marks_are_found_among_all_managers() {
-        assert_eq!(marks(&node()), BTreeSet::from([SuiteMark::new("aaaa-1").unwrap()]));
+        assert_eq!(writer_marks(&node()), BTreeSet::from([SuiteMark::new("aaaa-1").unwrap()]));
     }
 }

@@ -13,7 +13,7 @@ use kube::{Api, Resource, ResourceExt};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::action::{Action, Kind};
+use super::action::{Action, LeftoverKind};
 use super::state::Taint;
 use crate::client::{Cluster, ClusterError, RetryBudget};
 
@@ -25,14 +25,16 @@ const FIELD_MANAGER: &str = "multibeam";
 pub(super) async fn perform_action(cluster: &Cluster, action: &Action) -> Result<(), ClusterError> {
     let result = match action {
         Action::Delete { kind, name, uid } => match kind {
-            Kind::ValidatingWebhook => {
+            LeftoverKind::ValidatingWebhook => {
                 delete::<ValidatingWebhookConfiguration>(cluster, name, uid).await
             }
-            Kind::MutatingWebhook => {
+            LeftoverKind::MutatingWebhook => {
                 delete::<MutatingWebhookConfiguration>(cluster, name, uid).await
             }
-            Kind::ApiService => delete::<APIService>(cluster, name, uid).await,
-            Kind::CustomResource => delete::<CustomResourceDefinition>(cluster, name, uid).await,
+            LeftoverKind::ApiService => delete::<APIService>(cluster, name, uid).await,
+            LeftoverKind::CustomResource => {
+                delete::<CustomResourceDefinition>(cluster, name, uid).await
+            }
             _ => delete::<Namespace>(cluster, name, uid).await,
         },
         Action::DeleteOther { place: collection, name, uid } => {
@@ -40,7 +42,7 @@ pub(super) async fn perform_action(cluster: &Cluster, action: &Action) -> Result
             let operation = format!("delete {}", collection.object_display_name(name));
             cluster
                 .connection
-                .with_context(&operation, api.delete(name, &uid_precondition(uid)))
+                .with_error_context(&operation, api.delete(name, &uid_precondition(uid)))
                 .await
                 .map(drop)
         }
@@ -51,7 +53,7 @@ pub(super) async fn perform_action(cluster: &Cluster, action: &Action) -> Result
             let (params, patch) = (patch_params(), Patch::Merge(patch));
             let patched = api.patch_status(node, &params, &patch);
             let operation = format!("patch the status of node {node}");
-            cluster.connection.with_context(&operation, patched).await.map(drop)
+            cluster.connection.with_error_context(&operation, patched).await.map(drop)
         }
         Action::RestoreLabel { node, key, value } => {
             patch_node(cluster, node, json!({"metadata": {"labels": {key: value}}})).await
@@ -75,7 +77,10 @@ where
 {
     let api: Api<K> = Api::all(cluster.connection.client(RetryBudget::Full));
     let operation = format!("delete {} {name}", K::kind(&()));
-    cluster.connection.with_context(&operation, api.delete(name, &uid_precondition(uid))).await?;
+    cluster
+        .connection
+        .with_error_context(&operation, api.delete(name, &uid_precondition(uid)))
+        .await?;
     Ok(())
 }
 
@@ -92,7 +97,7 @@ async fn remove_taint(cluster: &Cluster, node: &str, taint: &Taint) -> Result<()
     let api: Api<Node> = Api::all(cluster.connection.client(RetryBudget::Full));
     let mut tries = 0;
     loop {
-        let current = cluster.connection.with_context("read a node", api.get(node)).await?;
+        let current = cluster.connection.with_error_context("read a node", api.get(node)).await?;
         let version = current.resource_version();
         let taints = current.spec.and_then(|spec| spec.taints).unwrap_or_default();
         let remaining_taints: Vec<_> =
@@ -115,5 +120,9 @@ async fn patch_node(cluster: &Cluster, node: &str, patch: Value) -> Result<(), C
     let api: Api<Node> = Api::all(cluster.connection.client(RetryBudget::Full));
     let operation = format!("patch the node {node}");
     let (params, patch) = (patch_params(), Patch::Merge(patch));
-    cluster.connection.with_context(&operation, api.patch(node, &params, &patch)).await.map(drop)
+    cluster
+        .connection
+        .with_error_context(&operation, api.patch(node, &params, &patch))
+        .await
+        .map(drop)
 }

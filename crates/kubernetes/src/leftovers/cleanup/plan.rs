@@ -5,21 +5,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::action::{Action, Kind, LeftoverEvidence, Step};
+use super::action::{Action, CleanupStep, LeftoverEvidence, LeftoverKind};
 use super::owner::is_test_binary;
-use super::state::{Baseline, NodeState, Object, Snapshot};
+use super::state::{Baseline, NodeState, ObjectOrigin, Snapshot};
 use super::upstream::{has_e2e_key_prefix, is_key_added_by_spec, is_uuid};
 use crate::leftovers::mark::SuiteMark;
 
 /// The suite processes whose leftovers a clean-up removes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Scope {
+pub struct CleanupScope {
     /// Marks of the processes that are known to be dead.
     pub dead: BTreeSet<SuiteMark>,
     /// `e2e-run` ids that are known to belong to dead processes, for example from a report.
     pub dead_e2e_runs: BTreeSet<String>,
-    /// The dead processes whose suite still has other processes running in this cluster. An object that predates a dead
-    /// process's last namespace may be suite-wide set-up, which the running processes still need.
+    /// The subset of `dead` whose suite still has other processes running in this cluster. The running processes may
+    /// still need suite-wide objects that a dead one set up, so objects created before its last spec's namespace are
+    /// kept.
     pub shared: BTreeSet<SuiteMark>,
     /// Whether no suite process of any worker is running in this cluster, so that all suite leftovers can be removed.
     pub alone: bool,
@@ -29,7 +30,7 @@ pub struct Scope {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeptObject {
     /// The kind of object or node property.
-    pub kind: Kind,
+    pub kind: LeftoverKind,
     /// The name of the object, or the node and the key.
     pub name: String,
     /// Why it is left alone.
@@ -39,25 +40,26 @@ pub struct KeptObject {
 /// The steps of a clean-up, and the objects that it keeps.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// The steps, in order: webhooks and APIServices of dead backends come first, because they can block the
-    /// deletion of namespaces.
-    pub steps: Vec<Step>,
+    /// The steps, in execution order. Webhooks and APIServices come first, because they can block the deletion of
+    /// namespaces once their backend is down.
+    pub steps: Vec<CleanupStep>,
     /// New objects that may not belong to the suite.
     pub kept: Vec<KeptObject>,
 }
 
 /// Plans how to get from the state `now` back to `baseline`, within `scope`.
 ///
-/// A baseline can include leftovers, because a replacement worker takes it in the middle of the run. Marks contain the
-/// run's id, so objects that a dead process certainly created are removed regardless.
-pub fn plan(baseline: &Baseline, now: &Snapshot, scope: &Scope) -> Plan {
+/// Objects that a dead process certainly created are removed even if they are in the baseline, because a replacement
+/// worker takes its baseline in the middle of the run. This cannot affect another run's objects, since marks contain
+/// the run's id.
+pub fn plan(baseline: &Baseline, now: &Snapshot, scope: &CleanupScope) -> Plan {
     let before = baseline.state();
     let mut plan = Plan::default();
     let kinds = [
-        (Kind::ValidatingWebhook, &before.validating_webhooks, &now.validating_webhooks),
-        (Kind::MutatingWebhook, &before.mutating_webhooks, &now.mutating_webhooks),
-        (Kind::ApiService, &before.api_services, &now.api_services),
-        (Kind::CustomResource, &before.custom_resources, &now.custom_resources),
+        (LeftoverKind::ValidatingWebhook, &before.validating_webhooks, &now.validating_webhooks),
+        (LeftoverKind::MutatingWebhook, &before.mutating_webhooks, &now.mutating_webhooks),
+        (LeftoverKind::ApiService, &before.api_services, &now.api_services),
+        (LeftoverKind::CustomResource, &before.custom_resources, &now.custom_resources),
     ];
     for (kind, before, now) in kinds {
         plan.plan_objects(kind, before, now, scope);
@@ -76,36 +78,36 @@ pub fn plan(baseline: &Baseline, now: &Snapshot, scope: &Scope) -> Plan {
 enum CleanupDecision {
     Remove(LeftoverEvidence),
     /// The object may belong to a running process.
-    Leave,
-    /// The creator is unknown.
-    Unknown,
+    MaybeInUse,
+    UnknownCreator,
 }
 
-/// Decides by the marks on an object or field. `has_spec_name` means that only specs use its name.
+/// Decides whether to remove an object or field, from the marks of the processes that wrote it. `has_spec_name` means
+/// that its name or key is one that only Kubernetes' specs use.
 fn decide_by_marks<'a>(
     marks: impl IntoIterator<Item = &'a SuiteMark>,
     has_spec_name: bool,
-    scope: &Scope,
+    scope: &CleanupScope,
 ) -> CleanupDecision {
     let marks: Vec<&SuiteMark> = marks.into_iter().collect();
     let all_dead = marks.iter().all(|mark| scope.dead.contains(*mark));
     match marks.first() {
-        // A running process that also wrote to it may be using it.
+        // All writers must be dead, because a writer that is still running may be using the object.
         Some(mark) if all_dead => {
             CleanupDecision::Remove(LeftoverEvidence::MadeBy((*mark).clone()))
         }
-        Some(_) if !scope.alone => CleanupDecision::Leave,
-        None if !scope.alone || !has_spec_name => CleanupDecision::Unknown,
+        Some(_) if !scope.alone => CleanupDecision::MaybeInUse,
+        None if !scope.alone || !has_spec_name => CleanupDecision::UnknownCreator,
         _ => CleanupDecision::Remove(LeftoverEvidence::NewAndAlone),
     }
 }
 
 impl Plan {
     fn add_step(&mut self, action: Action, why: LeftoverEvidence) {
-        self.steps.push(Step { action, why });
+        self.steps.push(CleanupStep { action, why });
     }
 
-    fn keep(&mut self, kind: Kind, name: &str, owner: Option<&str>) {
+    fn keep(&mut self, kind: LeftoverKind, name: &str, owner: Option<&str>) {
         let owner = owner.unwrap_or("an unknown client");
         let why = format!("new since the run started, but created by {owner}");
         self.kept.push(KeptObject { kind, name: name.to_owned(), why });
@@ -113,14 +115,14 @@ impl Plan {
 
     fn plan_objects(
         &mut self,
-        kind: Kind,
-        before: &BTreeMap<String, Object>,
-        now: &BTreeMap<String, Object>,
-        scope: &Scope,
+        kind: LeftoverKind,
+        before: &BTreeMap<String, ObjectOrigin>,
+        now: &BTreeMap<String, ObjectOrigin>,
+        scope: &CleanupScope,
     ) {
         for (name, object) in now {
-            let is_old = before.get(name).is_some_and(|old| old.uid == object.uid);
-            if is_old && !object.is_left_by(scope) {
+            let is_in_baseline = before.get(name).is_some_and(|old| old.uid == object.uid);
+            if is_in_baseline && !object.is_left_by_dead_process(scope) {
                 continue;
             }
             let marks = object.marks.iter().filter(|_| object.creator_mark().is_some());
@@ -130,13 +132,13 @@ impl Plan {
                         Action::Delete { kind, name: name.clone(), uid: object.uid.clone() };
                     self.add_step(action, why);
                 }
-                CleanupDecision::Leave => {}
-                CleanupDecision::Unknown => self.keep(kind, name, object.creator.as_deref()),
+                CleanupDecision::MaybeInUse => {}
+                CleanupDecision::UnknownCreator => self.keep(kind, name, object.creator.as_deref()),
             }
         }
     }
 
-    fn plan_namespaces(&mut self, before: &Snapshot, now: &Snapshot, scope: &Scope) {
+    fn plan_namespaces(&mut self, before: &Snapshot, now: &Snapshot, scope: &CleanupScope) {
         // Each process has one `e2e-run` id. So one marked namespace reveals the creator of all namespaces with that
         // id.
         let mut dead_ids: BTreeSet<&str> = scope.dead_e2e_runs.iter().map(String::as_str).collect();
@@ -154,8 +156,11 @@ impl Plan {
             let object = &namespace.object;
             let id = namespace.e2e_run.as_str();
             let old = before.namespaces.get(name);
-            // For a namespace in the baseline, the id alone proves nothing, because people copy labels.
-            if old.is_some_and(|old| old.object.uid == object.uid) && !object.is_left_by(scope) {
+            // A namespace that is in the baseline needs stronger evidence than its `e2e-run` label, which a user may
+            // have copied.
+            if old.is_some_and(|old| old.object.uid == object.uid)
+                && !object.is_left_by_dead_process(scope)
+            {
                 continue;
             }
             let is_created_by_test_binary = object.creator.as_deref().is_some_and(is_test_binary);
@@ -167,37 +172,37 @@ impl Plan {
                     LeftoverEvidence::E2eRun(id.to_owned())
                 }
                 _ => {
-                    self.keep(Kind::Namespace, name, object.creator.as_deref());
+                    self.keep(LeftoverKind::Namespace, name, object.creator.as_deref());
                     continue;
                 }
             };
             let (name, uid) = (name.clone(), object.uid.clone());
-            self.add_step(Action::Delete { kind: Kind::Namespace, name, uid }, evidence);
+            self.add_step(Action::Delete { kind: LeftoverKind::Namespace, name, uid }, evidence);
         }
     }
 
-    fn plan_node(&mut self, name: &str, before: &NodeState, now: &NodeState, scope: &Scope) {
+    fn plan_node(&mut self, name: &str, before: &NodeState, now: &NodeState, scope: &CleanupScope) {
         for (key, value) in &now.labels {
             let owner = now.label_owners.get(key).map(String::as_str);
-            let is_old = before.labels.get(key) == Some(value);
-            // If only the owner differs from the baseline, a process has restored the original value, which must be
-            // kept.
+            let is_in_baseline = before.labels.get(key) == Some(value);
+            // A label with its baseline value is a leftover only if the dead process already owned it in the baseline.
+            // If the owner has changed since, the process merely restored the original value.
             let is_leftover = is_dead_process(owner, scope)
                 && before.label_owners.get(key) == now.label_owners.get(key);
-            if is_old && !is_leftover {
+            if is_in_baseline && !is_leftover {
                 continue;
             }
-            let value = before.labels.get(key).filter(|_| !is_old).cloned();
+            let value = before.labels.get(key).filter(|_| !is_in_baseline).cloned();
             let action = Action::RestoreLabel { node: name.to_owned(), key: key.clone(), value };
             match decide_by_owner(owner, is_key_added_by_spec(key, owner), scope) {
                 CleanupDecision::Remove(why) => self.add_step(action, why),
-                // Components relabel nodes all the time; that is not worth a line in the report.
-                CleanupDecision::Unknown
+                // Report a kept label only if a spec may have set it. Cluster components relabel nodes all the time.
+                CleanupDecision::UnknownCreator
                     if has_e2e_key_prefix(key) || owner.is_some_and(may_be_spec_client) =>
                 {
-                    self.keep(Kind::NodeLabel, &action.name(), owner);
+                    self.keep(LeftoverKind::NodeLabel, &action.name(), owner);
                 }
-                CleanupDecision::Unknown | CleanupDecision::Leave => {}
+                CleanupDecision::UnknownCreator | CleanupDecision::MaybeInUse => {}
             }
         }
         let taints_owner = now.taints_owner.as_deref();
@@ -205,25 +210,25 @@ impl Plan {
             // All taints of a node are one field, so the owner is merely the last writer of the list. Therefore only
             // taints with the keys of specs are removed. Left in place, they would keep every suite from starting.
             let has_spec_name = is_key_added_by_spec(&taint.key, taints_owner);
-            let is_old = before.taints.contains(taint);
-            if is_old && !(has_spec_name && is_dead_process(taints_owner, scope)) {
+            let is_in_baseline = before.taints.contains(taint);
+            if is_in_baseline && !(has_spec_name && is_dead_process(taints_owner, scope)) {
                 continue;
             }
             let action = Action::RemoveTaint { node: name.to_owned(), taint: taint.clone() };
             match decide_by_owner(taints_owner, true, scope) {
                 // The taint may belong to a running process.
                 _ if !has_spec_name && !scope.alone => {}
-                _ if !has_spec_name => self.keep(Kind::NodeTaint, &action.name(), None),
+                _ if !has_spec_name => self.keep(LeftoverKind::NodeTaint, &action.name(), None),
                 CleanupDecision::Remove(why) => self.add_step(action, why),
-                CleanupDecision::Leave => {}
-                CleanupDecision::Unknown => {
-                    self.keep(Kind::NodeTaint, &action.name(), taints_owner)
+                CleanupDecision::MaybeInUse => {}
+                CleanupDecision::UnknownCreator => {
+                    self.keep(LeftoverKind::NodeTaint, &action.name(), taints_owner)
                 }
             }
         }
         for (key, owner) in &now.resources {
-            // A resource from a suite without a mark may have been there before the run.
-            let Some(mark) = SuiteMark::of_manager(owner) else { continue };
+            // Skip extended resources whose owner has no mark, because they may predate the run.
+            let Some(mark) = SuiteMark::from_field_manager(owner) else { continue };
             if let CleanupDecision::Remove(why) = decide_by_marks([&mark], false, scope) {
                 self.add_step(
                     Action::RemoveResource { node: name.to_owned(), key: key.clone() },
@@ -239,40 +244,44 @@ impl Plan {
                 CleanupDecision::Remove(why) => {
                     self.add_step(Action::Uncordon { node: name.to_owned() }, why)
                 }
-                CleanupDecision::Leave => {}
-                CleanupDecision::Unknown => self.keep(Kind::NodeCordon, name, owner),
+                CleanupDecision::MaybeInUse => {}
+                CleanupDecision::UnknownCreator => self.keep(LeftoverKind::NodeCordon, name, owner),
             }
         }
     }
 }
 
-impl Object {
+impl ObjectOrigin {
     /// The marked process that created the object.
     fn creator_mark(&self) -> Option<SuiteMark> {
-        self.creator.as_deref().and_then(SuiteMark::of_manager)
+        self.creator.as_deref().and_then(SuiteMark::from_field_manager)
     }
 
     /// Whether a dead process certainly created the object, and no running process has written to it.
-    fn is_left_by(&self, scope: &Scope) -> bool {
+    fn is_left_by_dead_process(&self, scope: &CleanupScope) -> bool {
         self.made_by_marked && self.marks.iter().all(|mark| scope.dead.contains(mark))
     }
 }
 
 /// Whether a dead process was the last to set a field.
-fn is_dead_process(owner: Option<&str>, scope: &Scope) -> bool {
-    owner.and_then(SuiteMark::of_manager).is_some_and(|mark| scope.dead.contains(&mark))
+fn is_dead_process(owner: Option<&str>, scope: &CleanupScope) -> bool {
+    owner.and_then(SuiteMark::from_field_manager).is_some_and(|mark| scope.dead.contains(&mark))
 }
 
-fn decide_by_owner(owner: Option<&str>, has_spec_name: bool, scope: &Scope) -> CleanupDecision {
-    decide_by_marks(&owner.and_then(SuiteMark::of_manager), has_spec_name, scope)
+fn decide_by_owner(
+    owner: Option<&str>,
+    has_spec_name: bool,
+    scope: &CleanupScope,
+) -> CleanupDecision {
+    decide_by_marks(&owner.and_then(SuiteMark::from_field_manager), has_spec_name, scope)
 }
 
-/// Whether a client is a test program, or the kubectl of a person or a spec.
+/// Whether a spec may have written through this field manager: a test binary, or kubectl, which some specs run.
 fn may_be_spec_client(manager: &str) -> bool {
     is_test_binary(manager) || manager.starts_with("kubectl")
 }
 
-/// Whether controllers add and remove this taint. The cordon taint disappears when the node is uncordoned.
+/// Whether Kubernetes' controllers add and remove this taint automatically, as they do for a cordoned or unready node.
 pub(crate) fn is_controller_taint(key: &str) -> bool {
     key.starts_with("node.kubernetes.io/") || key.starts_with("node.cloudprovider.kubernetes.io/")
 }

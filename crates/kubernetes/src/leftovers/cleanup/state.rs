@@ -24,31 +24,32 @@ pub struct Snapshot {
     /// Namespaces with an `e2e-run` label, by name.
     pub namespaces: BTreeMap<String, SuiteNamespace>,
     /// Validating webhook configurations, by name.
-    pub validating_webhooks: BTreeMap<String, Object>,
+    pub validating_webhooks: BTreeMap<String, ObjectOrigin>,
     /// Mutating webhook configurations, by name.
-    pub mutating_webhooks: BTreeMap<String, Object>,
+    pub mutating_webhooks: BTreeMap<String, ObjectOrigin>,
     /// APIServices that are backed by a service, by name.
-    pub api_services: BTreeMap<String, Object>,
-    /// CustomResourceDefinitions, by name. Empty in baselines of older versions.
+    pub api_services: BTreeMap<String, ObjectOrigin>,
+    /// CustomResourceDefinitions, by name. Empty in baselines that older Multibeam versions saved.
     #[serde(default)]
-    pub custom_resources: BTreeMap<String, Object>,
+    pub custom_resources: BTreeMap<String, ObjectOrigin>,
     /// Nodes, by name.
     pub nodes: BTreeMap<String, NodeState>,
-    /// When it was read, by the server's clock. `None` in baselines of older versions.
+    /// When the snapshot was taken, by the server's clock. `None` in baselines that older Multibeam versions saved.
     #[serde(default)]
     pub taken: Option<Time>,
 }
 
-/// An object that may have to be deleted.
+/// An object's UID, and the clients that created it and wrote to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Object {
-    /// The object's UID. A later object with the same name has another one.
+#[serde(rename = "Object")]
+pub struct ObjectOrigin {
+    /// The object's UID, which distinguishes it from a recreated object with the same name.
     pub uid: String,
     /// The field manager that created it.
     pub creator: Option<String>,
     /// The suite processes that wrote to the object, each identified by the unique mark in its field manager name.
     pub marks: BTreeSet<SuiteMark>,
-    /// Whether a marked suite process certainly created it. Not stored in baselines.
+    /// Whether the object was certainly created by one of the suite processes in `marks`. Not stored in baselines.
     #[serde(skip)]
     pub made_by_marked: bool,
 }
@@ -56,8 +57,8 @@ pub struct Object {
 /// A namespace that a suite process created.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SuiteNamespace {
-    /// The namespace as an object.
-    pub object: Object,
+    /// The namespace's UID and creator.
+    pub object: ObjectOrigin,
     /// Value of its `e2e-run` label.
     pub e2e_run: String,
     /// When it was created.
@@ -82,8 +83,8 @@ pub struct NodeState {
     pub unschedulable: bool,
     /// The field manager that cordoned it.
     pub unschedulable_owner: Option<String>,
-    /// Extended resources that suite processes gave it, and the field manager of each. Empty in baselines of
-    /// older versions.
+    /// Maps each extended resource that a suite process added to the node to its field manager. Empty in baselines that
+    /// older Multibeam versions saved.
     #[serde(default)]
     pub resources: BTreeMap<String, String>,
 }
@@ -112,12 +113,13 @@ impl Taint {
 /// Take it once for each run and cluster, before the first suite process starts, and keep it for a resume. A later
 /// baseline would include leftovers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "Stored", into = "Stored")]
+#[serde(try_from = "VersionedBaseline", into = "VersionedBaseline")]
 pub struct Baseline(pub(super) Snapshot);
 
 impl Baseline {
     /// Declares `state` the baseline.
-    pub fn of(state: Snapshot) -> Self {
+    #[doc(hidden)]
+    pub fn from_snapshot(state: Snapshot) -> Self {
         Self(state)
     }
 
@@ -129,7 +131,7 @@ impl Baseline {
 
 /// The stored form of a [`Baseline`]. Its version increases when an older release could misread it.
 #[derive(Serialize, Deserialize)]
-struct Stored {
+struct VersionedBaseline {
     version: u32,
     state: Snapshot,
 }
@@ -143,10 +145,10 @@ const FORMAT_VERSION: u32 = 1;
 )]
 pub struct UnknownFormat(u32);
 
-impl TryFrom<Stored> for Baseline {
+impl TryFrom<VersionedBaseline> for Baseline {
     type Error = UnknownFormat;
 
-    fn try_from(stored: Stored) -> Result<Self, UnknownFormat> {
+    fn try_from(stored: VersionedBaseline) -> Result<Self, UnknownFormat> {
         if stored.version == FORMAT_VERSION {
             Ok(Self(stored.state))
         } else {
@@ -155,7 +157,7 @@ impl TryFrom<Stored> for Baseline {
     }
 }
 
-impl From<Baseline> for Stored {
+impl From<Baseline> for VersionedBaseline {
     fn from(baseline: Baseline) -> Self {
         Self { version: FORMAT_VERSION, state: baseline.0 }
     }
@@ -185,13 +187,13 @@ impl Snapshot {
 
 fn suite_namespace(namespace: Namespace) -> Option<(String, SuiteNamespace)> {
     let e2e_run = namespace.metadata.labels.as_ref()?.get(E2E_RUN_LABEL)?.clone();
-    // Probe namespaces have the label too, but do not belong to a suite.
+    // The temporary namespaces of Multibeam's own cluster checks have the label too, but do not belong to a suite.
     if namespace.metadata.name.as_deref().is_some_and(ScratchPurpose::is_scratch_name) {
         return None;
     }
-    let made = namespace.metadata.creation_timestamp.clone();
+    let created_at = namespace.metadata.creation_timestamp.clone();
     let (name, object) = name_and_origin(&namespace.metadata);
-    Some((name, SuiteNamespace { object, e2e_run, made }))
+    Some((name, SuiteNamespace { object, e2e_run, made: created_at }))
 }
 
 fn is_aggregated_api(service: &APIService) -> bool {
@@ -204,12 +206,12 @@ fn is_aggregated_api(service: &APIService) -> bool {
 }
 
 /// The name of an object, and what its metadata says about its origin.
-pub(crate) fn name_and_origin(metadata: &ObjectMeta) -> (String, Object) {
+pub(crate) fn name_and_origin(metadata: &ObjectMeta) -> (String, ObjectOrigin) {
     let managed = metadata.managed_fields.as_deref().unwrap_or_default();
-    let object = Object {
+    let object = ObjectOrigin {
         uid: metadata.uid.clone().unwrap_or_default(),
         creator: owner::creator(metadata),
-        marks: owner::marks(managed),
+        marks: owner::writer_marks(managed),
         made_by_marked: owner::is_created_by_marked_process(metadata),
     };
     (metadata.name.clone().unwrap_or_default(), object)
@@ -273,7 +275,7 @@ mod tests {
         let taint = Taint { key: "k".into(), value: String::new(), effect: "NoSchedule".into() };
         let node = NodeState { taints: BTreeSet::from([taint]), ..NodeState::default() };
         state.nodes.insert("n1".into(), node);
-        let text = serde_json::to_string(&Baseline::of(state.clone())).unwrap();
+        let text = serde_json::to_string(&Baseline::from_snapshot(state.clone())).unwrap();
         assert_eq!(serde_json::from_str::<Baseline>(&text).unwrap().state(), &state);
         let newer = text.replacen("\"version\":1", "\"version\":2", 1);
         let error = serde_json::from_str::<Baseline>(&newer).unwrap_err().to_string();

@@ -29,10 +29,10 @@ const FINALIZERS: [&str; 3] =
 
 /// Whether a text is a UUID as the framework writes them.
 pub(super) fn is_uuid(text: &str) -> bool {
-    is_hex(text, &UUID_GROUP_LENGTHS)
+    has_hex_groups(text, &UUID_GROUP_LENGTHS)
 }
 
-fn is_hex(text: &str, lengths: &[usize]) -> bool {
+fn has_hex_groups(text: &str, lengths: &[usize]) -> bool {
     text.split('-').map(str::len).eq(lengths.iter().copied())
         && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f' | b'-'))
 }
@@ -46,7 +46,7 @@ pub(crate) fn is_spec_namespace(metadata: &ObjectMeta) -> bool {
     let is_generated = name.rsplit_once('-').is_some_and(|(base, number)| {
         label(E2E_FRAMEWORK_LABEL) == Some(base) && number.parse::<u16>().is_ok()
     });
-    SuiteMark::of_manager(&creator).is_some()
+    SuiteMark::from_field_manager(&creator).is_some()
         || (is_uuid(id) && (is_generated || is_test_binary(&creator)))
 }
 
@@ -55,18 +55,19 @@ pub(crate) fn has_e2e_key_prefix(key: &str) -> bool {
     key.starts_with(KEY_PREFIX)
 }
 
-/// Whether a spec certainly added this label or taint key to a node. Some specs use kubectl, so the field manager
-/// `owner` is considered only for keys that are not listed here.
+/// Whether a spec certainly added this label or taint key to a node. A known key counts whoever wrote it, because some
+/// specs write through kubectl. Any other key with [`KEY_PREFIX`] counts only if its field manager `owner` is a test
+/// binary or is unknown.
 pub(crate) fn is_key_added_by_spec(key: &str, owner: Option<&str>) -> bool {
     let Some(suffix) = key.strip_prefix(KEY_PREFIX) else { return false };
-    let shortened = suffix.strip_prefix("scheduling-priorities-");
+    let truncated_uuid = suffix.strip_prefix("scheduling-priorities-");
     FIXED_KEYS.contains(&suffix)
         || UUID_KEY_INFIXES.iter().any(|infix| suffix.strip_prefix(infix).is_some_and(is_uuid))
-        || shortened.is_some_and(|id| is_hex(id, &UUID_GROUP_LENGTHS[..4]))
+        || truncated_uuid.is_some_and(|id| has_hex_groups(id, &UUID_GROUP_LENGTHS[..4]))
         || owner.is_none_or(is_test_binary)
 }
 
-/// Whether a finalizer is one that only its spec would have removed.
+/// Whether a spec added this finalizer. No controller removes such a finalizer if the spec is killed.
 pub(super) fn is_spec_finalizer(finalizer: &str) -> bool {
     FINALIZERS.contains(&finalizer) || finalizer.starts_with("e2e.example.com/")
 }

@@ -6,15 +6,16 @@ use serde_json::{Value, json};
 /// The limit on listed objects, applied separately to healthy and unhealthy ones.
 const MAX_DETAILS: usize = 500;
 
-/// The health of all nodes, or of all pods. The keys say "nodes" for both.
+/// The health of all nodes, or of all pods. Sonobuoy's format uses the field names `total_nodes` and `healthy_nodes`
+/// for pods too.
 #[derive(Default, Serialize)]
-pub(super) struct Health {
+pub(super) struct HealthSummary {
     total_nodes: usize,
     healthy_nodes: usize,
     details: Vec<Value>,
 }
 
-impl Health {
+impl HealthSummary {
     pub(super) fn add_node(&mut self, node: &Value) {
         let ready =
             conditions(node).find(|condition| condition["type"] == "Ready").unwrap_or(&Value::Null);

@@ -43,8 +43,8 @@ pub(super) struct JournalPods<'a> {
     image: &'a str,
     scratch: ScratchNamespace,
     namespace_created: OnceCell<()>,
-    /// Whether the namespace may exist.
-    is_used: AtomicBool,
+    /// Set before the namespace is created, because even a failed or canceled request may create it.
+    namespace_may_exist: AtomicBool,
 }
 
 impl<'a> JournalPods<'a> {
@@ -55,7 +55,7 @@ impl<'a> JournalPods<'a> {
             image,
             scratch,
             namespace_created: OnceCell::new(),
-            is_used: AtomicBool::new(false),
+            namespace_may_exist: AtomicBool::new(false),
         }
     }
 
@@ -68,16 +68,16 @@ impl<'a> JournalPods<'a> {
     ) -> Result<String, JournalError> {
         let (connection, namespace) = (&self.cluster.connection, &self.scratch.name);
         let deadline = Instant::now() + POD_TIMEOUT;
-        self.is_used.store(true, Ordering::Relaxed);
+        self.namespace_may_exist.store(true, Ordering::Relaxed);
         self.namespace_created.get_or_try_init(|| self.scratch.create()).await?;
-        // A user who may not read the account may still create pods.
+        // Ignore permission errors: a user who cannot read the service account may still create pods.
         let account = self.scratch.wait_for_service_account(deadline, POLL_INTERVAL).await;
         account.or_else(|error| if error.is_transient() { Err(error) } else { Ok(()) })?;
         self.scratch.create_object("v1", "pods", &self.pod(node, since, options.lines)).await?;
         let pods: Api<Pod> = Api::namespaced(connection.client(RetryBudget::Full), namespace);
         let has_succeeded = loop {
             if let Some(result) =
-                pod_result(&connection.with_context("read a pod", pods.get(node)).await?)
+                pod_result(&connection.with_error_context("read a pod", pods.get(node)).await?)
             {
                 break result?;
             }
@@ -99,7 +99,7 @@ impl<'a> JournalPods<'a> {
 
     /// Deletes the namespace, with all pods.
     pub(super) async fn delete_namespace(&self) {
-        if self.is_used.load(Ordering::Relaxed) {
+        if self.namespace_may_exist.load(Ordering::Relaxed) {
             self.scratch.delete().await;
         }
     }
@@ -117,13 +117,14 @@ impl<'a> JournalPods<'a> {
         spec["securityContext"] = json!({"runAsUser": 0});
         spec["containers"][0]["securityContext"] = json!({"privileged": true});
         spec["volumes"] = json!([{"name": "node", "hostPath": {"path": "/"}}]);
-        // The journal is needed most when the network of pods is broken.
+        // Use the host network, so that the journal can be read even when pod networking is broken.
         spec["hostNetwork"] = json!(true);
         pod
     }
 }
 
-/// Whether the pod succeeded; `None` while it is still pending or running.
+/// Whether the pod succeeded, or `None` while it is pending or running. Returns an error instead of `Ok(false)` if the
+/// pod's status explains the failure.
 fn pod_result(pod: &Pod) -> Option<Result<bool, JournalError>> {
     let status = pod.status.as_ref()?;
     let state =

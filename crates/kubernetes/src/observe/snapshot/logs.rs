@@ -12,16 +12,17 @@ use crate::client::{Cluster, ClusterError, RetryBudget};
 use crate::observe::inspect::{LogOptions, mask_object, node_log, pod_log, read_response_tail};
 
 /// The file with the journal of a node, in `hosts/NODE`.
-pub const JOURNAL: &str = "journal.txt";
+pub const JOURNAL_FILE: &str = "journal.txt";
 
 const MAX_CONCURRENT_READS: usize = 4;
 
 /// How much is kept of the end of a container's log.
-const CONTAINER_LOG: LogOptions =
+const CONTAINER_LOG_LIMITS: LogOptions =
     LogOptions { previous: false, since: None, lines: 50_000, bytes: 4 << 20 };
 
 /// How much is kept of the end of a node's journal.
-const JOURNAL_LOG: LogOptions = LogOptions { lines: 100_000, bytes: 16 << 20, ..CONTAINER_LOG };
+const JOURNAL_LOG_LIMITS: LogOptions =
+    LogOptions { lines: 100_000, bytes: 16 << 20, ..CONTAINER_LOG_LIMITS };
 
 /// The size limit for a kubelet's `/configz`.
 const SETTINGS_BYTES: usize = 1 << 20;
@@ -29,7 +30,7 @@ const SETTINGS_BYTES: usize = 1 << 20;
 /// The kubelet's response for a service that does not exist on the node.
 const NO_SERVICE: &str = "options present and query resolved to log files";
 
-pub(super) struct Node {
+pub(super) struct NodeLogSource {
     name: String,
     /// The systemd service of the node's container runtime.
     runtime: String,
@@ -48,9 +49,9 @@ fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
 }
 
-impl Node {
+impl NodeLogSource {
     pub(super) fn from_object(node: &Value) -> Self {
-        // Such as `cri-o://1.36.0`.
+        // Derive the service name, such as `crio`, from a version such as `cri-o://1.36.0`.
         let runtime = text(&node["status"]["nodeInfo"]["containerRuntimeVersion"]);
         let runtime = runtime.split(':').next().unwrap_or_default().replace('-', "");
         Self { name: text(&node["metadata"]["name"]), runtime }
@@ -83,10 +84,10 @@ impl ContainerLog {
         let Self { namespace, pod, name, previous } = self;
         let suffix = if *previous { ".previous" } else { "" };
         let path = format!("podlogs/{namespace}/{pod}/logs/{name}{suffix}.txt");
-        let options = LogOptions { previous: *previous, ..CONTAINER_LOG };
+        let options = LogOptions { previous: *previous, ..CONTAINER_LOG_LIMITS };
         match pod_log(cluster, namespace, pod, name, options).await {
             Ok(log) => return writer.write(&path, &log),
-            Err(error) => writer.record_gap(path, error),
+            Err(error) => writer.record_missing(path, error),
         }
         Ok(())
     }
@@ -101,54 +102,58 @@ pub(super) async fn save_pod_logs(
     stream::iter(tasks).buffer_unordered(MAX_CONCURRENT_READS).try_collect().await
 }
 
-/// Saves the settings and journals of nodes. Returns the nodes whose journals are missing because the kubelet does not
-/// serve them and `pods` is `None`.
+/// Saves the settings and journals of nodes. If a kubelet does not serve its journal, `journal_pods` reads it. Without
+/// `journal_pods`, the names of such nodes are returned.
 pub(super) async fn save_nodes(
     cluster: &Cluster,
     writer: &SnapshotWriter,
-    nodes: &[Node],
+    nodes: &[NodeLogSource],
     since: Timestamp,
-    pods: Option<&JournalPods<'_>>,
+    journal_pods: Option<&JournalPods<'_>>,
 ) -> io::Result<Vec<String>> {
-    let tasks =
-        Vec::from_iter(nodes.iter().map(|node| save_node(cluster, writer, node, since, pods)));
+    let tasks = Vec::from_iter(
+        nodes.iter().map(|node| save_node(cluster, writer, node, since, journal_pods)),
+    );
     let without_journal: Vec<Option<String>> =
         stream::iter(tasks).buffered(MAX_CONCURRENT_READS).try_collect().await?;
     Ok(without_journal.into_iter().flatten().collect())
 }
 
+/// Saves one node as [`save_nodes`] describes. Returns the node's name if its journal needs a pod and `journal_pods` is
+/// `None`.
 async fn save_node(
     cluster: &Cluster,
     writer: &SnapshotWriter,
-    node: &Node,
+    node: &NodeLogSource,
     since: Timestamp,
-    pods: Option<&JournalPods<'_>>,
+    journal_pods: Option<&JournalPods<'_>>,
 ) -> io::Result<Option<String>> {
     let (name, node_dir) = (&node.name, format!("hosts/{}", node.name));
     let from_kubelet = match save_settings(cluster, writer, name).await? {
         Ok(()) => journal(cluster, node, since).await,
         Err(error) => Err(error),
     };
-    let from_kubelet = from_kubelet.inspect_err(|error| writer.record_gap(&node_dir, error));
-    let path = format!("{node_dir}/{JOURNAL}");
-    match (from_kubelet, pods) {
+    let from_kubelet = from_kubelet.inspect_err(|error| writer.record_missing(&node_dir, error));
+    let path = format!("{node_dir}/{JOURNAL_FILE}");
+    match (from_kubelet, journal_pods) {
         (Ok(Some(journal)), _) => save_journal(writer, &path, &journal)?,
         (Ok(None), None) => return Ok(Some(name.clone())),
         (Err(_), None) => {}
-        (_, Some(pods)) => match pods.read(name, since, JOURNAL_LOG).await {
+        (_, Some(journal_pods)) => match journal_pods.read(name, since, JOURNAL_LOG_LIMITS).await {
             Ok(journal) => save_journal(writer, &path, &journal)?,
-            Err(error) => writer.record_gap(path, error),
+            Err(error) => writer.record_missing(path, error),
         },
     }
     Ok(None)
 }
 
 fn save_journal(writer: &SnapshotWriter, path: &str, journal: &str) -> io::Result<()> {
-    // A truncated journal can be below the limit, because secrets and kubelet timestamps were removed afterwards.
-    if journal.len() > JOURNAL_LOG.bytes / 3 * 2
-        || journal.lines().count() >= JOURNAL_LOG.lines as usize
+    // Assume truncation from two thirds of the byte limit, because removing secrets and kubelet timestamps shrinks a
+    // journal after it is truncated.
+    if journal.len() > JOURNAL_LOG_LIMITS.bytes / 3 * 2
+        || journal.lines().count() >= JOURNAL_LOG_LIMITS.lines as usize
     {
-        writer.record_gap(
+        writer.record_missing(
             format!("the beginning of {path}"),
             "it may be longer than the end that is kept",
         );
@@ -156,7 +161,8 @@ fn save_journal(writer: &SnapshotWriter, path: &str, journal: &str) -> io::Resul
     writer.write(path, journal)
 }
 
-/// Saves `configz` and `healthz`.
+/// Saves the kubelet's `configz` and `healthz`. The outer error is from writing files, and the inner error is from the
+/// cluster.
 async fn save_settings(
     cluster: &Cluster,
     writer: &SnapshotWriter,
@@ -164,7 +170,7 @@ async fn save_settings(
 ) -> io::Result<Result<(), ClusterError>> {
     let proxy = format!("/api/v1/nodes/{node}/proxy");
     match cluster.connection.get(&format!("{proxy}/healthz"), RetryBudget::None).await {
-        // A refusal is about the user, not about the node's health.
+        // A 401 or 403 says nothing about the node's health, so it is not saved.
         Ok(response) if matches!(response.status, 401 | 403) => {}
         Ok(response) => {
             writer.write_json(
@@ -185,7 +191,7 @@ async fn save_settings(
             mask_object(&mut settings);
             writer.write_json(&path, &settings)?;
         }
-        Err(error) => writer.record_gap(path, error),
+        Err(error) => writer.record_missing(path, error),
     }
     Ok(Ok(()))
 }
@@ -193,13 +199,13 @@ async fn save_settings(
 /// The journals of the kubelet and of the container runtime, if the kubelet offers them.
 async fn journal(
     cluster: &Cluster,
-    node: &Node,
+    node: &NodeLogSource,
     since: Timestamp,
 ) -> Result<Option<String>, ClusterError> {
     let since = Some(Timestamp::now().duration_since(since).unsigned_abs());
     let mut combined: Option<String> = None;
     for service in ["kubelet", node.runtime.as_str()].into_iter().filter(|name| !name.is_empty()) {
-        let options = LogOptions { since, ..JOURNAL_LOG };
+        let options = LogOptions { since, ..JOURNAL_LOG_LIMITS };
         let Some(log) = node_log(cluster, &node.name, service, options).await? else { break };
         if !log.trim_start().starts_with(NO_SERVICE) {
             combined.get_or_insert_default().push_str(&log);

@@ -9,8 +9,8 @@ use kube::core::discovery::verbs;
 use kube::discovery::{ApiGroup, Discovery};
 use serde_json::{Value, json};
 
-use super::health::Health;
-use super::logs::{ContainerLog, Node};
+use super::health::HealthSummary;
+use super::logs::{ContainerLog, NodeLogSource};
 use super::writer::SnapshotWriter;
 use crate::client::cluster::Readiness;
 use crate::client::{Cluster, ClusterError, RetryBudget, read};
@@ -28,11 +28,11 @@ const READINESS_TIMEOUT: Duration = Duration::from_secs(10);
 /// Data about nodes and pods, collected while the objects are saved.
 #[derive(Default)]
 pub(super) struct ResourceSummary {
-    pub(super) nodes: Vec<Node>,
+    pub(super) nodes: Vec<NodeLogSource>,
     /// The containers of system pods, whose logs are saved.
     pub(super) containers: Vec<ContainerLog>,
-    node_health: Health,
-    pod_health: Health,
+    node_health: HealthSummary,
+    pod_health: HealthSummary,
 }
 
 /// Saves everything that can be listed. Gives `None` if the server does not answer.
@@ -43,7 +43,7 @@ pub(super) async fn save(
     let (version, discovery) = match discover(cluster).await {
         Ok(summary) => summary,
         Err(error) => {
-            writer.record_gap("everything", error);
+            writer.record_missing("everything", error);
             return Ok(None);
         }
     };
@@ -54,7 +54,7 @@ pub(super) async fn save(
     for group in groups {
         let kinds = group.resources_by_stability();
         if kinds.is_empty() {
-            writer.record_gap(
+            writer.record_missing(
                 format!("the objects of {}", group.name()),
                 "its server names no kinds",
             );
@@ -68,18 +68,20 @@ pub(super) async fn save(
             let Err(error) = save_kind(cluster, writer, kind, &mut summary).await? else {
                 continue;
             };
-            writer.record_gap(format!("{} of {}", kind.plural, kind.api_version), &error);
+            writer.record_missing(format!("{} of {}", kind.plural, kind.api_version), &error);
             if error.is_unreachable()
-                && let Readiness::Unreachable { reason } = cluster.ready(READINESS_TIMEOUT).await
+                && let Readiness::Unreachable { reason } =
+                    cluster.check_readiness(READINESS_TIMEOUT).await
             {
-                writer.record_gap("the rest", reason);
+                writer.record_missing("the rest", reason);
                 return Ok(None);
             }
         }
     }
     if summary.containers.len() > MAX_LOGS {
         summary.containers.truncate(MAX_LOGS);
-        writer.record_gap("some logs of system pods", format!("there are more than {MAX_LOGS}"));
+        writer
+            .record_missing("some logs of system pods", format!("there are more than {MAX_LOGS}"));
     }
     let health = json!({"node_health": summary.node_health, "pod_health": summary.pod_health,
         "api_version": version["gitVersion"], "error_summary": {}});
@@ -90,12 +92,13 @@ pub(super) async fn save(
 async fn discover(cluster: &Cluster) -> Result<(Value, Discovery), ClusterError> {
     let (connection, operation) = (&cluster.connection, "discover the kinds of objects");
     let client = connection.client(RetryBudget::Full);
-    let version = connection.with_context("read /version", client.apiserver_version()).await?;
+    let version =
+        connection.with_error_context("read /version", client.apiserver_version()).await?;
     let discovery = Discovery::new(client.clone()).run_aggregated();
-    let discovery = match connection.with_context(operation, discovery).await {
+    let discovery = match connection.with_error_context(operation, discovery).await {
         Ok(discovery) if discovery.has_group(ApiGroup::CORE_GROUP) => discovery,
         // Servers before v1.27 have to be asked for each group.
-        _ => connection.with_context(operation, Discovery::new(client).run()).await?,
+        _ => connection.with_error_context(operation, Discovery::new(client).run()).await?,
     };
     Ok((json!(version), discovery))
 }
@@ -120,6 +123,8 @@ fn is_excluded(kind: &ApiResource) -> bool {
         || kind.group == "events.k8s.io"
 }
 
+/// Saves all objects of one kind, and adds nodes and pods to `summary`. The outer error is from writing files, and the
+/// inner error is from the cluster.
 async fn save_kind(
     cluster: &Cluster,
     writer: &SnapshotWriter,
@@ -137,7 +142,7 @@ async fn save_kind(
         // Collect the names before masking, which may mistake them for tokens. Later requests need the real names.
         let is_core = |plural| kind.group.is_empty() && kind.plural == plural;
         if is_core("nodes") {
-            summary.nodes.push(Node::from_object(&object));
+            summary.nodes.push(NodeLogSource::from_object(&object));
         } else if is_core("pods") && summary.containers.len() <= MAX_LOGS {
             summary.containers.extend(ContainerLog::from_system_pod(&object));
         }
@@ -151,12 +156,15 @@ async fn save_kind(
         } else if is_core("pods") {
             summary.pod_health.add_pod(&object);
         }
-        write_result = writer.append(&path, object);
+        write_result = writer.append_to_list(&path, object);
     };
     let path = DynamicObject::url_path(kind, None);
     let list_result = read::list_untyped(cluster, &path, MAX_OBJECTS, save_object).await;
     if count == MAX_OBJECTS {
-        writer.record_gap(format!("some {}", kind.plural), format!("there are more than {count}"));
+        writer.record_missing(
+            format!("some {}", kind.plural),
+            format!("there are more than {count}"),
+        );
     }
     write_result.map(|()| list_result.map(drop))
 }

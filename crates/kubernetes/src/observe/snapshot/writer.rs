@@ -8,7 +8,7 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
 use multibeam_model::secrets::Redactor;
-use multibeam_redact::Cleaner;
+use multibeam_redact::SecretCleaner;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -40,7 +40,7 @@ impl SnapshotWriter {
         Self { directory: directory.to_owned(), redactor, gaps: Mutex::default() }
     }
 
-    pub(super) fn record_gap(&self, what: impl Into<String>, why: impl Display) {
+    pub(super) fn record_missing(&self, what: impl Into<String>, why: impl Display) {
         let gap =
             Gap { what: what.into(), why: mask_text(&self.redactor.redact(&why.to_string())) };
         self.gaps.lock().unwrap_or_else(PoisonError::into_inner).push(gap);
@@ -62,8 +62,9 @@ impl SnapshotWriter {
         self.prepare_path(path)?.map_or(Ok(()), |full_path| fs::write(full_path, json))
     }
 
-    /// Appends an object to a JSON list file. The file is valid after each call, so no state is kept.
-    pub(super) fn append(&self, path: &str, object: Value) -> io::Result<()> {
+    /// Appends an object to a JSON list file, by overwriting the closing [`LIST_END`] and writing it again. So the file
+    /// is valid JSON after every call.
+    pub(super) fn append_to_list(&self, path: &str, object: Value) -> io::Result<()> {
         let Some(full_path) = self.prepare_path(path)? else { return Ok(()) };
         let Some(json) = self.redact_json(path, &object.to_string()) else { return Ok(()) };
         let file = File::options().create(true).write(true).truncate(false).open(full_path)?;
@@ -79,19 +80,19 @@ impl SnapshotWriter {
     }
 
     fn redact_json(&self, path: &str, json: &str) -> Option<String> {
-        let cleaned = Cleaner::new(&self.redactor).json(json.as_bytes());
+        let cleaned = SecretCleaner::new(&self.redactor).redact_json(json.as_bytes());
         let cleaned =
-            cleaned.inspect_err(|error| self.record_gap(format!("an object of {path}"), error));
+            cleaned.inspect_err(|error| self.record_missing(format!("an object of {path}"), error));
         Some(String::from_utf8_lossy(&cleaned.ok()?).into_owned())
     }
 
-    /// Validates `path` and creates its parent directory. The path contains names from the server, which could escape
-    /// the snapshot.
+    /// Returns the full path for `path`, and creates its parent directory. Records a gap and returns `None` if `path`
+    /// is unsafe: it is built from names that the server sent, and could point outside the snapshot directory.
     fn prepare_path(&self, path: &str) -> io::Result<Option<PathBuf>> {
         let is_name =
             |part| matches!(part, Component::Normal(name) if name.len() <= MAX_FILE_NAME_BYTES);
         if !Path::new(path).components().all(is_name) || path.contains('\0') {
-            self.record_gap(path, "no file can have this name");
+            self.record_missing(path, "no file can have this name");
             return Ok(None);
         }
         let full_path = self.directory.join(path);

@@ -39,7 +39,8 @@ pub(crate) enum ScratchPurpose {
 #[derive(Debug)]
 pub(crate) struct ScratchNamespace {
     cluster: Cluster,
-    /// The name is chosen here, so that it is known even if the answer to the creation is lost.
+    /// The name is generated locally and not with `generateName`, so the namespace can be deleted even if the response
+    /// to the create request is lost.
     pub(crate) name: String,
     purpose: ScratchPurpose,
     secret: Option<PullSecret>,
@@ -59,11 +60,11 @@ impl ScratchPurpose {
         if self == Self::Pull { RetryBudget::Full } else { RetryBudget::Short }
     }
 
-    /// The namespace's name prefix. A checkup gets a different one, so that policy exemptions for Multibeam's own pods
-    /// do not apply to it.
+    /// The namespace's name prefix. For `Checkup`, it does not start with `multibeam-`: those checks must face the same
+    /// admission policies as specs, even if the cluster exempts Multibeam's own namespaces.
     fn prefix(self) -> String {
-        let like_specs = if self == Self::Checkup { "e2e-" } else { "" };
-        format!("{like_specs}multibeam-{}-", self.as_str())
+        let e2e_prefix = if self == Self::Checkup { "e2e-" } else { "" };
+        format!("{e2e_prefix}multibeam-{}-", self.as_str())
     }
 
     /// Whether a namespace has the name of a scratch namespace, for any purpose.
@@ -102,11 +103,11 @@ impl ScratchNamespace {
     }
 
     /// The metadata of an object.
-    pub(crate) fn metadata(&self, name: &str) -> Value {
+    pub(crate) fn object_metadata(&self, name: &str) -> Value {
         json!({"name": name, "labels": self.labels()})
     }
 
-    /// The path of a collection in the namespace. `version` is such as `v1` or `apps/v1`.
+    /// The API path of a collection in the namespace. `version` is an API version, such as `v1` or `apps/v1`.
     pub(crate) fn collection_path(&self, version: &str, plural: &str) -> String {
         let root = if version.contains('/') { "apis" } else { "api" };
         format!("/{root}/{version}/namespaces/{}/{plural}", self.name)
@@ -115,13 +116,15 @@ impl ScratchNamespace {
     /// Creates the namespace and its image pull Secret.
     pub(crate) async fn create(&self) -> Result<(), ClusterError> {
         let mut namespace = namespace_manifest(&self.name, &self.labels());
-        // Policies recognise test namespaces by these labels, and should treat this one the same way.
-        let needs_host = matches!(self.purpose, ScratchPurpose::Journal | ScratchPurpose::Checkup);
+        // Add the labels of the e2e framework's namespaces, so that admission policies treat this namespace like a
+        // spec's.
+        let needs_privileged_pods =
+            matches!(self.purpose, ScratchPurpose::Journal | ScratchPurpose::Checkup);
         let labels = &mut namespace["metadata"]["labels"];
         (labels["e2e-framework"], labels[E2E_RUN_LABEL]) = (json!("multibeam"), json!("multibeam"));
         for mode in ["enforce", "warn", "audit"] {
             labels[format!("pod-security.kubernetes.io/{mode}")] =
-                json!(if needs_host { "privileged" } else { "baseline" });
+                json!(if needs_privileged_pods { "privileged" } else { "baseline" });
         }
         self.post("namespaces", "/api/v1/namespaces", &namespace).await?;
         match &self.secret {
@@ -129,7 +132,7 @@ impl ScratchNamespace {
                 self.create_object(
                     "v1",
                     "secrets",
-                    &secret.manifest(&self.metadata(PULL_SECRET_NAME)),
+                    &secret.manifest(&self.object_metadata(PULL_SECRET_NAME)),
                 )
                 .await
             }
@@ -137,8 +140,8 @@ impl ScratchNamespace {
         }
     }
 
-    /// Waits until a controller has created the default service account, without which no pod is accepted, or until
-    /// `deadline`.
+    /// Waits until the default service account exists, or until `deadline`. The API server rejects pods until a
+    /// controller has created that account.
     pub(crate) async fn wait_for_service_account(
         &self,
         deadline: Instant,
@@ -148,7 +151,7 @@ impl ScratchNamespace {
         let client = connection.client(self.purpose.retry_budget());
         let accounts = Api::<ServiceAccount>::namespaced(client, &self.name);
         let read =
-            || connection.with_context("read a service account", accounts.get_opt("default"));
+            || connection.with_error_context("read a service account", accounts.get_opt("default"));
         while read().await?.is_none() && Instant::now() < deadline {
             sleep(poll).await;
         }
@@ -192,7 +195,7 @@ impl ScratchNamespace {
                 .request_text(request.map_err(kube::Error::HttpError)?)
                 .await
         };
-        connection.with_context(operation, sent).await.map(drop)
+        connection.with_error_context(operation, sent).await.map(drop)
     }
 
     /// Builds a pod that meets the `restricted` Pod Security level, and terminates a minute after `lifetime`. Without
@@ -205,7 +208,7 @@ impl ScratchNamespace {
         lifetime: Duration,
     ) -> Value {
         let mut pod =
-            json!({"metadata": self.metadata(name), "spec": restricted_pod_spec(container)});
+            json!({"metadata": self.object_metadata(name), "spec": restricted_pod_spec(container)});
         pod["spec"]["nodeName"] = json!(node);
         // Only journal pods run on tainted nodes.
         if self.purpose == ScratchPurpose::Journal {

@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-use multibeam_kubernetes::{Access, Cluster, Readiness, Timeouts};
+use multibeam_kubernetes::{Cluster, ClusterAccess, Readiness, Timeouts};
 use tempfile::TempDir;
 
 /// The token of an administrator. Suites get it from a plugin.
@@ -65,16 +65,16 @@ impl ControlPlane {
         let etcd = this.run("etcd", &args);
         this.others.push(etcd);
         this.serve(TOKEN);
-        let began = Instant::now();
+        let started = Instant::now();
         // The server writes its certificate when it starts, and then its key.
         while !this.path("certificates/apiserver.key").exists() {
-            this.pause(began).await;
+            this.pause(started).await;
         }
         let user = this.path("kubeconfig");
         fs::write(&user, this.kubeconfig(&format!("{{token: {TOKEN}}}"))).unwrap();
         let cluster = this.connect(&user).await;
-        while cluster.ready(Duration::from_secs(30)).await != Readiness::Ready {
-            this.pause(began).await;
+        while cluster.check_readiness(Duration::from_secs(30)).await != Readiness::Ready {
+            this.pause(started).await;
         }
         let args = [
             format!("--kubeconfig={}", user.display()),
@@ -89,8 +89,8 @@ impl ControlPlane {
     }
 
     /// Waits a moment for the start of the API server, unless that has taken too long.
-    async fn pause(&self, began: Instant) {
-        assert!(began.elapsed() < START_TIMEOUT, "no API server:\n{}", self.last_log_lines());
+    async fn pause(&self, started: Instant) {
+        assert!(started.elapsed() < START_TIMEOUT, "no API server:\n{}", self.last_log_lines());
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
 
@@ -115,8 +115,8 @@ impl ControlPlane {
         self.serve_with(token, &[]);
     }
 
-    /// The same with more flags.
-    pub fn serve_with(&mut self, token: &str, more: &[&str]) {
+    /// Like `serve`, with extra flags.
+    pub fn serve_with(&mut self, token: &str, extra_flags: &[&str]) {
         let tokens = self.path("tokens.csv");
         let users = format!("{token},admin,1,\"system:masters\"\n{USER_TOKEN},user,2,\"users\"\n");
         fs::write(&tokens, users).unwrap();
@@ -134,7 +134,7 @@ impl ControlPlane {
             "--disable-admission-plugins=ServiceAccount".to_owned(),
         ];
         let args: Vec<String> =
-            args.into_iter().chain(more.iter().map(|flag| (*flag).to_owned())).collect();
+            args.into_iter().chain(extra_flags.iter().map(|flag| (*flag).to_owned())).collect();
         self.api_server = Some(self.run("kube-apiserver", &args));
     }
 
@@ -145,7 +145,7 @@ impl ControlPlane {
         server.wait().unwrap();
     }
 
-    /// A kubeconfig for this user (YAML flow mapping); the server's own certificate is its authority.
+    /// A kubeconfig for this user (YAML flow mapping), with the server's own certificate as the CA.
     pub fn kubeconfig(&self, user: &str) -> String {
         format!(
             "{{apiVersion: v1, kind: Config, current-context: c, contexts: [{{name: c, context: {{cluster: c, user: u}}}}], \
@@ -156,8 +156,12 @@ impl ControlPlane {
         )
     }
 
-    pub fn access(kubeconfig: &Path) -> Access {
-        Access { cluster: "real".into(), kubeconfig: Some(kubeconfig.to_owned()), context: None }
+    pub fn access(kubeconfig: &Path) -> ClusterAccess {
+        ClusterAccess {
+            cluster: "real".into(),
+            kubeconfig: Some(kubeconfig.to_owned()),
+            context: None,
+        }
     }
 
     /// Connects, and shows the log of the API server if that fails.

@@ -6,18 +6,18 @@ use k8s_openapi::api::core::v1::Node;
 use k8s_openapi::api::scheduling::v1::PriorityClass;
 use kube::Api;
 use kube::api::{Patch, PatchParams, PostParams};
-use multibeam_kubernetes::clean::{remove, survey};
-use multibeam_kubernetes::pull::{PullSettings, pull};
+use multibeam_kubernetes::clean::{remove, scan_for_leftovers};
+use multibeam_kubernetes::pull::{PullSettings, check_image_pulls};
 use multibeam_kubernetes::{RunRequirements, diagnose};
 use serde_json::json;
 
 use super::control_plane::{ControlPlane, USER_TOKEN};
-use super::{ID, LIMIT, namespace, object};
+use super::{E2E_RUN_ID, TIMEOUT, namespace, object};
 
 async fn node(server: &ControlPlane, name: &str) {
     let nodes: Api<Node> = Api::all(server.client("kubelet").await);
-    let made = object(json!({"metadata": {"name": name}}));
-    nodes.create(&PostParams::default(), &made).await.unwrap();
+    let manifest = object(json!({"metadata": {"name": name}}));
+    nodes.create(&PostParams::default(), &manifest).await.unwrap();
     // New nodes have a taint, which a controller removes when they are ready.
     let untainted = Patch::Merge(json!({"spec": {"taints": null}}));
     nodes.patch(name, &PatchParams::default(), &untainted).await.unwrap();
@@ -43,13 +43,13 @@ async fn problems_are_found_and_leftovers_are_removed() {
     assert_eq!(checks().await, [""; 0]);
 
     let suite = server.client("e2e.test").await;
-    namespace(&suite, "pods-1", ID).await;
+    namespace(&suite, "pods-1", E2E_RUN_ID).await;
     let classes: Api<PriorityClass> = Api::all(suite);
     let class = object(json!({"metadata": {"name": "p1"}, "value": 1}));
     classes.create(&PostParams::default(), &class).await.unwrap();
     assert_eq!(checks().await, ["in-use"], "the suite may still be running");
-    let scan = survey(&cluster, true).await.unwrap();
-    let report = remove(&cluster, &scan.leftovers, "here", LIMIT, true).await.unwrap();
+    let scan = scan_for_leftovers(&cluster, true).await.unwrap();
+    let report = remove(&cluster, &scan.leftovers, "here", TIMEOUT, true).await.unwrap();
     assert!(report.is_clean() && report.removed.len() == 2, "{report:?}");
     assert_eq!(checks().await, [""; 0]);
 
@@ -69,11 +69,11 @@ async fn the_pods_that_pull_images_are_accepted_and_removed() {
     let cluster = server.cluster().await;
     node(&server, "a").await;
     let (nodes, images) = (["a".to_owned()], ["one".to_owned(), "two".to_owned()]);
-    // Nobody pulls anything here.
+    // Without kubelets, every pull times out.
     let patience = Duration::from_secs(1);
     let settings = PullSettings { patience, ..PullSettings::default() };
     let never = std::future::pending();
-    let pulled = pull(&cluster, &nodes, &images, &settings, never).await.unwrap();
+    let pulled = check_image_pulls(&cluster, &nodes, &images, &settings, never).await.unwrap();
     assert_eq!((pulled.failed.len(), pulled.untried, pulled.left), (2, 0, None));
     assert!(pulled.failed[0].why.contains("was not pulled within 1 s"), "{:?}", pulled.failed);
 }

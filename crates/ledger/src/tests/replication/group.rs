@@ -12,52 +12,54 @@ use multibeam_model::command::{Command, Reply};
 use self::disk::Disk;
 use crate::node::disk::{DiskContents, NodeId};
 use crate::node::envelope::ReceivedMessage;
-use crate::node::io::{Answer, Input, OutgoingMessage, OutgoingState, SnapshotOrder, Ticket};
+use crate::node::io::{
+    Answer, Input, OutgoingMessage, OutgoingSnapshot, SnapshotSendRequest, Ticket,
+};
 use crate::node::members::Member;
-use crate::node::{Compaction, Node, NodeConfig, NodeError, founding};
+use crate::node::{Compaction, Node, NodeConfig, NodeError, initial_disk_contents};
 
 /// The time between two ticks.
 pub(crate) const TICK: Duration = Duration::from_millis(50);
 
-pub(crate) struct Group {
+pub(crate) struct RaftGroup {
     pub(crate) nodes: BTreeMap<NodeId, Node<Disk>>,
     pub(crate) disks: BTreeMap<NodeId, Disk>,
-    pub(crate) ended: BTreeMap<NodeId, NodeError>,
+    pub(crate) fatal_errors: BTreeMap<NodeId, NodeError>,
     /// Members that no message reaches or leaves.
-    pub(crate) cut: BTreeSet<NodeId>,
+    pub(crate) partitioned: BTreeSet<NodeId>,
     pub(crate) answers: BTreeMap<Ticket, Answer>,
     pub(crate) snapshots: usize,
     /// Messages that were sent so far.
     pub(crate) messages: usize,
-    /// Newer states for the disks, while they are held back.
-    pub(crate) held: Option<Vec<(NodeId, Compaction)>>,
+    /// While this is `Some`, compactions are queued here instead of being written to disk.
+    pub(crate) held_compactions: Option<Vec<(NodeId, Compaction)>>,
     pub(crate) configure: fn(&mut NodeConfig),
     now: Moment,
     boots: u64,
     tickets: u64,
 }
 
-impl Group {
+impl RaftGroup {
     /// Creates a group with this many founding members, all running.
     pub(crate) fn new(count: u64, configure: fn(&mut NodeConfig)) -> Self {
         let member = |id| (NodeId(id), Member { address: format!("https://{id}:7401") });
-        let recovered = founding(&(1..=count).map(member).collect());
+        let recovered = initial_disk_contents(&(1..=count).map(member).collect());
         let mut group = Self {
             nodes: BTreeMap::new(),
             disks: BTreeMap::new(),
-            ended: BTreeMap::new(),
-            cut: BTreeSet::new(),
+            fatal_errors: BTreeMap::new(),
+            partitioned: BTreeSet::new(),
             answers: BTreeMap::new(),
             snapshots: 0,
             messages: 0,
-            held: None,
+            held_compactions: None,
             configure,
             now: Moment::default(),
             boots: 0,
             tickets: 0,
         };
         for id in (1..=count).map(NodeId) {
-            group.disks.insert(id, Disk::founded(recovered.clone()));
+            group.disks.insert(id, Disk::with_contents(recovered.clone()));
             group.start(id);
         }
         group.settle();
@@ -76,8 +78,8 @@ impl Group {
             .disks
             .entry(id)
             .or_insert_with(|| {
-                Disk::founded(DiskContents {
-                    start: crate::node::disk::Start { first: 1, before: 0 },
+                Disk::with_contents(DiskContents {
+                    start: crate::node::disk::LogStart { first: 1, before: 0 },
                     ..DiskContents::default()
                 })
             })
@@ -98,7 +100,7 @@ impl Group {
         }
     }
 
-    /// Delivers messages until nobody has anything left to send.
+    /// Delivers messages until no node has any left to send.
     pub(crate) fn settle(&mut self) {
         loop {
             let mut messages = Vec::new();
@@ -106,7 +108,7 @@ impl Group {
             for id in self.nodes.keys().copied().collect::<Vec<_>>() {
                 if let Err(error) = self.perform(id, &mut messages, &mut snapshots) {
                     self.nodes.remove(&id);
-                    self.ended.insert(id, error);
+                    self.fatal_errors.insert(id, error);
                 }
             }
             if messages.is_empty() && snapshots.is_empty() {
@@ -116,12 +118,12 @@ impl Group {
             for (from, OutgoingMessage { to, message }) in messages {
                 let received = ReceivedMessage::decode(&message).unwrap();
                 assert_eq!((received.from(), received.to()), (from, to));
-                if !self.cut.contains(&from) && !self.cut.contains(&to) {
+                if !self.partitioned.contains(&from) && !self.partitioned.contains(&to) {
                     self.handle(to, Input::Message(received));
                 }
             }
-            for (from, order) in snapshots {
-                self.carry(from, order);
+            for (from, request) in snapshots {
+                self.deliver_snapshot(from, request);
             }
         }
     }
@@ -130,13 +132,13 @@ impl Group {
         &mut self,
         id: NodeId,
         messages: &mut Vec<(NodeId, OutgoingMessage)>,
-        snapshots: &mut Vec<(NodeId, SnapshotOrder)>,
+        snapshots: &mut Vec<(NodeId, SnapshotSendRequest)>,
     ) -> Result<(), NodeError> {
         let disk = self.disks[&id].clone();
         let node = self.nodes.get_mut(&id).unwrap();
         while let Some(work) = node.work()? {
             messages.extend(work.send.into_iter().map(|message| (id, message)));
-            snapshots.extend(work.snapshots.into_iter().map(|order| (id, order)));
+            snapshots.extend(work.snapshots.into_iter().map(|request| (id, request)));
             self.answers.extend(work.answers);
             if let Some(install) = work.install {
                 disk.install(&install);
@@ -149,11 +151,11 @@ impl Group {
             }
             let done = node.written()?;
             messages.extend(done.send.into_iter().map(|message| (id, message)));
-            snapshots.extend(done.snapshots.into_iter().map(|order| (id, order)));
+            snapshots.extend(done.snapshots.into_iter().map(|request| (id, request)));
             self.answers.extend(done.answers);
             disk.forget(&done.forget);
             if let Some(compaction) = done.compact {
-                match &mut self.held {
+                match &mut self.held_compactions {
                     Some(held) => held.push((id, compaction)),
                     None => compact(node, &disk, compaction),
                 }
@@ -162,25 +164,24 @@ impl Group {
         Ok(())
     }
 
-    /// Lets newer states reach the disks again, including those that were held back.
-    pub(crate) fn let_go(&mut self) {
-        for (id, compaction) in self.held.take().unwrap_or_default() {
+    /// Writes the queued compactions, and stops holding back new ones.
+    pub(crate) fn release_compactions(&mut self) {
+        for (id, compaction) in self.held_compactions.take().unwrap_or_default() {
             compact(self.nodes.get_mut(&id).unwrap(), &self.disks[&id], compaction);
         }
     }
 
-    /// Brings a state to the member it is for.
-    fn carry(&mut self, from: NodeId, order: SnapshotOrder) {
+    fn deliver_snapshot(&mut self, from: NodeId, request: SnapshotSendRequest) {
         use crate::node::disk::ReadLog as _;
-        let member = order.to;
-        let ok = !self.cut.contains(&from) && !self.cut.contains(&member);
+        let member = request.to;
+        let ok = !self.partitioned.contains(&from) && !self.partitioned.contains(&member);
         if ok && self.nodes.contains_key(&member) {
             self.snapshots += 1;
-            let OutgoingState { to, message, state, payloads } = order.make();
+            let OutgoingSnapshot { to, message, state, payloads } = request.encode_snapshot();
             let source = self.disks[&from].clone();
             let disk = self.disks[&to].clone();
-            let has = disk.hard().commit;
-            let payloads = payloads.iter().filter(|index| **index > has);
+            let commit_index = disk.hard_state().commit;
+            let payloads = payloads.iter().filter(|index| **index > commit_index);
             disk.stage(payloads.map(|index| source.entry(*index).unwrap().unwrap()));
             let message = ReceivedMessage::decode(&message).unwrap();
             self.handle(to, Input::Snapshot { message, state: state.to_vec() });
@@ -203,7 +204,7 @@ impl Group {
     pub(crate) fn leader(&mut self) -> NodeId {
         for _ in 0..200 {
             let leads = |(id, node): (&NodeId, &Node<Disk>)| {
-                (node.leads() && !self.cut.contains(id)).then_some(*id)
+                (node.is_leader() && !self.partitioned.contains(id)).then_some(*id)
             };
             if let Some(leader) = self.nodes.iter().find_map(leads) {
                 return leader;
@@ -220,13 +221,13 @@ impl Group {
 
     /// Asks a node to commit commands. Returns the answer, if there is one already.
     pub(crate) fn propose_to(&mut self, id: NodeId, commands: Vec<Command>) -> Option<Answer> {
-        let ticket = self.ask(id, commands);
+        let ticket = self.submit(id, commands);
         self.settle();
         self.answers.get(&ticket).cloned()
     }
 
-    /// The same, without waiting for anything.
-    pub(crate) fn ask(&mut self, id: NodeId, commands: Vec<Command>) -> Ticket {
+    /// Like `propose_to`, without delivering messages or waiting for the answer.
+    pub(crate) fn submit(&mut self, id: NodeId, commands: Vec<Command>) -> Ticket {
         let ticket = self.ticket();
         let encode = |command: Command| {
             let bytes = Bytes::from(command.encode());
@@ -253,12 +254,12 @@ impl Group {
     }
 
     pub(crate) fn applied(&self) -> BTreeMap<NodeId, u64> {
-        self.nodes.iter().map(|(id, node)| (*id, node.ledger().applied())).collect()
+        self.nodes.iter().map(|(id, node)| (*id, node.ledger().applied_index())).collect()
     }
 }
 
 fn compact(node: &mut Node<Disk>, disk: &Disk, compaction: Compaction) {
-    let compact = compaction.make();
+    let compact = compaction.encode_snapshot();
     disk.compact(&compact);
-    node.compacted(compact.state.len() as u64);
+    node.finish_compaction(compact.state.len() as u64);
 }

@@ -1,19 +1,21 @@
 //! Renders the details of one failure in the HTML report.
 
-use multibeam_compare::show::words::{explanation, history};
-use multibeam_compare::{FailingSpec, Group};
-use multibeam_model::spec_text::squeeze;
-use multibeam_pages::{Markup, State, badge, code, facts, html, visible};
-use multibeam_text::shell::with_value;
-use multibeam_text::size;
+use multibeam_compare::show::words::{describe_explanation, describe_history};
+use multibeam_compare::{FailingSpec, FailureGroup};
+use multibeam_model::spec_text::collapse_white_space;
+use multibeam_pages::{
+    Markup, State, badge, code_block, definition_list, escape_unprintable, html,
+};
+use multibeam_text::format_byte_size;
+use multibeam_text::shell::flag_with_value;
 
 use super::evidence;
-use crate::causes::Member;
+use crate::causes::CauseMember;
 use crate::clusters::cluster_of;
 use crate::input::{Run, Target};
 use crate::log::{Event, Log};
-use crate::page::budget::Budget;
-use crate::page::formatting::{format_duration, format_time, list};
+use crate::page::budget::SizeBudget;
+use crate::page::formatting::{format_duration, format_time, join_with_and};
 use crate::reading::{ExecutionOutcome, Failure, SpecExecution};
 use crate::source;
 use multibeam_results::TargetJson;
@@ -23,10 +25,10 @@ use multibeam_results::TargetJson;
 pub(super) fn render_failed_spec(
     run: &Run,
     shown_message: Option<&str>,
-    member: &Member<'_>,
-    comparison: Option<(&Group, &FailingSpec)>,
+    member: &CauseMember<'_>,
+    comparison: Option<(&FailureGroup, &FailingSpec)>,
     (id, is_open): (&str, bool),
-    budget: &mut Budget,
+    budget: &mut SizeBudget,
 ) -> Markup {
     let mut parts = Vec::new();
     for (index, failure) in &member.failures {
@@ -43,23 +45,23 @@ pub(super) fn render_failed_spec(
     }
     let state = badge(State::Failed, &member.failures[0].1.state);
     if parts.is_empty() {
-        return html! { p.failure id=(id) { (state) " " span data-find="" { (visible(member.name)) } } };
+        return html! { p.failure id=(id) { (state) " " span data-find="" { (escape_unprintable(member.name)) } } };
     }
     let (index, _) = member.failures[0];
     let header = html! {
         (conformance_requirement(&run.targets[index], member.name))
-        @if let Some((group, spec)) = comparison { (comparison_facts(run, group, spec)) }
+        @if let Some((group, spec)) = comparison { (render_comparison(run, group, spec)) }
     };
     let footer = render_commands(run, &run.targets[index], member.name);
     budget.spend(header.0.len() + footer.0.len());
     let has_several_targets = run.targets.len() > 1;
     html! {
         details.failure id=(id) open[is_open] {
-            summary { (state) " " span data-find="" { (visible(member.name)) } }
+            summary { (state) " " span data-find="" { (escape_unprintable(member.name)) } }
             div {
                 (header)
                 @for (index, part) in &parts {
-                    @if has_several_targets { h4 { (visible(&run.summary.targets[*index].name)) } }
+                    @if has_several_targets { h4 { (escape_unprintable(&run.summary.targets[*index].name)) } }
                     (part)
                 }
                 (footer)
@@ -70,24 +72,26 @@ pub(super) fn render_failed_spec(
 
 /// The spec's entry in the list of conformance tests.
 fn conformance_requirement(target: &Target, name: &str) -> Markup {
-    let entry =
-        target.certificate.as_ref().and_then(|certificate| certificate.listed.get(&squeeze(name)));
+    let entry = target
+        .certificate
+        .as_ref()
+        .and_then(|certificate| certificate.listed.get(&collapse_white_space(name)));
     let Some(entry) = entry else { return html! {} };
-    facts(&[
-        ("Required since", html! { (visible(&entry.since)) }),
-        ("Requirement", html! { (visible(&entry.description)) }),
+    definition_list(&[
+        ("Required since", html! { (escape_unprintable(&entry.since)) }),
+        ("Requirement", html! { (escape_unprintable(&entry.description)) }),
     ])
 }
 
 /// How a failed spec did in the other targets and in earlier runs.
-fn comparison_facts(run: &Run, group: &Group, spec: &FailingSpec) -> Markup {
-    let names = |names: &[String]| html! { (visible(&list(names))) };
-    let wording = explanation(group);
+fn render_comparison(run: &Run, group: &FailureGroup, spec: &FailingSpec) -> Markup {
+    let names = |names: &[String]| html! { (escape_unprintable(&join_with_and(names))) };
+    let wording = describe_explanation(group);
     let has_several_targets = run.targets.len() > 1;
-    let explained = html! { @if has_several_targets { (visible(&wording.headline)) ": " (visible(&wording.support)) } };
-    let earlier = html! { (visible(&history(spec).join("; "))) };
+    let explained = html! { @if has_several_targets { (escape_unprintable(&wording.headline)) ": " (escape_unprintable(&wording.support)) } };
+    let earlier = html! { (escape_unprintable(&describe_history(spec).join("; "))) };
     let none: &[String] = &[];
-    facts(&[
+    definition_list(&[
         ("Fails in", names(if has_several_targets { &group.failing } else { none })),
         ("Passes in", names(&group.passing)),
         ("No result in", names(&group.undecided)),
@@ -99,28 +103,31 @@ fn comparison_facts(run: &Run, group: &Group, spec: &FailingSpec) -> Markup {
 /// Renders a failure in one target, in about `max_bytes`.
 fn failure_in_target(
     run: &Run,
-    index: usize,
+    target_index: usize,
     failure: &Failure,
     is_message_shown: bool,
     max_bytes: usize,
 ) -> Markup {
-    let target = &run.targets[index];
+    let target = &run.targets[target_index];
     let timing = html! {
         @if failure.at != 0 { (format_time(failure.at)) " UTC" }
         @if failure.took > 0 { ", after " (format_duration(failure.took)) }
         @if failure.process > 0 { ", in process " (failure.process) }
     };
-    let overview = facts(&[
+    let overview = definition_list(&[
         ("Failed at", source_link(&failure.place, target)),
         ("Described at", source_link(&failure.source, target)),
         (
             "Cluster",
-            html! { (visible(failure_cluster(&run.summary.targets[index], target, failure))) },
+            html! { (escape_unprintable(failure_cluster(&run.summary.targets[target_index], target, failure))) },
         ),
         ("When", timing),
-        ("Time spent", html! { (visible(&failure.describe_failed_step().unwrap_or_default())) }),
+        (
+            "Time spent",
+            html! { (escape_unprintable(&failure.describe_failed_step().unwrap_or_default())) },
+        ),
     ]);
-    let directory = &run.summary.targets[index].dir;
+    let directory = &run.summary.targets[target_index].dir;
     let (kept, omitted) =
         failure.message.split_at(failure.message.floor_char_boundary(max_bytes / 3));
     let message = format_log(
@@ -131,11 +138,11 @@ fn failure_in_target(
     log.shrink(max_bytes / 4);
     html! {
         (overview)
-        @if !is_message_shown && !message.is_empty() { (code("Message", &message)) }
-        @if let Some(failure_evidence) = target.evidence.of(failure) { (evidence::render_evidence(failure_evidence, target.evidence.observations(failure), directory, max_bytes)) }
+        @if !is_message_shown && !message.is_empty() { (code_block("Message", &message)) }
+        @if let Some(failure_evidence) = target.evidence.for_failure(failure) { (evidence::render_evidence(failure_evidence, target.evidence.observations(failure), directory, max_bytes)) }
         (render_steps(failure, max_bytes))
         (render_events(&failure.events, failure.more_events, max_bytes))
-        @if !log.is_empty() { (code("Log", &format_log(&log, directory))) }
+        @if !log.is_empty() { (code_block("Log", &format_log(&log, directory))) }
     }
 }
 
@@ -153,28 +160,28 @@ fn failure_cluster<'a>(summary: &'a TargetJson, target: &Target, failure: &Failu
 
 /// A file and line, with a link if it is in Kubernetes' source.
 fn source_link(location: &str, target: &Target) -> Markup {
-    match target.tag.as_deref().and_then(|tag| source::address(location, tag)) {
-        Some(url) => html! { a href=(url) { (visible(location)) } },
-        None => html! { (visible(location)) },
+    match target.tag.as_deref().and_then(|tag| source::github_url(location, tag)) {
+        Some(url) => html! { a href=(url) { (escape_unprintable(location)) } },
+        None => html! { (escape_unprintable(location)) },
     }
 }
 
 /// Lists the spec's steps, and marks the one that failed.
 fn render_steps(failure: &Failure, max_bytes: usize) -> Markup {
-    // A budget too small for a log is also too small for steps.
+    // Allow about 300 bytes per step, and keep the last steps.
     let max_steps = max_bytes / 300;
-    let from = failure.steps.len().saturating_sub(max_steps);
-    let steps = &failure.steps[from..];
+    let first_shown = failure.steps.len().saturating_sub(max_steps);
+    let steps = &failure.steps[first_shown..];
     let Some(first) = failure.steps.first() else { return html! {} };
-    let failed = failure.failed_step();
+    let failed_index = failure.failed_step();
     html! {
         figure.block {
             figcaption { "Steps" }
-            ol.steps start=(from + failure.more_steps + 1) {
-                @for (step, index) in steps.iter().zip(from..) {
-                    li.at[failed == Some(index)] {
-                        time { "+" (format_duration(step.at - first.at)) } " " (visible(&step.text))
-                        @if failed == Some(index) { " ← failed here" }
+            ol.steps start=(first_shown + failure.more_steps + 1) {
+                @for (step, index) in steps.iter().zip(first_shown..) {
+                    li.at[failed_index == Some(index)] {
+                        time { "+" (format_duration(step.at - first.at)) } " " (escape_unprintable(&step.text))
+                        @if failed_index == Some(index) { " ← failed here" }
                     }
                 }
             }
@@ -195,15 +202,18 @@ fn render_events(events: &[Event], omitted: usize, max_bytes: usize) -> Markup {
     if omitted + events.len() > max_events {
         text += &format!("\n… and {} more", omitted + events.len() - max_events);
     }
-    code("Namespace events", &text)
+    code_block("Namespace events", &text)
 }
 
 /// Formats a log, noting how much was truncated and where the full text is.
 fn format_log(log: &Log, directory: &str) -> String {
     let truncation_note = |bytes: usize| match directory {
-        "" => format!("[{} left out]", size(bytes as u64)),
+        "" => format!("[{} left out]", format_byte_size(bytes as u64)),
         directory => {
-            format!("[{} left out; all of it is in {directory}/e2e.log]", size(bytes as u64))
+            format!(
+                "[{} left out; all of it is in {directory}/e2e.log]",
+                format_byte_size(bytes as u64)
+            )
         }
     };
     let mut text = String::with_capacity(log.len() + 200);
@@ -223,6 +233,7 @@ fn format_log(log: &Log, directory: &str) -> String {
     text
 }
 
+/// Renders the shell commands that rerun a spec and print its log.
 fn render_commands(run: &Run, target: &Target, name: &str) -> Markup {
     let Some(commands) = run.commands.as_ref().filter(|commands| !commands.again.is_empty()) else {
         return html! {};
@@ -235,7 +246,7 @@ fn render_commands(run: &Run, target: &Target, name: &str) -> Markup {
         return html! {};
     }
     html! {
-        (code("Rerun this spec", &with_value(&commands.again, name)))
-        (code("Show the full log", &with_value(&commands.log, name)))
+        (code_block("Rerun this spec", &flag_with_value(&commands.again, name)))
+        (code_block("Show the full log", &flag_with_value(&commands.log, name)))
     }
 }

@@ -2,7 +2,7 @@
 
 use multibeam_evidence::cause::FailureObservations;
 use multibeam_evidence::record::{EVIDENCE_FILE, Incident, Obstacle, Pod, Service};
-use multibeam_pages::{Markup, facts, html, visible};
+use multibeam_pages::{Markup, definition_list, escape_unprintable, html};
 use multibeam_text::count;
 use multibeam_text::internal::percent_encode;
 
@@ -12,22 +12,21 @@ use crate::page::formatting::format_time;
 /// How many lines of each kind are shown. The evidence files have the rest.
 const MAX_LINES: usize = 8;
 
-/// Renders the evidence of a failure. `directory` is the target's directory. `max_bytes` is the approximate size budget
-/// of the failure.
+/// Renders the evidence of a failure. `max_bytes` is the approximate size budget of the failure.
 pub(super) fn render_evidence(
-    FailureEvidence { folder, spec, cluster }: FailureEvidence<'_>,
+    FailureEvidence { folder: evidence_dir, spec, cluster }: FailureEvidence<'_>,
     observations: Option<FailureObservations<'_>>,
-    directory: &str,
+    target_dir: &str,
     max_bytes: usize,
 ) -> Markup {
     let max_lines = (max_bytes / 4_000).clamp(1, MAX_LINES);
-    let lines = |items: Vec<String>| {
+    let render_lines = |items: Vec<String>| {
         html! {
-            @for line in items.iter().take(max_lines) { div { (visible(line)) } }
+            @for line in items.iter().take(max_lines) { div { (escape_unprintable(line)) } }
             @if items.len() > max_lines { div.muted { "and " (items.len() - max_lines) " more" } }
         }
     };
-    let pod = |Pod { name, node, state }: &Pod| match node.as_str() {
+    let describe_pod = |Pod { name, node, state }: &Pod| match node.as_str() {
         "" => format!("{name}: {state}"),
         node => format!("{name} on {node}: {state}"),
     };
@@ -41,13 +40,13 @@ pub(super) fn render_evidence(
         cluster.incidents.iter().filter(|incident| incident.is_during(spec.from, spec.to));
     let files = spec.files.iter().map(String::as_str).take(max_lines * 4).chain([EVIDENCE_FILE]);
     let links = html! {
-        @for file in files { a.file href=(relative_url(&format!("{directory}/{folder}/{file}"))) { (visible(file)) } " " }
+        @for file in files { a.file href=(relative_url(&format!("{target_dir}/{evidence_dir}/{file}"))) { (escape_unprintable(file)) } " " }
     };
-    facts(&[
-        ("Blocked", lines(spec.obstacles.iter().map(Obstacle::text).collect())),
+    definition_list(&[
+        ("Blocked", render_lines(spec.obstacles.iter().map(Obstacle::text).collect())),
         (
             "Objects",
-            lines(
+            render_lines(
                 observations
                     .iter()
                     .flat_map(|observations| observations.unmet)
@@ -55,11 +54,11 @@ pub(super) fn render_evidence(
                     .collect(),
             ),
         ),
-        ("Pods", lines(spec.pods.iter().map(pod).collect())),
-        ("Services", lines(spec.services.iter().map(service).collect())),
-        ("Cluster incidents", lines(concurrent_incidents.map(incident).collect())),
+        ("Pods", render_lines(spec.pods.iter().map(describe_pod).collect())),
+        ("Services", render_lines(spec.services.iter().map(service).collect())),
+        ("Cluster incidents", render_lines(concurrent_incidents.map(incident).collect())),
         ("Evidence", links),
-        ("Not collected", lines(spec.gaps.clone())),
+        ("Not collected", render_lines(spec.gaps.clone())),
     ])
 }
 

@@ -6,13 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_evidence::record::IncidentKind;
 use multibeam_model::Timestamp;
 use multibeam_model::timeline::{Trouble, TroubleKind};
-use multibeam_pages::{Bar, Kind, Lane, Mark, Markup, Row, State, Timeline, html, visible};
-use multibeam_results::run_json::{LostAttemptJson, timestamp};
+use multibeam_pages::{
+    Bar, BarKind, IncidentMark, Lane, Markup, Row, State, Timeline, escape_unprintable, html,
+};
+use multibeam_results::run_json::{LostAttemptJson, timestamp_from_go};
 
-use super::plan::{self, Plan};
-use super::{TargetSession, lane_name};
+use super::plan::{self, PlannedTimes};
+use super::{TargetSession, cluster_label};
 use crate::input::Run;
-use crate::page::Links;
+use crate::page::FailureLinks;
 use crate::page::formatting::{count, format_duration, format_time, to_duration};
 use crate::reading::{ExecutionOutcome, SpecExecution};
 
@@ -25,32 +27,34 @@ pub(super) fn render_chart(
     run: &Run,
     part: &[&TargetSession<'_>],
     number: usize,
-    links: &Links<'_>,
+    links: &FailureLinks<'_>,
 ) -> Markup {
     let (from, to) = time_range(part);
-    // A cluster has one lane and one plan for each target, however many sessions it needed.
-    let clusters: Vec<&[&TargetSession<'_>]> = part.chunk_by(|a, b| a.is_same_lane(b)).collect();
-    // A resumed run has no new plan.
+    // All sessions of the same target and cluster share one lane of the chart.
+    let clusters: Vec<&[&TargetSession<'_>]> =
+        part.chunk_by(|a, b| a.has_same_target_and_cluster(b)).collect();
+    // Only the first chart shows the plan. Later charts follow a resume, for which no new plan is made.
     let plan = |lane_sessions: &&[&TargetSession<'_>]| {
-        if number == 1 { plan::for_session(run, lane_sessions[0]) } else { Plan::new() }
+        if number == 1 { plan::for_session(run, lane_sessions[0]) } else { PlannedTimes::new() }
     };
-    let plans: Vec<Plan> = clusters.iter().map(plan).collect();
-    let planned = || plans.iter().flat_map(Plan::values).flatten();
+    let plans: Vec<PlannedTimes> = clusters.iter().map(plan).collect();
+    let planned = || plans.iter().flat_map(PlannedTimes::values).flatten();
     let planned_end = planned().map(|(_, to)| *to).max();
-    // A badly wrong plan must not compress the bars of what actually ran.
+    // Extend the chart for the plan by at most half its length on each side, so that a badly wrong plan does not
+    // squeeze the actual bars.
     let margin = (to - from).max(0) / 2;
     let start = planned().map(|(from, _)| *from).fold(from, i64::min).max(from - margin);
     let end = planned_end.unwrap_or(to).clamp(to, to.saturating_add(margin));
     let disruptions = collect_disruptions(run);
     let names: Vec<String> =
-        clusters.iter().map(|lane_sessions| lane_name(lane_sessions[0])).collect();
+        clusters.iter().map(|lane_sessions| cluster_label(lane_sessions[0])).collect();
     let lanes = clusters.iter().zip(&names).zip(&plans).map(|((lane_sessions, name), plan)| Lane {
         name,
         note: lane_note(lane_sessions),
-        rows: rows(run, lane_sessions, plan.clone(), start, links),
+        rows: process_rows(run, lane_sessions, plan.clone(), start, links),
         marks: lane_sessions
             .iter()
-            .flat_map(|entry| marks(&disruptions, part, entry, start))
+            .flat_map(|entry| disruption_marks(&disruptions, part, entry, start))
             .collect(),
     });
     let id = format!("timeline-{number}");
@@ -89,7 +93,8 @@ fn collect_disruptions(run: &Run) -> Vec<ClusterDisruption<'_>> {
     // Without an observed end, a disruption is shown until the run was resumed, or else indefinitely.
     let disruption =
         |cluster, from: Timestamp, to: Option<Timestamp>, has_duration: bool, description| {
-            let resumed = || run.summary.resumed.iter().map(timestamp).find(|at| *at > from);
+            let resumed =
+                || run.summary.resumed.iter().map(timestamp_from_go).find(|at| *at > from);
             let end = has_duration.then(|| to.or_else(resumed).map_or(i64::MAX, |to| to.0));
             ClusterDisruption {
                 cluster,
@@ -133,9 +138,9 @@ pub(super) fn uncharted_disruptions(run: &Run, parts: &[Vec<&TargetSession<'_>>]
             ul.problems {
                 @for disruption in uncharted {
                     li {
-                        (visible(disruption.cluster)) ", " (format_time(disruption.from))
+                        (escape_unprintable(disruption.cluster)) ", " (format_time(disruption.from))
                         @if let Some(to) = disruption.to { " to " (format_time(to)) }
-                        " UTC: " (visible(&disruption.description))
+                        " UTC: " (escape_unprintable(&disruption.description))
                     }
                 }
             }
@@ -165,16 +170,17 @@ fn nearest_session<'s, 'a>(
     })
 }
 
-fn marks<'a>(
+/// The chart markers for the disruptions whose nearest session is `entry`. `start` is the chart's start time.
+fn disruption_marks<'a>(
     disruptions: &[ClusterDisruption<'_>],
     part: &[&TargetSession<'a>],
     entry: &TargetSession<'a>,
     start: i64,
-) -> Vec<Mark<'static>> {
+) -> Vec<IncidentMark<'static>> {
     let is_in_session = |disruption: &&ClusterDisruption<'_>| {
         nearest_session(part, disruption).is_some_and(|chosen| std::ptr::eq(chosen, entry))
     };
-    let mark = |disruption: &ClusterDisruption<'_>| Mark {
+    let mark = |disruption: &ClusterDisruption<'_>| IncidentMark {
         from: to_duration(disruption.from.saturating_sub(start)),
         to: disruption.display_end.map(|to| to_duration(to.min(time_range(part).1) - start)),
         state: State::Lost,
@@ -196,6 +202,7 @@ fn describe_trouble(trouble: &Trouble) -> String {
     }
 }
 
+/// The caption of a lane, such as `4 processes, 2 sessions, 1 attempt lost`.
 fn lane_note(lane_sessions: &[&TargetSession<'_>]) -> String {
     let sessions = || lane_sessions.iter().map(|entry| &entry.session);
     let processes = sessions().map(|session| session.lanes.len()).max().unwrap_or_default();
@@ -215,22 +222,25 @@ fn lane_note(lane_sessions: &[&TargetSession<'_>]) -> String {
 }
 
 /// A row for each process that ran or was planned.
-fn rows<'a>(
+fn process_rows<'a>(
     run: &Run,
     lane_sessions: &[&TargetSession<'a>],
-    mut plan: Plan,
+    mut plan: PlannedTimes,
     start: i64,
-    links: &Links<'_>,
+    links: &FailureLinks<'_>,
 ) -> Vec<Row<'a>> {
     let mut bars: BTreeMap<(u32, usize), Vec<Bar<'a>>> = BTreeMap::new();
     for entry in lane_sessions {
         let critical = entry.session.phases.critical.iter().filter(|_| entry.is_critical);
         let critical: BTreeSet<usize> = critical.map(|ran| ran.position).collect();
-        // If it is unknown which cluster ran what, a session has several lanes with the same process number.
+        // In results that do not record clusters, one process number can occur several times in a session. Each
+        // occurrence gets its own row.
         let by_process = entry.session.lanes.chunk_by(|a, b| a.process == b.process);
         for (nth, lane) in by_process.flat_map(|lanes| lanes.iter().enumerate()) {
-            let ran =
-                lane.ran.iter().map(|ran| bar(ran, start, critical.contains(&ran.position), links));
+            let ran = lane
+                .ran
+                .iter()
+                .map(|ran| execution_bar(ran, start, critical.contains(&ran.position), links));
             let lost = lane.lost.iter().filter_map(|attempt| lost_attempt_bar(run, attempt, start));
             bars.entry((lane.process, nth)).or_default().extend(ran.chain(lost));
         }
@@ -258,18 +268,18 @@ fn lost_attempt_bar<'a>(run: &Run, attempt: &'a LostAttemptJson, start: i64) -> 
     Some(Bar {
         from: to_duration(loss.from.0 - start),
         to: to_duration(loss.to.0 - start),
-        kind: Kind::Spec(State::Lost),
+        kind: BarKind::Spec(State::Lost),
         is_critical: false,
         text: Cow::Borrowed(attempt.specs.first().unwrap_or(&attempt.attempt)),
         link: Some("#losses".to_owned()),
     })
 }
 
-fn bar<'a>(
+fn execution_bar<'a>(
     execution: &'a SpecExecution,
     start: i64,
     is_critical: bool,
-    links: &Links<'_>,
+    links: &FailureLinks<'_>,
 ) -> Bar<'a> {
     let state = match execution.how {
         ExecutionOutcome::Passed => State::Passed,
@@ -280,7 +290,7 @@ fn bar<'a>(
     Bar {
         from: to_duration(execution.from - start),
         to: to_duration(execution.to - start),
-        kind: if is_setup { Kind::Setup } else { Kind::Spec(state) },
+        kind: if is_setup { BarKind::Setup } else { BarKind::Spec(state) },
         is_critical,
         text: Cow::Borrowed(&execution.name),
         link: links

@@ -4,14 +4,14 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use multibeam_model::spec_text::squeeze;
+use multibeam_model::spec_text::collapse_white_space;
 use multibeam_model::timeline::PlannedSpan;
-use multibeam_pages::{Column, Markup, html, table, visible};
-use multibeam_results::run_json::timestamp;
+use multibeam_pages::{Column, Markup, escape_unprintable, html, table};
+use multibeam_results::run_json::timestamp_from_go;
 
 use super::{MAX_LISTED_SPECS, TargetSession, linked_name};
 use crate::input::Run;
-use crate::page::Links;
+use crate::page::FailureLinks;
 use crate::page::formatting::format_duration;
 use crate::reading::SpecExecution;
 
@@ -21,15 +21,16 @@ const MILLISECOND: i64 = 1_000_000;
 const MIN_OVERRUN: i64 = 1000 * MILLISECOND;
 
 /// The planned start and end of each group, in nanoseconds since 1970, by process number.
-pub(super) type Plan = BTreeMap<u32, Vec<(i64, i64)>>;
+pub(super) type PlannedTimes = BTreeMap<u32, Vec<(i64, i64)>>;
 
 /// The planned schedule for a session's target and cluster.
-pub(super) fn for_session(run: &Run, entry: &TargetSession<'_>) -> Plan {
-    let mut plan = Plan::new();
+pub(super) fn for_session(run: &Run, entry: &TargetSession<'_>) -> PlannedTimes {
+    let mut plan = PlannedTimes::new();
     let Some(started) = entry.target.started else { return plan };
-    let to_nanos = |ms: u32| timestamp(&started).0.saturating_add(i64::from(ms) * MILLISECOND);
-    for group in
-        groups(run, &entry.target.name).filter(|group| group.cluster == entry.session.cluster)
+    let to_nanos =
+        |ms: u32| timestamp_from_go(&started).0.saturating_add(i64::from(ms) * MILLISECOND);
+    for group in planned_groups(run, &entry.target.name)
+        .filter(|group| group.cluster == entry.session.cluster)
     {
         plan.entry(group.process)
             .or_default()
@@ -39,20 +40,21 @@ pub(super) fn for_session(run: &Run, entry: &TargetSession<'_>) -> Plan {
 }
 
 /// The planned groups of a target; none if the plan was mostly based on guessed durations.
-fn groups<'a>(run: &'a Run, target: &'a str) -> impl Iterator<Item = &'a PlannedSpan> {
+fn planned_groups<'a>(run: &'a Run, target: &'a str) -> impl Iterator<Item = &'a PlannedSpan> {
     let summary = run.summary.targets.iter().find(|summary| summary.name == target);
     let is_guess = summary.and_then(|summary| summary.planned).is_some_and(|plan| plan.is_guess());
     run.timeline.planned.iter().filter(move |group| !is_guess && group.target == target)
 }
 
 /// The specs that exceeded their planned duration the most.
-pub(super) fn late_specs_table(run: &Run, links: &Links<'_>) -> Markup {
+pub(super) fn late_specs_table(run: &Run, links: &FailureLinks<'_>) -> Markup {
     let mut late = Vec::new();
     for (summary, target) in run.summary.targets.iter().zip(&run.targets) {
         let ran: BTreeMap<String, &SpecExecution> =
-            target.reported.ran.iter().map(|ran| (squeeze(&ran.name), ran)).collect();
-        for group in groups(run, &summary.name) {
-            let specs = group.specs.iter().filter_map(|spec| ran.get(&squeeze(spec)).copied());
+            target.reported.ran.iter().map(|ran| (collapse_white_space(&ran.name), ran)).collect();
+        for group in planned_groups(run, &summary.name) {
+            let specs =
+                group.specs.iter().filter_map(|spec| ran.get(&collapse_white_space(spec)).copied());
             let specs: Vec<&SpecExecution> = specs.collect();
             let actual: i64 = specs.iter().map(|ran| ran.to - ran.from).sum();
             let planned = i64::from(group.to_ms.saturating_sub(group.from_ms)) * MILLISECOND;
@@ -73,7 +75,7 @@ pub(super) fn late_specs_table(run: &Run, links: &Links<'_>) -> Markup {
                 }
                 td.number { (format_duration(*actual)) }
                 td.number { (format_duration(*planned)) }
-                td { (visible(target)) }
+                td { (escape_unprintable(target)) }
             }
         }
     };

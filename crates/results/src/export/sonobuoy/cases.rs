@@ -3,12 +3,12 @@
 
 use std::io::{BufReader, Read};
 
-use multibeam_ginkgo::render::Dialect;
-use multibeam_ginkgo::render::junit::{Outcome, case};
+use multibeam_ginkgo::render::ReportDialect;
+use multibeam_ginkgo::render::junit::{Outcome, case_name_and_outcome};
 use multibeam_ginkgo::report::{GoTime, SpecReport, read_reports};
 use multibeam_ginkgo::spec::full_text;
 
-use super::item::Item;
+use super::item::SonobuoyItem;
 use crate::error::ExportError;
 
 /// Longer failure texts are truncated.
@@ -21,9 +21,9 @@ type SortKey = (String, GoTime);
 /// is the suite's Ginkgo version.
 pub(super) fn junit_file_item(
     report: &mut dyn Read,
-    dialect: Dialect,
-) -> Result<Item, ExportError> {
-    let mut cases: Vec<(SortKey, Item)> = Vec::new();
+    dialect: ReportDialect,
+) -> Result<SonobuoyItem, ExportError> {
+    let mut cases: Vec<(SortKey, SonobuoyItem)> = Vec::new();
     let mut last_error = None;
     let suites =
         read_reports(BufReader::new(report), |spec: SpecReport| match case_item(&spec, dialect) {
@@ -41,19 +41,20 @@ pub(super) fn junit_file_item(
         a.cmp(b).then_with(|| start_a.cmp_instant(start_b))
     });
     let name = suites.first().map(|suite| suite.suite_description.clone()).unwrap_or_default();
-    let suite = Item::with_children(name, cases.into_iter().map(|(_, item)| item).collect());
-    let file = Item::with_children("junit_01.xml", vec![suite]);
+    let suite =
+        SonobuoyItem::with_children(name, cases.into_iter().map(|(_, item)| item).collect());
+    let file = SonobuoyItem::with_children("junit_01.xml", vec![suite]);
     Ok(file.with("file", "results/global/junit_01.xml").with("type", "file"))
 }
 
-fn case_item(spec: &SpecReport, dialect: Dialect) -> Result<Item, ExportError> {
-    let (name, outcome) = case(spec, dialect)?;
+fn case_item(spec: &SpecReport, dialect: ReportDialect) -> Result<SonobuoyItem, ExportError> {
+    let (name, outcome) = case_name_and_outcome(spec, dialect)?;
     Ok(match outcome {
-        Outcome::Passed => Item::new(name, "passed"),
-        Outcome::Skipped(_) => Item::new(name, "skipped"),
+        Outcome::Passed => SonobuoyItem::new(name, "passed"),
+        Outcome::Skipped(_) => SonobuoyItem::new(name, "skipped"),
         Outcome::Failed { element, text, .. } => {
             let details = [(element.to_owned(), truncate(&text).into())].into();
-            Item { details, ..Item::new(name, "failed") }
+            SonobuoyItem { details, ..SonobuoyItem::new(name, "failed") }
         }
     })
 }

@@ -11,7 +11,8 @@ const STANDARD_STATUSES: [&str; 6] = ["passed", "failed", "skipped", "timeout", 
 /// A plugin, a node, a file, a suite, or a test (`results.Item` of vmware-tanzu/sonobuoy).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Item {
+#[serde(rename = "Item")]
+pub struct SonobuoyItem {
     /// The item's name.
     pub name: String,
     /// The result, such as `passed`.
@@ -27,7 +28,7 @@ pub struct Item {
     pub items: Vec<Self>,
 }
 
-impl Item {
+impl SonobuoyItem {
     /// Creates a leaf item for one test.
     #[must_use]
     pub fn new(name: impl Into<String>, status: &str) -> Self {

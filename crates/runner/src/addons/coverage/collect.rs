@@ -4,36 +4,39 @@ use std::collections::BTreeMap;
 use std::io::BufReader;
 use std::path::Path;
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use multibeam_coverage::answers::Counts;
 use multibeam_coverage::schedule::{Schedule, SpecExecution};
-use multibeam_coverage::{Log, ReleaseFallback, Store, StoreError};
+use multibeam_coverage::{AuditLogSet, ReleaseFallback, Store, StoreError};
 use multibeam_ginkgo::report::{SpecSummary, read_reports};
 use multibeam_results::TargetJson;
-use multibeam_results::layout::REPORT;
-use multibeam_results::run_json::timestamp;
+use multibeam_results::layout::REPORT_JSON;
+use multibeam_results::run_json::timestamp_from_go;
 use serde_json::value::RawValue;
 
 use super::description;
 use super::sources::AuditSources;
-use super::store::{STORE, warn_about_unreadable_input};
+use super::store::{COVERAGE_DB_FILE, warn_about_unreadable_input};
+pub use crate::compat::coverage_collect_names::*;
 use crate::results::runs::paste::{RunAt, format_command};
 use crate::results::runs::read::RunResults;
 use crate::support::clock::now;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _, with_causes};
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _, format_error_chain};
 use crate::support::notice::Notices;
 
 /// Collects the coverage of a run whose results were just written to `directory`, if its run file enables coverage. A
 /// repeated call adds only new requests. A failure is reported as a notice, and does not change the run's outcome.
-pub fn collect(directory: &Path, notices: &Notices) {
+pub fn collect_api_coverage(directory: &Path, notices: &Notices) {
     let Some(sources) = AuditSources::load(directory) else { return };
-    let Some(run_results) = RunResults::of(directory) else { return };
+    let Some(run_results) = RunResults::try_in_directory(directory) else { return };
     notices.info("reading the audit events of the run");
     if let Err(error) = add_to_store(&sources, &run_results, notices) {
-        let _ = notices.announce(error.within("while measuring the API coverage"));
+        let _ = notices.announce_error(error.with_context("while measuring the API coverage"));
     }
 }
 
+/// Imports each cluster's audit log into the database, and reports the coverage of each Kubernetes release as a notice.
+/// A cluster whose log cannot be imported gets a warning.
 fn add_to_store(
     sources: &AuditSources,
     run_results: &RunResults,
@@ -41,17 +44,17 @@ fn add_to_store(
 ) -> Result<(), Error> {
     let results_dir = run_results.directory.parent().unwrap_or(Path::new("."));
     let run = &run_results.summary.run;
-    let mut store = Store::create(&results_dir.join(STORE))?;
-    store.borrow_operations();
-    for (release, file) in AuditSources::saved_descriptions(&run_results.directory) {
+    let mut store = Store::create(&results_dir.join(COVERAGE_DB_FILE))?;
+    store.allow_release_fallback();
+    for (release, file) in AuditSources::saved_openapi_files(&run_results.directory) {
         store.add_operations(release, &description::read(&file)?.operations)?;
     }
     let mut releases = Vec::new();
     for (cluster, schedule) in schedules_by_cluster(run_results)? {
-        let name = format!("{run}/{cluster}");
-        let mut log = Log {
+        let import_name = format!("{run}/{cluster}");
+        let mut log = AuditLogSet {
             paths: vec![sources.log_path(&run_results.directory, &cluster)],
-            run: name,
+            run: import_name,
             release: None,
         };
         let mut import = store.add_run(&log, schedule.clone());
@@ -60,33 +63,35 @@ fn add_to_store(
             import = store.add_run(&log, schedule);
         }
         let import = import.inspect(|import| warn_about_unreadable_input(import, notices));
-        let reason = match (import, store.scope(None, Some(&log.run))) {
+        let reason = match (import, store.resolve_scope(None, Some(&log.run))) {
             // The log may have been deleted after an earlier call imported it.
             (Ok(_) | Err(StoreError::Read { .. } | StoreError::Empty(_)), Ok(scope)) => {
                 releases.push(scope.release);
                 continue;
             }
-            (Ok(_) | Err(StoreError::Read { .. }), _) if sources.listen.is_some() => {
+            (Ok(_) | Err(StoreError::Read { .. }), _) if sources.webhook_address.is_some() => {
                 "it has sent no audit event of this run (hint: `multibeam coverage policy --for webhook`)".to_owned()
             }
             (Ok(_), _) => format!("{} has no new request of this run", log.paths[0].display()),
             (Err(error @ StoreError::Read { .. }), _) => {
                 let retry_command = format_command(&["results", run], RunAt::Here(results_dir));
-format!("{} (hint: `{retry_command}` tries again)", with_causes(&error))
+format!("{} (hint: `{retry_command}` tries again)", format_error_chain(&error))
             }
-            (Err(error), _) => with_causes(&error),
+            (Err(error), _) => format_error_chain(&error),
         };
         notices.warn(format_args!("no API coverage of cluster {cluster}: {reason}"));
     }
     releases.sort();
     releases.dedup();
     for release in &releases {
-        if let Some(outdated @ ReleaseFallback::Operations { .. }) = store.outdated(*release)? {
+        if let Some(outdated @ ReleaseFallback::Operations { .. }) =
+            store.release_fallback(*release)?
+        {
             notices.warn(outdated);
         }
-        let coverage = store.coverage(&store.scope(Some(*release), Some(run))?)?;
+        let coverage = store.coverage(&store.resolve_scope(Some(*release), Some(run))?)?;
         let Counts { operations, tested, tested_with_helpers, .. } =
-            Counts::of(coverage.iter().filter(|operation| operation.is_stable()));
+            Counts::from_operations(coverage.iter().filter(|operation| operation.is_stable()));
         let args = ["coverage", "summary", "--run", run, "--release", &release.to_string()];
         let summary_command = format_command(
             &args[..if releases.len() > 1 { 6 } else { 4 }],
@@ -100,21 +105,23 @@ format!("{} (hint: `{retry_command}` tries again)", with_causes(&error))
 }
 
 /// The release of the suite that ran on a cluster: the fallback for an audit log that names no release.
-fn release_of_suite(run_results: &RunResults, cluster: &String) -> Option<Minor> {
+fn release_of_suite(run_results: &RunResults, cluster: &String) -> Option<MinorRelease> {
     let mut targets =
         run_results.summary.targets.iter().filter(|target| target.clusters.contains(cluster));
-    targets.find_map(|target| Minor::parse(target.suite.as_ref()?.version.as_ref()?))
+    targets.find_map(|target| MinorRelease::parse(target.suite.as_ref()?.version.as_ref()?))
 }
 
 /// For each cluster that had a session (one parallel execution of the suite), which spec ran when and in which process.
 fn schedules_by_cluster(run_results: &RunResults) -> Result<BTreeMap<String, Schedule>, Error> {
     let summary = &run_results.summary;
-    let period =
-        [timestamp(&summary.started).0, summary.ended.as_ref().map_or_else(now, timestamp).0];
+    let period = [
+        timestamp_from_go(&summary.started).0,
+        summary.ended.as_ref().map_or_else(now, timestamp_from_go).0,
+    ];
     let empty_schedule = Schedule { run: summary.run.clone(), period, ..Schedule::default() };
     let mut schedules = BTreeMap::new();
     for target in summary.targets.iter().filter(|target| !target.sessions.is_empty()) {
-        // The file has the reports of each session one after the other.
+        // The target's report file lists all spec reports of the first session, then those of the second, and so on.
         let mut reports = read_spec_executions(run_results, target)?.into_iter();
         for session in &target.sessions {
             let schedule =
@@ -136,13 +143,14 @@ fn schedules_by_cluster(run_results: &RunResults) -> Result<BTreeMap<String, Sch
     Ok(schedules)
 }
 
-/// Reads when and in which process each spec of a target ran; `None` for a spec that did not run. The session number is
-/// left at 0, because Ginkgo's reports do not contain it.
+/// Reads when and in which process each spec of a target ran; `None` for a spec that did not run. A process is
+/// identified as `[session number, Ginkgo process number]`. The session number is left at 0, because Ginkgo's reports
+/// do not contain it.
 fn read_spec_executions(
     run_results: &RunResults,
     target: &TargetJson,
 ) -> Result<Vec<Option<SpecExecution>>, Error> {
-    let (file, _) = run_results.file(target, REPORT)?;
+    let (file, _) = run_results.open_target_file(target, REPORT_JSON)?;
     let mut executions = Vec::new();
     let on_report = |raw: Box<RawValue>| {
         executions.push(SpecSummary::parse(raw.get().as_bytes()).ok().and_then(spec_execution))
@@ -155,11 +163,11 @@ fn spec_execution(report: SpecSummary) -> Option<SpecExecution> {
     if report.is_unselected() || report.start_time.is_zero() || report.end_time.is_zero() {
         return None;
     }
-    // Kubernetes' e2e framework joins the texts in the same way for the user agent.
+    // The text must match the spec name that Kubernetes' e2e framework puts in the user agent of its requests.
     let text = format!("{} {}", report.container_texts.join(" "), report.leaf_text);
     Some(SpecExecution {
         spec: report.is_spec().then(|| text.trim().to_owned()),
         process: [0, report.parallel_process.try_into().ok()?],
-        period: [&report.start_time, &report.end_time].map(|time| timestamp(time).0),
+        period: [&report.start_time, &report.end_time].map(|time| timestamp_from_go(time).0),
     })
 }

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use multibeam_conformance::Minor;
-use multibeam_coverage::operations::{Description, releases};
+use multibeam_conformance::MinorRelease;
+use multibeam_coverage::operations::{OpenApiDescription, built_in_releases};
 use multibeam_model::run::{ClusterSpec, RunSpec};
 use tokio::io::AsyncReadExt as _;
 use tokio::process::Command;
@@ -30,24 +30,25 @@ const OPENAPI_TIMEOUT: Duration = Duration::from_secs(60);
 ///
 /// # Errors
 /// When the file cannot be read or parsed.
-pub fn read(file: &Path) -> Result<Description, Error> {
-    let bytes = files::read(file, MAX_DESCRIPTION_BYTES)
+pub fn read(file: &Path) -> Result<OpenApiDescription, Error> {
+    let bytes = files::read_limited(file, MAX_DESCRIPTION_BYTES)
         .map_err(|error| files::read_error(ErrorKind::Input, file, error))?;
-    let parsed = Description::parse(&bytes).or_fail(ErrorKind::Input);
-    parsed.map_err(|error| error.within(format!("in {}", file.display())))
+    let parsed = OpenApiDescription::parse(&bytes).or_fail(ErrorKind::Input);
+    parsed.map_err(|error| error.with_context(format!("in {}", file.display())))
 }
 
-/// Fetches the descriptions of releases that are not built in, from the clusters whose kubeconfigs are on this host.
-pub(super) async fn fetch_missing_descriptions(
+/// Fetches the OpenAPI description of each cluster whose Kubernetes release has no built-in description. Skips clusters
+/// that have no kubeconfig on this host.
+pub(super) async fn fetch_missing_openapi(
     spec: &RunSpec,
     notices: &Notices,
-) -> BTreeMap<Minor, Vec<u8>> {
+) -> BTreeMap<MinorRelease, Vec<u8>> {
     let cluster_releases =
         futures::future::join_all(spec.clusters.iter().map(cluster_release)).await;
-    let (built_in, mut descriptions) = (releases(), BTreeMap::new());
+    let (built_in, mut descriptions) = (built_in_releases(), BTreeMap::new());
     for (cluster, release) in spec.clusters.iter().zip(cluster_releases) {
         let is_missing =
-            |minor: &Minor| !built_in.contains(minor) && !descriptions.contains_key(minor);
+            |minor: &MinorRelease| !built_in.contains(minor) && !descriptions.contains_key(minor);
         let Some(release) = release.filter(is_missing) else { continue };
         match timeout(OPENAPI_TIMEOUT, fetch_openapi(kubectl_path(spec), cluster)).await.ok().flatten() {
             Some(bytes) => drop(descriptions.insert(release, bytes)),
@@ -61,13 +62,13 @@ pub(super) async fn fetch_missing_descriptions(
 }
 
 /// Asks a cluster for its minor release. Errors are dropped, because the run reports them itself.
-async fn cluster_release(cluster: &ClusterSpec) -> Option<Minor> {
+async fn cluster_release(cluster: &ClusterSpec) -> Option<MinorRelease> {
     cluster.kubeconfig.as_ref()?;
     let cluster = open_cluster(cluster).await.ok()?;
-    timeout(VERSION_TIMEOUT, cluster.version()).await.ok()?.ok()?.served_release()
+    timeout(VERSION_TIMEOUT, cluster.version()).await.ok()?.ok()?.api_release()
 }
 
-/// The kubectl that a suite of the run uses.
+/// The kubectl binary from a suite's `--kubectl-path` argument if that file exists, or else `kubectl` from `PATH`.
 fn kubectl_path(spec: &RunSpec) -> &str {
     let mut args = spec.targets.iter().flat_map(|target| &target.suite.args);
     let configured = args.find_map(|arg| arg.trim_start_matches('-').strip_prefix("kubectl-path="));
@@ -84,5 +85,5 @@ async fn fetch_openapi(kubectl: &str, cluster: &ClusterSpec) -> Option<Vec<u8>> 
     let mut child = command.kill_on_drop(true).spawn().ok()?;
     let mut bytes = Vec::new();
     child.stdout.take()?.take(MAX_DESCRIPTION_BYTES as u64).read_to_end(&mut bytes).await.ok()?;
-    Description::parse(&bytes).is_ok().then_some(bytes)
+    OpenApiDescription::parse(&bytes).is_ok().then_some(bytes)
 }

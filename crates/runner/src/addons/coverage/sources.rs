@@ -6,20 +6,20 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use multibeam_model::run::RunSpec;
-use multibeam_runfile::{CLUSTER_NAME, Coverage};
+use multibeam_runfile::{CLUSTER_NAME_PLACEHOLDER, Coverage};
 use multibeam_webhook::bind;
 use serde::{Deserialize, Serialize};
 
-use super::description::fetch_missing_descriptions;
-use crate::services::limits::ServiceLimitation;
+use super::description::fetch_missing_openapi;
+use crate::services::limitations::ServiceLimitation;
 use crate::support::error::Error;
-use crate::support::files::{MAX_TEXT, read, write_error, write_file, write_json};
+use crate::support::files::{MAX_TEXT, read_limited, write_error, write_file, write_json};
 use crate::support::notice::Notices;
 
-/// The subdirectory of a run for coverage data. It is outside `.multibeam`, because a run on a coordinator service has
-/// no `.multibeam` directory.
+/// The subdirectory of a run's directory that holds coverage data. It is not inside the state directory `.multibeam`,
+/// which only runs with a local coordinator have.
 const COVERAGE_DIR: &str = ".coverage";
 
 /// The file in [`COVERAGE_DIR`] that stores the [`AuditSources`].
@@ -32,12 +32,13 @@ const OPENAPI_SUFFIX: &str = ".openapi.json";
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct AuditSources {
     /// The address of the webhook; `None` for files.
-    pub(super) listen: Option<SocketAddr>,
+    #[serde(rename = "listen")]
+    pub(super) webhook_address: Option<SocketAddr>,
     /// By cluster name: the path of its audit log, or the URL path that it posts to.
     pub(super) paths: BTreeMap<String, String>,
     /// The OpenAPI descriptions of Kubernetes releases that are not built in. They are saved as separate files.
     #[serde(skip)]
-    descriptions: BTreeMap<Minor, Vec<u8>>,
+    descriptions: BTreeMap<MinorRelease, Vec<u8>>,
 }
 
 impl AuditSources {
@@ -52,13 +53,14 @@ impl AuditSources {
         is_attached: bool,
         notices: &Notices,
     ) -> Result<Self, Error> {
-        let path = |name: &String| (name.clone(), coverage.path.replace(CLUSTER_NAME, name));
+        let path =
+            |name: &String| (name.clone(), coverage.path.replace(CLUSTER_NAME_PLACEHOLDER, name));
         let paths: BTreeMap<String, String> =
             spec.clusters.iter().map(|cluster| path(&cluster.name)).collect();
         match coverage.listen {
             Some(address) if is_attached => drop(bind(address).await?),
-            Some(_) => return Err(ServiceLimitation::DetachedAudit.into_error()),
-            // A log may still be fetched from its cluster later.
+            Some(_) => return Err(ServiceLimitation::DetachedAuditWebhook.into_error()),
+            // An unreadable log is only a warning, because the user may copy the log from the cluster later.
             None => {
                 for path in paths.values() {
                     if let Err(error) = fs::File::open(path) {
@@ -69,9 +71,9 @@ impl AuditSources {
             }
         }
         Ok(Self {
-            listen: coverage.listen,
+            webhook_address: coverage.listen,
             paths,
-            descriptions: fetch_missing_descriptions(spec, notices).await,
+            descriptions: fetch_missing_openapi(spec, notices).await,
         })
     }
 
@@ -88,17 +90,19 @@ impl AuditSources {
     /// Reads the sources that were saved in the directory of a run.
     pub(super) fn load(run_dir: &Path) -> Option<Self> {
         serde_json::from_slice(
-            &read(&run_dir.join(COVERAGE_DIR).join(SOURCES_FILE), MAX_TEXT).ok()?,
+            &read_limited(&run_dir.join(COVERAGE_DIR).join(SOURCES_FILE), MAX_TEXT).ok()?,
         )
         .ok()
     }
 
     /// The OpenAPI descriptions that were saved in the directory of a run.
-    pub(super) fn saved_descriptions(run_dir: &Path) -> impl Iterator<Item = (Minor, PathBuf)> {
+    pub(super) fn saved_openapi_files(
+        run_dir: &Path,
+    ) -> impl Iterator<Item = (MinorRelease, PathBuf)> {
         fs::read_dir(run_dir.join(COVERAGE_DIR)).into_iter().flatten().flatten().filter_map(
             |file| {
                 let release =
-                    Minor::parse(file.file_name().to_str()?.strip_suffix(OPENAPI_SUFFIX)?)?;
+                    MinorRelease::parse(file.file_name().to_str()?.strip_suffix(OPENAPI_SUFFIX)?)?;
                 Some((release, file.path()))
             },
         )
@@ -106,7 +110,7 @@ impl AuditSources {
 
     /// The path of a cluster's audit log. Events that the webhook receives are stored in the run's directory.
     pub(super) fn log_path(&self, run_dir: &Path, cluster: &str) -> PathBuf {
-        match self.listen {
+        match self.webhook_address {
             Some(_) => run_dir.join(COVERAGE_DIR).join(format!("{cluster}.jsonl")),
             None => PathBuf::from(&self.paths[cluster]),
         }

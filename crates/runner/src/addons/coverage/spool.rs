@@ -1,5 +1,5 @@
-//! Receives audit events through a webhook during a run, and spools them to files. They are counted after the run, when
-//! it is known which spec ran when.
+//! Receives audit events through a webhook during a run, and spools them to files. API coverage is computed from the
+//! files after the run, once the start and end time of each spec are known.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -44,7 +44,7 @@ impl AuditSpool {
     pub(crate) async fn start(run_dir: &Path, notices: &Notices) -> Result<Self, Error> {
         let mut spool = Self::default();
         if let Some(sources) = AuditSources::load(run_dir)
-            && let Some(address) = sources.listen
+            && let Some(address) = sources.webhook_address
         {
             let notices = notices.clone();
             let warn = move |text: &str| notices.warn(text);
@@ -80,12 +80,13 @@ impl AuditSpool {
                     () = interrupted => {}
                 }
             };
-            notices.while_waiting("waiting for the last audit events", wait).await;
+            notices.with_progress("waiting for the last audit events", wait).await;
         }
         self.writer.shutdown().await;
     }
 }
 
+/// Appends each batch of events that the webhook receives to the log file of its cluster, and updates `flush_times`.
 async fn write_deliveries(
     mut webhook: Webhook,
     sources: AuditSources,
@@ -115,7 +116,7 @@ async fn write_deliveries(
 
 async fn append(path: &Path, lines: &str) -> io::Result<()> {
     let mut file = tokio::fs::File::options().create(true).append(true).open(path).await?;
-    // An earlier process may have been killed in the middle of a line.
+    // Start a new line, in case an earlier process was killed in the middle of writing one.
     file.write_all(format!("\n{lines}").as_bytes()).await?;
     file.flush().await
 }

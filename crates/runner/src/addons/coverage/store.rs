@@ -4,11 +4,11 @@ use multibeam_coverage::ImportSummary;
 use multibeam_text::count;
 
 pub use crate::compat::coverage_store_names::*;
-use crate::support::error::with_causes;
+use crate::support::error::format_error_chain;
 use crate::support::notice::Notices;
 
 /// The name of the database in the results directory.
-pub const STORE: &str = "coverage.db";
+pub const COVERAGE_DB_FILE: &str = "coverage.db";
 
 /// Warns about the audit log lines and files that could not be read.
 pub fn warn_about_unreadable_input(import: &ImportSummary, notices: &Notices) {
@@ -29,7 +29,7 @@ pub fn warn_about_unreadable_input(import: &ImportSummary, notices: &Notices) {
         ));
     }
     for truncated in &import.cut {
-        let error = with_causes(&truncated.error);
+        let error = format_error_chain(&truncated.error);
         notices.warn(format_args!("{} is not complete: {error}", truncated.path.display()));
     }
 }

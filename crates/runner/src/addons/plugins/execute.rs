@@ -12,16 +12,18 @@ use multibeam_kubernetes::plugins::{
 };
 use multibeam_model::outcome::Verdict;
 use multibeam_pages::short_duration;
-use multibeam_reader::{End, Role, plugins::read};
-use multibeam_results::layout::is_plain_name;
-use multibeam_results::plugins::{GLOBAL, LOGS, PARTIAL, PLUGINS, PluginJson, PodJson, RESULTS};
+use multibeam_reader::{TargetRunStatus, TestRole, plugins::read};
+use multibeam_results::layout::is_single_path_component;
+use multibeam_results::plugins::{
+    JOB_NODE_NAME, LOGS, PARTIAL_RESULTS_DIR, PLUGIN_RESULTS_DIR, PLUGINS, PluginJson, PodJson,
+};
 use multibeam_text::count;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
-use super::plan::{Plugin, PluginPlan};
+use super::plan::{PlannedPlugin, PluginPlan};
 use super::unpack::unpack_plugin_results;
-use crate::support::error::with_causes;
+use crate::support::error::format_error_chain;
 use crate::support::notice::Notices;
 
 /// The interval for polling a pod is this base plus an increment for each pod of the plugin.
@@ -36,37 +38,40 @@ const SALVAGE_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 
 /// The minimum time between progress messages.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
-/// When the user is first reminded of a plugin that reports no progress. The delay then doubles.
+/// How long a plugin may report no progress before the user gets a reminder. The delay doubles after each reminder.
 const FIRST_REMINDER_DELAY: Duration = Duration::from_secs(60);
 
-/// The grace period of a pod that has nothing left to do. Many plugins sleep, and ignore signals.
+/// The deletion grace period of a pod that has delivered its results. It is short, because many plugins then sleep and
+/// ignore signals.
 const FINISHED_POD_GRACE: Duration = Duration::from_secs(1);
 
 /// One execution of a plugin on a cluster.
 pub(super) struct PluginRun<'a> {
     pub(super) plan: &'a PluginPlan,
-    pub(super) plugin: &'a Plugin,
+    pub(super) plugin: &'a PlannedPlugin,
     pub(super) deployment: PluginDeployment,
     pub(super) target_dir: PathBuf,
-    /// The names of the target and the plugin, for messages.
-    pub(super) title: String,
+    /// The start of every notice about this plugin, with the names of the target and the plugin.
+    pub(super) message_prefix: String,
     pub(super) notices: &'a Notices,
 }
 
 impl PluginRun<'_> {
-    /// Lists the plugin's pods. A DaemonSet plugin has one for each eligible node and for each node in `earlier_pods`.
-    pub(super) async fn pods(
+    /// Lists the pods to run. A Job plugin has a single pod, listed under the placeholder node `JOB_NODE_NAME`. A
+    /// DaemonSet plugin has a pod for each eligible node and for each node in `earlier_pods`, the pods of an earlier
+    /// attempt.
+    pub(super) async fn plan_pods(
         &self,
         earlier_pods: &[PodJson],
     ) -> Result<Vec<PodJson>, PluginPodError> {
-        let mut nodes = BTreeSet::from([GLOBAL.to_owned()]);
+        let mut nodes = BTreeSet::from([JOB_NODE_NAME.to_owned()]);
         if self.plugin.definition.is_daemon_set() {
             nodes = self
                 .deployment
                 .nodes()
                 .await?
                 .into_iter()
-                .filter(|node| is_plain_name(node))
+                .filter(|node| is_single_path_component(node))
                 .collect();
             // A node that has left the cluster since the earlier attempt must still be reported.
             nodes.extend(earlier_pods.iter().map(|pod| pod.node.clone()));
@@ -77,7 +82,7 @@ impl PluginRun<'_> {
 
     /// Runs the pods that have no results yet, and fills in the verdict.
     pub(super) async fn run(&self, record: &mut PluginJson) -> Result<(), PluginPodError> {
-        self.deployment.prepare().await?;
+        self.deployment.create_config_and_secret().await?;
         let transfers = Semaphore::new(MAX_CONCURRENT_TRANSFERS);
         let poll_interval = BASE_POLL_INTERVAL
             + POLL_INTERVAL_PER_POD * u32::try_from(record.pods.len()).unwrap_or_default();
@@ -96,8 +101,10 @@ impl PluginRun<'_> {
             .await
             .map_err(io::Error::other)?;
         let count_tests = |failed| {
-            let counted =
-                results.tests.iter().filter(|test| test.role == Role::Test || test.has_failed());
+            let counted = results
+                .tests
+                .iter()
+                .filter(|test| test.role == TestRole::Test || test.has_failed());
             u32::try_from(counted.filter(|test| test.outcome.failed() == failed).count())
                 .unwrap_or(u32::MAX)
         };
@@ -110,14 +117,14 @@ impl PluginRun<'_> {
             _ if record.pods.is_empty() => {
                 Some("no node has its labels and tolerated taints".to_owned())
             }
-            ([(node, error)], ..) if *node == GLOBAL => Some((*error).clone()),
+            ([(node, error)], ..) if *node == JOB_NODE_NAME => Some((*error).clone()),
             ([(node, error)], ..) => Some(format!("on {node}: {error}")),
             ([(node, error), other_errors @ ..], ..) => Some(format!(
                 "on {node}: {error}; {} without results",
                 count(other_errors.len(), "more node")
             )),
-            ([], Some(error), _) => Some(with_causes(error)),
-            ([], None, End::Incomplete(reason)) => Some(reason.to_string()),
+            ([], Some(error), _) => Some(format_error_chain(error)),
+            ([], None, TargetRunStatus::Incomplete(reason)) => Some(reason.to_string()),
             ([], None, _) => None,
         };
         record.verdict = Some(match record.cause {
@@ -130,37 +137,41 @@ impl PluginRun<'_> {
     }
 
     /// Removes the plugin's pods and other objects. Pods that still run get time to clean up.
-    pub(super) async fn remove(&self, pods: &[PodJson]) -> Result<(), PluginPodError> {
+    pub(super) async fn delete_resources(&self, pods: &[PodJson]) -> Result<(), PluginPodError> {
         let removals =
             pods.iter().map(|pod| async { self.pod(&pod.node).remove(self.plan.grace).await });
         join_all(removals).await.into_iter().collect::<Result<(), _>>()?;
-        Ok(self.deployment.remove().await?)
+        Ok(self.deployment.delete_config_and_secret().await?)
     }
 
     fn pod<'a>(&'a self, node: &'a str) -> PluginPod<'a> {
         PluginPod::new(&self.deployment, self.plugin.definition.is_daemon_set().then_some(node))
     }
 
-    fn node_dir(&self, kind: &str, node: &str) -> PathBuf {
+    fn node_dir(&self, subdirectory: &str, node: &str) -> PathBuf {
         let name = &self.plugin.definition.config.plugin_name;
-        self.target_dir.join(PLUGINS).join(name).join(kind).join(node)
+        self.target_dir.join(PLUGINS).join(name).join(subdirectory).join(node)
     }
 
-    /// Gets the results of one node. A pod that is lost is replaced.
+    /// Runs the plugin's pod for `node` and downloads its results and logs, unless the results are already on disk. A
+    /// lost pod is replaced, up to the plan's maximum number of attempts.
     async fn run_pod(
         &self,
         node: &str,
         poll_interval: Duration,
         transfers: &Semaphore,
     ) -> Result<(), PluginPodError> {
-        if self.node_dir(RESULTS, node).is_dir() {
+        if self.node_dir(PLUGIN_RESULTS_DIR, node).is_dir() {
             return Ok(());
         }
-        let title =
-            if node == GLOBAL { self.title.clone() } else { format!("{} on {node}", self.title) };
+        let title = if node == JOB_NODE_NAME {
+            self.message_prefix.clone()
+        } else {
+            format!("{} on {node}", self.message_prefix)
+        };
         let (pod, time_limit) = (self.pod(node), self.plugin.timeout);
         let mut reporter = ProgressReporter::new(&title, time_limit, self.notices);
-        let mut remaining_attempts = 1..=self.plan.attempts;
+        let mut remaining_attempts = 1..=self.plan.max_attempts;
         loop {
             remaining_attempts.next();
             let remaining = time_limit.saturating_sub(reporter.started.elapsed());
@@ -174,21 +185,31 @@ impl PluginRun<'_> {
             let permit = transfers.acquire().await;
             if result.is_ok() {
                 self.save_logs(&pod, node).await;
-                result =
-                    self.fetch(&pod, PluginResultFiles::Named, self.node_dir(RESULTS, node)).await;
+                result = self
+                    .download_and_unpack(
+                        &pod,
+                        PluginResultFiles::Named,
+                        self.node_dir(PLUGIN_RESULTS_DIR, node),
+                    )
+                    .await;
             } else if matches!(result, Err(PluginPodError::Failed(_))) {
                 self.save_logs(&pod, node).await;
             }
-            if matches!(result, Err(PluginPodError::Failed(_))) && reporter.has_run() {
+            if matches!(result, Err(PluginPodError::Failed(_))) && reporter.was_last_seen_running()
+            {
                 let _ = timeout(
                     SALVAGE_TIMEOUT,
-                    self.fetch(&pod, PluginResultFiles::All, self.node_dir(PARTIAL, node)),
+                    self.download_and_unpack(
+                        &pod,
+                        PluginResultFiles::All,
+                        self.node_dir(PARTIAL_RESULTS_DIR, node),
+                    ),
                 )
                 .await;
             }
             drop(permit);
             let Err(failure) = result else {
-                let _ = fs::remove_dir_all(self.node_dir(PARTIAL, node));
+                let _ = fs::remove_dir_all(self.node_dir(PARTIAL_RESULTS_DIR, node));
                 // A pod that cannot be deleted is reported when the plugin finishes.
                 let _ = pod.remove(FINISHED_POD_GRACE).await;
                 return Ok(());
@@ -198,7 +219,7 @@ impl PluginRun<'_> {
             if is_lost {
                 pod.remove(Duration::ZERO).await?;
             }
-            // A DaemonSet's pod cannot go to another node.
+            // A lost pod is not retried if its node has left the cluster, because a DaemonSet pod is tied to its node.
             if !is_lost || remaining_attempts.is_empty() || pod.has_lost_its_node().await {
                 self.notices.warn(format_args!("{title}: {message}"));
                 return Err(failure);
@@ -207,20 +228,23 @@ impl PluginRun<'_> {
         }
     }
 
-    async fn fetch(
+    /// Downloads result files from a pod, and unpacks them into `destination` with secrets redacted. `selection`
+    /// chooses between the files named in the plugin's `done` file and all files.
+    async fn download_and_unpack(
         &self,
         pod: &PluginPod<'_>,
         selection: PluginResultFiles,
         destination: PathBuf,
     ) -> Result<(), PluginPodError> {
         let mut archive = tempfile::tempfile_in(&self.target_dir)?;
-        pod.fetch(selection, &mut archive).await?;
+        pod.download_results(selection, &mut archive).await?;
         let redactor = self.plugin.redactor();
         let unpacked = tokio::task::spawn_blocking(move || {
             unpack_plugin_results(archive, &destination, &redactor)
         });
         for (name, reason) in unpacked.await.map_err(io::Error::other)?? {
-            self.notices.warn(format_args!("{}: {name} is left out: {reason}", self.title));
+            self.notices
+                .warn(format_args!("{}: {name} is left out: {reason}", self.message_prefix));
         }
         Ok(())
     }
@@ -228,7 +252,8 @@ impl PluginRun<'_> {
     /// Saves the logs of a pod. A failure is ignored, because logs do not change the verdict.
     async fn save_logs(&self, pod: &PluginPod<'_>, node: &str) {
         let directory = self.node_dir(LOGS, node);
-        for (container, log) in pod.logs().await.into_iter().filter(|(name, _)| is_plain_name(name))
+        for (container, log) in
+            pod.logs().await.into_iter().filter(|(name, _)| is_single_path_component(name))
         {
             let _ = fs::create_dir_all(&directory);
             let _ = fs::write(directory.join(container + ".txt"), self.redact(log));
@@ -276,9 +301,9 @@ impl<'a> ProgressReporter<'a> {
     }
 
     fn report(&mut self, status: PluginPodEvent) {
-        let (title, age) = (self.title, self.started.elapsed());
+        let (title, elapsed) = (self.title, self.started.elapsed());
         let is_due =
-            self.last_message.0.is_empty() || age >= self.last_message.1 + PROGRESS_INTERVAL;
+            self.last_message.0.is_empty() || elapsed >= self.last_message.1 + PROGRESS_INTERVAL;
         match &status {
             PluginPodEvent::Stuck(reason) if !self.has_warned => {
                 self.has_warned = true;
@@ -288,22 +313,23 @@ impl<'a> ProgressReporter<'a> {
                 if *progress != self.last_message.0 && is_due =>
             {
                 self.notices.info(format_args!("{title}: {progress}"));
-                self.last_message = (progress.clone(), age);
+                self.last_message = (progress.clone(), elapsed);
             }
-            _ if age >= FIRST_REMINDER_DELAY.max(self.last_message.1 * 2) => {
-                let (age_text, limit) = (short_duration(age), short_duration(self.time_limit));
+            _ if elapsed >= FIRST_REMINDER_DELAY.max(self.last_message.1 * 2) => {
+                let (elapsed_text, limit) =
+                    (short_duration(elapsed), short_duration(self.time_limit));
                 self.notices.info(format_args!(
-                    "{title}: {}, after {age_text} of at most {limit}",
+                    "{title}: {}, after {elapsed_text} of at most {limit}",
                     describe_status(&status)
                 ));
-                self.last_message.1 = age;
+                self.last_message.1 = elapsed;
             }
             _ => {}
         }
         self.last_status = Some(status);
     }
 
-    fn has_run(&self) -> bool {
+    fn was_last_seen_running(&self) -> bool {
         matches!(self.last_status, Some(PluginPodEvent::Running(_)))
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// Additional plugins for a run, and settings for all plugins, including those in the run file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Plugins {
+pub struct PluginOptions {
     /// Plugin definition files, or directories with such files named `*.yaml`.
     pub paths: Vec<PathBuf>,
     /// Variables for the plugins' containers.

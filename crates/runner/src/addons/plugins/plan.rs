@@ -5,21 +5,21 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use multibeam_kubernetes::plugins::Definition;
+use multibeam_kubernetes::plugins::PluginDefinition;
 use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_model::secrets::{Redactor, is_secret};
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::plugins::ResultFormat;
 use serde::{Deserialize, Serialize};
 
-use super::options::Plugins;
+use super::options::PluginOptions;
 use crate::services::secrets::{decrypt_text, encrypt_text};
 use crate::setup::run_file::load::LoadedRunFile;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{read, read_error, read_text, write_json};
+use crate::support::files::{read_error, read_limited, read_text, write_json};
 use crate::support::notice::Notices;
 
-/// The name of the saved plan in the run's hidden directory.
+/// The file name of the saved plan, in the `.multibeam` subdirectory of the run's directory.
 const PLAN_FILE: &str = "plugins.json";
 const PLAN_FORMAT: u32 = 1;
 const MAX_PLAN_BYTES: usize = 256 << 20;
@@ -34,8 +34,10 @@ const MAX_PLUGINS: usize = 100;
 pub(crate) struct PluginPlan {
     /// Whether a suite runs before the plugins.
     pub(crate) has_suite: bool,
-    /// The maximum number of attempts for each node. Only lost pods are retried.
-    pub(super) attempts: u32,
+    /// How many times a plugin's pod may be started for each node. A pod is started again only if it was lost (for
+    /// example, deleted), not if it failed.
+    #[serde(rename = "attempts")]
+    pub(super) max_attempts: u32,
     /// How long a plugin that is interrupted may take to clean up.
     pub(super) grace: Duration,
     /// The plugins of each target, in the order of the run's targets.
@@ -46,20 +48,22 @@ pub(crate) struct PluginPlan {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct TargetPlugins {
     pub(super) name: String,
+    /// The name of the target's subdirectory in the run's directory.
     pub(super) dir: String,
     /// The target's clusters that have a kubeconfig.
     pub(super) clusters: Vec<ClusterSpec>,
-    /// The suite's registry list, which determines the busybox image.
+    /// The suite's image registry overrides (`KUBE_TEST_REPO_LIST`), which determine where the sidecar's busybox image
+    /// is pulled from.
     pub(super) repo_list: Option<String>,
     pub(super) docker_config: Option<String>,
     /// The plugins, in the order in which they run.
-    pub(super) plugins: Vec<Plugin>,
+    pub(super) plugins: Vec<PlannedPlugin>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Plugin {
+pub(super) struct PlannedPlugin {
     /// The definition, with the user's variables set.
-    pub(super) definition: Definition,
+    pub(super) definition: PluginDefinition,
     pub(super) timeout: Duration,
     pub(super) namespace: Option<String>,
     pub(super) sidecar_image: Option<String>,
@@ -72,10 +76,10 @@ struct EncryptedPlan {
     encrypted: String,
 }
 
-impl Plugin {
+impl PlannedPlugin {
     /// A redactor that hides the values of the plugin's secret variables.
     pub(super) fn redactor(&self) -> Redactor {
-        let secrets = self.definition.variables().filter(|(name, value)| is_secret(name, value));
+        let secrets = self.definition.env_vars().filter(|(name, value)| is_secret(name, value));
         Redactor::of_values(secrets.map(|(_, secret)| secret.to_owned()).collect())
     }
 }
@@ -83,23 +87,24 @@ impl Plugin {
 impl PluginPlan {
     /// The redactors of all plugins.
     pub(crate) fn redactors(&self) -> impl Iterator<Item = Redactor> {
-        self.targets.iter().flat_map(|target| &target.plugins).map(Plugin::redactor)
+        self.targets.iter().flat_map(|target| &target.plugins).map(PlannedPlugin::redactor)
     }
 
-    /// Reads the plugins of a run `file` and the additional ones in `options`. Returns `None` if there are none.
+    /// Builds the plan from the plugins that the run file lists and the additional plugins in `options`. Returns `None`
+    /// if there are no plugins. If the run file asks for plugins only (`is_alone`), the plan has no suite.
     ///
     /// # Errors
     /// When a plugin cannot be read, or cannot run.
-    pub(crate) fn read(
+    pub(crate) fn from_definitions(
         spec: &RunSpec,
         file: Option<&LoadedRunFile>,
-        options: &Plugins,
+        options: &PluginOptions,
         notices: &Notices,
     ) -> Result<Option<Self>, Error> {
         let run_file_plugins = file.map(|file| file.plugins.clone()).unwrap_or_default();
         let from_run_file =
             run_file_plugins.entries.iter().map(|entry| (Path::new(&entry.path), Some(entry)));
-        let mut definitions: Vec<(Definition, _)> = Vec::new();
+        let mut definitions: Vec<(PluginDefinition, _)> = Vec::new();
         for (path, entry) in
             from_run_file.chain(options.paths.iter().map(|path| (path.as_path(), None)))
         {
@@ -108,7 +113,7 @@ impl PluginPlan {
                 let name = &new_definition.config.plugin_name;
                 if definitions.iter().any(|(other, _)| other.config.plugin_name == *name) {
                     return Err(Error::input(format!("two plugins are named {name}"))
-                        .within(file.display().to_string()));
+                        .with_context(file.display().to_string()));
                 } else if definitions.len() == MAX_PLUGINS {
                     return Err(Error::input(format!("expected at most {MAX_PLUGINS} plugins")));
                 }
@@ -145,15 +150,15 @@ impl PluginPlan {
             let plugins = definitions.iter().map(|(definition, entry)| {
                 let mut definition = definition.clone();
                 for (name, value) in entry.iter().flat_map(|entry| &entry.env[index]) {
-                    definition.set_variable(name, value);
+                    definition.set_env_var(name, value);
                 }
                 let name = definition.config.plugin_name.clone();
                 for variable in options.env.iter().filter(|variable| variable.plugin == name) {
-                    definition.set_variable(&variable.name, &variable.value);
+                    definition.set_env_var(&variable.name, &variable.value);
                 }
                 let timeout = entry.and_then(|entry| entry.timeout).map(|timeout| timeout.0);
                 let sidecar_image = entry.and_then(|entry| entry.sidecar_image.clone());
-                Plugin {
+                PlannedPlugin {
                     definition,
                     timeout: options.timeout.or(timeout).unwrap_or(DEFAULT_TIMEOUT),
                     namespace: entry.and_then(|entry| entry.namespace.clone()),
@@ -171,7 +176,12 @@ impl PluginPlan {
             });
         }
         let (attempts, grace) = (spec.limits.attempts, spec.limits.grace);
-        Ok(Some(Self { has_suite: !run_file_plugins.is_alone, attempts, grace, targets }))
+        Ok(Some(Self {
+            has_suite: !run_file_plugins.is_alone,
+            max_attempts: attempts,
+            grace,
+            targets,
+        }))
     }
 
     /// Saves the plan, encrypted, in the directory of its run.
@@ -188,7 +198,7 @@ impl PluginPlan {
             return Ok(None);
         }
         let load = || {
-            let bytes = read(&path, MAX_PLAN_BYTES).or_fail(ErrorKind::Input)?;
+            let bytes = read_limited(&path, MAX_PLAN_BYTES).or_fail(ErrorKind::Input)?;
             let EncryptedPlan { format, encrypted } =
                 serde_json::from_slice(&bytes).or_fail(ErrorKind::Input)?;
             if format != PLAN_FORMAT {
@@ -197,7 +207,7 @@ impl PluginPlan {
             }
             serde_json::from_str(&decrypt_text(&encrypted)?).or_fail(ErrorKind::Input)
         };
-        load().map_err(|error| error.within(path.display().to_string()))
+        load().map_err(|error| error.with_context(path.display().to_string()))
     }
 }
 
@@ -206,12 +216,13 @@ impl PluginPlan {
 /// # Errors
 /// When a plugin cannot be read, or cannot run.
 pub fn check(file: &LoadedRunFile, notices: &Notices) -> Result<(), Error> {
-    PluginPlan::read(&file.run, Some(file), &Plugins::default(), notices).map(drop)
+    PluginPlan::from_definitions(&file.run, Some(file), &PluginOptions::default(), notices)
+        .map(drop)
 }
 
 /// The file of the saved plan. It exists only if the run has plugins.
 pub(crate) fn plugin_plan_path(directory: &RunDirectory) -> PathBuf {
-    directory.hidden().join(PLAN_FILE)
+    directory.internal_dir().join(PLAN_FILE)
 }
 
 /// Returns `path` if it is a file, or the YAML files in it if it is a directory.
@@ -234,9 +245,9 @@ fn definition_files(path: &Path) -> Result<Vec<PathBuf>, Error> {
     }
 }
 
-fn read_definition(file: &Path, notices: &Notices) -> Result<Definition, Error> {
-    let definition = Definition::parse(&read_text(file)?).or_fail(ErrorKind::Input);
-    let definition = definition.map_err(|error| error.within(file.display().to_string()))?;
+fn read_definition(file: &Path, notices: &Notices) -> Result<PluginDefinition, Error> {
+    let definition = PluginDefinition::parse(&read_text(file)?).or_fail(ErrorKind::Input);
+    let definition = definition.map_err(|error| error.with_context(file.display().to_string()))?;
     let (name, format) = (&definition.config.plugin_name, &definition.config.result_format);
     if ResultFormat::named(format).is_none() {
         notices.warn(format_args!(

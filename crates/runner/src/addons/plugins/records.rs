@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use multibeam_reader::plugins::records;
+use multibeam_reader::plugins::read_plugin_records;
 use multibeam_results::RunJson;
 use multibeam_results::plugins::{PLUGIN_JSON, PLUGINS, PluginJson};
 
@@ -24,8 +24,9 @@ pub(super) fn write_plugin_record(
 }
 
 /// Reads the plugin records of all targets of a run. A damaged or missing record counts as an unfinished plugin.
-pub(crate) fn read_all(summary: &RunJson, directory: &Path) -> Vec<PluginJson> {
-    let per_target = summary.targets.iter().map(|target| records(&directory.join(&target.dir)));
+pub(crate) fn read_all_plugin_records(summary: &RunJson, directory: &Path) -> Vec<PluginJson> {
+    let per_target =
+        summary.targets.iter().map(|target| read_plugin_records(&directory.join(&target.dir)));
     let plugins =
         per_target.flat_map(|plugins| plugins.unwrap_or_else(|_| vec![PluginJson::default()]));
     plugins.chain(verify_plugin_checksums(directory).err().map(|_| PluginJson::default())).collect()

@@ -7,32 +7,34 @@ use multibeam_model::outcome::Verdict;
 use multibeam_model::run::RunSpec;
 use multibeam_model::status::RunStatus;
 use multibeam_reader::RunResults;
-use multibeam_reader::plugins::records;
+use multibeam_reader::plugins::read_plugin_records;
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::plugins::{
-    Driver, ONLY_PLUGINS, PLUGIN_JSON_FORMAT, PluginJson, ResultFormat, State, latest, worst,
+    Driver, ONLY_PLUGINS_REASON, PLUGIN_JSON_FORMAT, PluginJson, PluginState, ResultFormat,
+    latest_time, worst_verdict,
 };
 use multibeam_results::run_json::TargetJson;
-use multibeam_state::{Owner, Phase, Step};
+use multibeam_state::{FinishingStep, Phase, RunDirOwner};
 use tokio::sync::{Mutex, watch};
 
 use super::plan::{self, PluginPlan};
-use super::records::{read_all as records_of_run, write_plugin_record};
+use super::records::{read_all_plugin_records, write_plugin_record};
 use super::target::{self, PluginContext};
-use crate::results::runs::conclusion::wait_until_written;
-use crate::results::runs::summary::update_run_json;
-use crate::services::directory::enter_phase;
+use crate::results::runs::conclusion::wait_for_run_files;
+use crate::results::runs::run_json::update_run_json;
+use crate::services::run_directory::enter_phase;
 use crate::support::clock::now_as_go_time;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
-/// The plugin stage of a run that this process owns.
+/// The step of a run that executes its plugins. It exists only in the process that holds the lock on the run's
+/// directory.
 #[derive(Debug)]
 pub(crate) struct PluginStage {
     plan: PluginPlan,
     /// This process's exclusive right to write to the run's directory.
-    owner: Owner,
+    dir_lock: RunDirOwner,
 }
 
 /// Waits until another process has finished the plugins of a run. Returns `suite_status` with the verdict of the whole
@@ -48,7 +50,7 @@ pub async fn last_status(
     if !plan::plugin_plan_path(directory).exists() {
         return Ok(suite_status);
     }
-    wait_until_written(directory).await;
+    wait_for_run_files(directory).await;
     let verdict = RunResults::in_directory(directory.path().to_owned())?.summary.verdict;
     Ok(RunStatus { verdict: verdict.or(Some(Verdict::Incomplete)), ..suite_status })
 }
@@ -57,10 +59,10 @@ pub async fn last_status(
 pub(crate) fn save_plugin_plan(
     plan: Option<&PluginPlan>,
     spec: &RunSpec,
-    owner: &Owner,
+    dir_lock: &RunDirOwner,
     notices: &Notices,
 ) -> Result<(), Error> {
-    let directory = owner.directory();
+    let directory = dir_lock.directory();
     let Some(plan) = plan else { return Ok(()) };
     plan.save(directory, notices)?;
     for target in &plan.targets {
@@ -81,7 +83,7 @@ pub(crate) fn save_plugin_plan(
     if plan.has_suite {
         return Ok(());
     }
-    // `run.json` is normally generated from the suite's results, so a run without a suite gets it here.
+    // `run.json` is normally generated from the suite's results. This run has no suite, so write the initial file here.
     let targets = spec.targets.iter().zip(&plan.targets).map(|(target, planned)| TargetJson {
         name: target.name.clone(),
         dir: target.dir_name.clone(),
@@ -92,22 +94,27 @@ pub(crate) fn save_plugin_plan(
     let summary = RunJson {
         multibeam: env!("CARGO_PKG_VERSION").to_owned(),
         name: spec.name.clone(),
-        not_certifiable: vec![ONLY_PLUGINS.to_owned()],
+        not_certifiable: vec![ONLY_PLUGINS_REASON.to_owned()],
         targets: targets.collect(),
         ..RunJson::new(directory.name(), now_as_go_time())
     };
-    Ok(update_run_json(owner, summary).map(drop)?)
+    Ok(update_run_json(dir_lock, summary).map(drop)?)
 }
 
 impl PluginStage {
     /// Prepares the plugins of a run; `None` if it has none. A resumed run has no `new_plan`, and uses the saved one.
-    pub(crate) fn new(new_plan: Option<PluginPlan>, owner: &Owner) -> Result<Option<Self>, Error> {
-        let plan = if new_plan.is_some() { new_plan } else { PluginPlan::load(owner.directory())? };
-        Ok(plan.map(|plan| Self { plan, owner: owner.clone() }))
+    pub(crate) fn new(
+        new_plan: Option<PluginPlan>,
+        dir_lock: &RunDirOwner,
+    ) -> Result<Option<Self>, Error> {
+        let plan =
+            if new_plan.is_some() { new_plan } else { PluginPlan::load(dir_lock.directory())? };
+        Ok(plan.map(|plan| Self { plan, dir_lock: dir_lock.clone() }))
     }
 
-    /// Returns the run's summary if its plugins come next, or `None` if its suite must run first. `previous_phase` is
-    /// the phase that the run was in before this process took over.
+    /// Decides whether to skip the suite and go straight to the plugins. Returns the run's summary if so, or `None` if
+    /// the suite must run first. `previous_phase` is the phase that the run was in before this process locked its
+    /// directory.
     ///
     /// # Errors
     /// When the run has no suite, and all its plugins have their results.
@@ -115,7 +122,7 @@ impl PluginStage {
         &self,
         previous_phase: &Phase,
     ) -> Result<Option<RunJson>, Error> {
-        let results = RunResults::in_directory(self.owner.path().to_owned());
+        let results = RunResults::in_directory(self.dir_lock.path().to_owned());
         if self.plan.has_suite && results.is_err() {
             return Ok(None);
         }
@@ -123,40 +130,41 @@ impl PluginStage {
         if matches!(previous_phase, Phase::Cancelled { .. }) {
             summary.cancelled_by = None;
         }
-        let plugins = records_of_run(&summary, self.owner.path());
+        let plugins = read_all_plugin_records(&summary, self.dir_lock.path());
         let is_unfinished = summary.ended.is_none()
-            || !plugins.iter().all(PluginJson::is_whole)
+            || !plugins.iter().all(PluginJson::has_complete_results)
             || *previous_phase != Phase::Ended;
         if !self.plan.has_suite && !is_unfinished {
             return Err(Error::input(format!("run {} has ended, and is complete", summary.run)));
         }
-        let suite_is_complete = worst(summary.targets.iter().map(|target| target.verdict))
+        let suite_is_complete = worst_verdict(summary.targets.iter().map(|target| target.verdict))
             .is_some_and(|verdict| matches!(verdict, Verdict::Passed | Verdict::Failed));
-        // An incomplete suite must not resume while plugin pods are running.
-        let has_pods = plugins.iter().any(|plugin| plugin.state == State::Running);
+        // If plugin pods are still running, finish the plugins first, even if the suite is incomplete: specs must not
+        // overlap plugins.
+        let has_pods = plugins.iter().any(|plugin| plugin.state == PluginState::Running);
         let plugins_are_next = !self.plan.has_suite
             || has_pods
             || suite_is_complete && is_unfinished && summary.cancelled_by.is_none();
         Ok(plugins_are_next.then_some(summary))
     }
 
-    /// Runs the plugins with incomplete results, until they finish or `stopped` resolves. No plugin runs after a
-    /// stopped or cancelled suite. Returns the run's status and summary, including the plugins.
+    /// Runs each plugin that has no complete results yet, until all finish or `stopped` resolves. Runs no plugin if the
+    /// suite was stopped or cancelled. Returns the run's status and summary, updated with the plugins' results.
     pub(crate) async fn run(
         &self,
         (status, mut summary): (RunStatus, RunJson),
         stopped: impl Future<Output = ()>,
         notices: &Notices,
     ) -> Result<(RunStatus, RunJson), Error> {
-        let path = self.owner.path().to_owned();
+        let path = self.dir_lock.path().to_owned();
         let was_stopped =
             self.plan.has_suite && summary.targets.iter().any(|target| target.verdict.is_none());
         if !was_stopped && summary.cancelled_by.is_none() {
-            enter_phase(&self.owner, Step::Plugins.into());
+            enter_phase(&self.dir_lock, FinishingStep::Plugins.into());
             self.reset_unfinished()?;
             summary = self.write_summary(summary)?;
             self.run_targets(&summary.run, stopped, notices).await?;
-            enter_phase(&self.owner, Step::Conclusion.into());
+            enter_phase(&self.dir_lock, FinishingStep::Conclusion.into());
             summary = self.write_summary(summary)?;
         }
         let status =
@@ -167,18 +175,22 @@ impl PluginStage {
     /// Queues the plugins with incomplete results for another attempt. Plugins with running pods are left unchanged.
     fn reset_unfinished(&self) -> Result<(), Error> {
         for target in &self.plan.targets {
-            let target = self.owner.path().join(&target.dir);
-            for record in records(&target)? {
-                if !record.is_whole() && record.state != State::Running {
+            let target = self.dir_lock.path().join(&target.dir);
+            for record in read_plugin_records(&target)? {
+                if !record.has_complete_results() && record.state != PluginState::Running {
                     let cleared = PluginJson { ended: None, verdict: None, cause: None, ..record };
-                    write_plugin_record(&target, &PluginJson { state: State::Waiting, ..cleared })?;
+                    write_plugin_record(
+                        &target,
+                        &PluginJson { state: PluginState::Waiting, ..cleared },
+                    )?;
                 }
             }
         }
         Ok(())
     }
 
-    /// Runs the plugins of all targets concurrently. When `stopped` resolves, they delete their pods and finish.
+    /// Runs the plugins of all targets concurrently. When `stopped` resolves, each target's task deletes its plugin
+    /// pods and returns.
     async fn run_targets(
         &self,
         run: &str,
@@ -189,9 +201,15 @@ impl PluginStage {
         let clusters = self.plan.targets.iter().flat_map(|target| &target.clusters);
         let cluster_locks =
             clusters.map(|cluster| (cluster.name.as_str(), Mutex::default())).collect();
-        let (run, directory) = (run.to_owned(), self.owner.path().to_owned());
-        let context =
-            PluginContext { plan: &self.plan, run, directory, cluster_locks, stop, notices };
+        let (run, directory) = (run.to_owned(), self.dir_lock.path().to_owned());
+        let context = PluginContext {
+            plan: &self.plan,
+            run_id: run,
+            run_dir: directory,
+            cluster_locks,
+            stop_requested: stop,
+            notices,
+        };
         let numbered = (1..).zip(&self.plan.targets);
         let targets = join_all(
             numbered.map(|(number, target)| target::run_target_plugins(&context, number, target)),
@@ -208,18 +226,18 @@ impl PluginStage {
 
     /// Brings `run.json` up to date.
     fn write_summary(&self, mut summary: RunJson) -> Result<RunJson, Error> {
-        let path = self.owner.path();
+        let path = self.dir_lock.path();
         summary.resumable = false;
         // Without a suite, the plugins give each target its verdict and its times.
         let plugin_only_target_count = if self.plan.has_suite { 0 } else { summary.targets.len() };
         for index in 0..plugin_only_target_count {
-            let plugins = records(&path.join(&summary.targets[index].dir))?;
-            let verdict = worst(plugins.iter().map(|plugin| plugin.verdict_in(&summary)));
+            let plugins = read_plugin_records(&path.join(&summary.targets[index].dir))?;
+            let verdict = worst_verdict(plugins.iter().map(|plugin| plugin.verdict_in(&summary)));
             let target = &mut summary.targets[index];
             target.started.get_or_insert_with(now_as_go_time);
             (target.verdict, target.ended) =
-                (verdict, verdict.and(latest(plugins.iter().map(|plugin| plugin.ended))));
+                (verdict, verdict.and(latest_time(plugins.iter().map(|plugin| plugin.ended))));
         }
-        Ok(update_run_json(&self.owner, summary)?)
+        Ok(update_run_json(&self.dir_lock, summary)?)
     }
 }

@@ -6,13 +6,15 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use futures::future::{OptionFuture, join_all};
-use multibeam_images::release_of;
-use multibeam_kubernetes::plugins::{PluginDeployment, PluginPodError, Settings, create_namespace};
+use multibeam_images::upstream_release;
+use multibeam_kubernetes::plugins::{
+    PluginDeployment, PluginPodError, PluginRunSettings, create_namespace,
+};
 use multibeam_kubernetes::pods::{RunNamespace, RunPods};
-use multibeam_kubernetes::{Cluster, Identity, LockSettings, Member, Policy, RunLock};
+use multibeam_kubernetes::{Cluster, Identity, LockMember, LockSettings, LockWaitPolicy, RunLock};
 use multibeam_model::outcome::Verdict;
-use multibeam_reader::plugins::records;
-use multibeam_results::plugins::{PluginJson, State};
+use multibeam_reader::plugins::read_plugin_records;
+use multibeam_results::plugins::{PluginJson, PluginState};
 use tokio::sync::{Mutex, watch};
 
 use super::execute::PluginRun;
@@ -32,12 +34,11 @@ const RUN_LOCK_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// State shared by the plugin tasks of all targets.
 pub(super) struct PluginContext<'a> {
     pub(super) plan: &'a PluginPlan,
-    pub(super) run: String,
-    pub(super) directory: PathBuf,
+    pub(super) run_id: String,
+    pub(super) run_dir: PathBuf,
     /// A lock for each cluster, by name, so that targets on the same cluster run one at a time.
     pub(super) cluster_locks: BTreeMap<&'a str, Mutex<()>>,
-    /// Whether a stop was requested.
-    pub(super) stop: watch::Receiver<bool>,
+    pub(super) stop_requested: watch::Receiver<bool>,
     pub(super) notices: &'a Notices,
 }
 
@@ -45,20 +46,20 @@ pub(super) struct PluginContext<'a> {
 enum PodCleanup {
     Attempted,
     /// The run was stopped before it acquired the run lock.
-    Unknown,
+    NotAttempted,
 }
 
 /// Runs a target's unfinished plugins, and deletes all resources that were created for them.
 ///
 /// # Errors
-/// When their records cannot be read or written.
+/// When a plugin's record (`plugin.json`) cannot be read or written.
 pub(super) async fn run_target_plugins(
     context: &PluginContext<'_>,
     target_number: usize,
     target: &TargetPlugins,
 ) -> Result<(), Error> {
-    let directory = context.directory.join(&target.dir);
-    let mut stored_records = records(&directory)?;
+    let directory = context.run_dir.join(&target.dir);
+    let mut stored_records = read_plugin_records(&directory)?;
     let names = target.plugins.iter().map(|plugin| &plugin.definition.config.plugin_name);
     let ordered_records = names.map(|name| {
         Some(stored_records.remove(stored_records.iter().position(|record| record.name == *name)?))
@@ -68,10 +69,10 @@ pub(super) async fn run_target_plugins(
             Error::input(format!("the directory of a plugin is missing in {}", directory.display()))
         })?;
     let result = run_on_cluster(context, target_number, target, &mut plugin_records).await;
-    for record in plugin_records.iter_mut().filter(|record| record.state != State::Ended) {
+    for record in plugin_records.iter_mut().filter(|record| record.state != PluginState::Ended) {
         match &result {
-            Ok(PodCleanup::Unknown) if record.state == State::Running => {}
-            Ok(_) => (record.state, record.verdict) = (State::Stopped, None),
+            Ok(PodCleanup::NotAttempted) if record.state == PluginState::Running => {}
+            Ok(_) => (record.state, record.verdict) = (PluginState::Stopped, None),
             Err(error) => mark_ended(record, Some(error.message().to_owned())),
         }
         write_plugin_record(&directory, record)?;
@@ -87,27 +88,31 @@ fn mark_ended(record: &mut PluginJson, cluster_failure: Option<String>) {
     if cluster_failure.is_some() {
         (record.verdict, record.cause) = (Some(Verdict::Environment), cluster_failure);
     }
-    (record.state, record.ended) = (State::Ended, Some(now_as_go_time()));
+    (record.state, record.ended) = (PluginState::Ended, Some(now_as_go_time()));
 }
 
+/// Connects to one of the target's clusters, acquires its run lock, and runs the unfinished plugins. Plugins with the
+/// same `order` run concurrently, by default in a namespace that this run creates and owns. Afterwards, deletes the
+/// plugins' objects and that namespace, and releases the lock.
 async fn run_on_cluster(
     context: &PluginContext<'_>,
     target_number: usize,
     target: &TargetPlugins,
     plugin_records: &mut [PluginJson],
 ) -> Result<PodCleanup, Error> {
-    let PluginContext { run, notices, .. } = context;
-    let reserve = async {
+    let PluginContext { run_id: run, notices, .. } = context;
+    let connect_and_lock = async {
         let (cluster, identity) =
             connect(target, plugin_records.iter().find_map(|record| record.cluster.as_deref()))
                 .await?;
         let guard = context.cluster_locks[cluster.name()].lock().await;
-        let member = Member {
+        let member = LockMember {
             run: run.clone(),
             host: host_name(),
             worker: format!("plugins-{target_number}"),
         };
-        let (policy, mut has_notified) = (Policy::Wait { at_most: Some(RUN_LOCK_TIMEOUT) }, false);
+        let (policy, mut has_notified) =
+            (LockWaitPolicy::Wait { at_most: Some(RUN_LOCK_TIMEOUT) }, false);
         let on_wait = |holder: &str| {
             if !std::mem::replace(&mut has_notified, true) {
                 notices.info(format_args!("{}: its plugins wait for {holder}", target.name));
@@ -116,17 +121,17 @@ async fn run_on_cluster(
         let lock =
             RunLock::acquire(&cluster, LockSettings::default(), member, policy, on_wait).await;
         let lock = lock.map(Some).or_else(|error| {
-            error.into_warning().map(|warning| {
+            error.into_permission_warning().map(|warning| {
                 notices.warn(warning);
                 None
             })
         });
         Ok::<_, Error>((lock.or_fail(ErrorKind::Environment)?, guard, cluster, identity))
     };
-    let Some(reserved) = context.unless_stopped(reserve).await else {
-        return Ok(PodCleanup::Unknown);
+    let Some(locked_cluster) = context.unless_stopped(connect_and_lock).await else {
+        return Ok(PodCleanup::NotAttempted);
     };
-    let (lock, _guard, cluster, identity) = reserved?;
+    let (lock, _guard, cluster, identity) = locked_cluster?;
     let namespace = format!("multibeam-{run}-plugins-{target_number}").to_lowercase();
     let run_pods =
         RunPods::new(cluster.clone(), RunNamespace { run: run.clone(), namespace, own: true });
@@ -135,9 +140,9 @@ async fn run_on_cluster(
     match prepare_plugin_runs(context, target, &cluster, &identity, run_pods.run_namespace()) {
         Err(error) => result = Err(error),
         Ok(plugin_runs) => {
-            let work = async {
+            let run_plugins = async {
                 if needs_namespace
-                    && plugin_records.iter().any(|record| record.state != State::Ended)
+                    && plugin_records.iter().any(|record| record.state != PluginState::Ended)
                 {
                     create_namespace(&run_pods).await.or_fail(ErrorKind::Environment)?;
                 }
@@ -152,15 +157,15 @@ async fn run_on_cluster(
                 Ok(())
             };
             tokio::select! {
-                outcome = context.unless_stopped(work) => result = outcome.unwrap_or(result),
-                Some(lock_error) = OptionFuture::from(lock.as_ref().map(RunLock::hold)) => result = Err(Error::from_source(ErrorKind::Environment, lock_error)),
+                outcome = context.unless_stopped(run_plugins) => result = outcome.unwrap_or(result),
+                Some(lock_error) = OptionFuture::from(lock.as_ref().map(RunLock::renew_until_lost)) => result = Err(Error::from_source(ErrorKind::Environment, lock_error)),
             }
             // This also deletes resources that a killed process left behind.
             let removals = join_all(
                 plugin_runs
                     .iter()
                     .zip(plugin_records.iter())
-                    .map(|(plugin_run, record)| plugin_run.remove(&record.pods)),
+                    .map(|(plugin_run, record)| plugin_run.delete_resources(&record.pods)),
             );
             removal_results = removals.await;
         }
@@ -203,6 +208,8 @@ async fn connect(
         .unwrap_or_else(|| Error::input("the cluster where they started is not in the run")))
 }
 
+/// Builds a `PluginRun` for each plugin of the target. The `position` setting numbers the host-network plugins that run
+/// concurrently, so that they use different ports.
 fn prepare_plugin_runs<'a>(
     context: &'a PluginContext<'_>,
     target: &'a TargetPlugins,
@@ -210,16 +217,16 @@ fn prepare_plugin_runs<'a>(
     identity: &Identity,
     default_namespace: &RunNamespace,
 ) -> Result<Vec<PluginRun<'a>>, Error> {
-    let secret = target.docker_config.as_deref().map(pulls::secret).transpose()?;
-    let busybox = busybox_image(identity.minor(), target.repo_list.as_deref());
+    let secret = target.docker_config.as_deref().map(pulls::read_pull_secret).transpose()?;
+    let busybox = busybox_image(identity.major_minor(), target.repo_list.as_deref());
     let plugin_runs = target.plugins.iter().enumerate().map(|(index, plugin)| {
         let config = &plugin.definition.config;
         let preceding_plugins = target.plugins[..index].iter().map(|other| &other.definition);
         let on_host_network = preceding_plugins
             .filter(|other| other.config.order == config.order && other.has_host_network());
-        let settings = Settings {
+        let settings = PluginRunSettings {
             target: target.name.clone(),
-            release: release_of(&identity.git_version)
+            release: upstream_release(&identity.git_version)
                 .unwrap_or_else(|| identity.git_version.clone()),
             sidecar_image: plugin.sidecar_image.clone().unwrap_or_else(|| busybox.clone()),
             timeout: plugin.timeout,
@@ -227,7 +234,7 @@ fn prepare_plugin_runs<'a>(
             secret: secret.clone(),
         };
         let configured_namespace =
-            plugin.namespace.as_deref().map(|name| RunNamespace::new(&context.run, Some(name)));
+            plugin.namespace.as_deref().map(|name| RunNamespace::new(&context.run_id, Some(name)));
         let namespace = configured_namespace.unwrap_or_else(|| default_namespace.clone());
         PluginRun {
             plan: context.plan,
@@ -238,35 +245,36 @@ fn prepare_plugin_runs<'a>(
                 plugin.definition.clone(),
                 settings,
             ),
-            target_dir: context.directory.join(&target.dir),
-            title: format!("{}: plugin {}", target.name, config.plugin_name),
+            target_dir: context.run_dir.join(&target.dir),
+            message_prefix: format!("{}: plugin {}", target.name, config.plugin_name),
             notices: context.notices,
         }
     });
     Ok(plugin_runs.collect())
 }
 
+/// Runs a plugin unless it has already ended, deletes its pods, and saves its state and verdict in its record.
 async fn run_plugin(
     plugin_run: &PluginRun<'_>,
     record: &mut PluginJson,
     cluster: &str,
 ) -> Result<(), Error> {
-    if record.state == State::Ended {
+    if record.state == PluginState::Ended {
         return Ok(());
     }
-    let PluginRun { title, notices, .. } = plugin_run;
+    let PluginRun { message_prefix: title, notices, .. } = plugin_run;
     notices.info(format_args!("{title} starts on {cluster}"));
-    (record.state, record.cluster) = (State::Running, Some(cluster.to_owned()));
+    (record.state, record.cluster) = (PluginState::Running, Some(cluster.to_owned()));
     record.started.get_or_insert_with(now_as_go_time);
     let execution = async {
-        record.pods = plugin_run.pods(&record.pods).await?;
+        record.pods = plugin_run.plan_pods(&record.pods).await?;
         // Record the pods before creating them, so that a resumed run knows all of them.
         write_plugin_record(&plugin_run.target_dir, record).map_err(|error| error.source)?;
         plugin_run.run(record).await
     };
     let cause = execution.await.err().map(|failure| plugin_run.redact(failure.to_string()));
     // Delete the pods before the next plugins start. Leftovers are reported after the last plugin.
-    let _ = plugin_run.remove(&record.pods).await;
+    let _ = plugin_run.delete_resources(&record.pods).await;
     mark_ended(record, cause);
     let PluginJson { passed, failed, skipped, .. } = record;
     let verdict = record.verdict.unwrap_or(Verdict::Incomplete);
@@ -278,7 +286,7 @@ async fn run_plugin(
 
 impl PluginContext<'_> {
     async fn unless_stopped<T>(&self, work: impl Future<Output = T>) -> Option<T> {
-        let mut stop = self.stop.clone();
+        let mut stop = self.stop_requested.clone();
         tokio::select! {
             biased;
             _ = stop.wait_for(|stop| *stop) => None,

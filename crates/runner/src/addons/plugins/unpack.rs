@@ -6,12 +6,13 @@ use std::path::Path;
 
 use flate2::read::GzDecoder;
 use multibeam_model::secrets::Redactor;
-use multibeam_redact::{Cleaner, RedactionError};
+use multibeam_redact::{RedactionError, SecretCleaner};
 
-use crate::support::files::{create_with_parents, each_in_archive};
+use crate::support::files::{create_with_parents, for_each_archive_file};
 
 /// Unpacks a gzipped tar archive into `destination`, and redacts secrets. The directory appears only when it is
-/// complete. Returns the binary files that were omitted.
+/// complete. A binary file that cannot be redacted is omitted. Returns the names of the omitted files, with the
+/// reasons.
 pub(super) fn unpack_plugin_results(
     mut archive: File,
     destination: &Path,
@@ -25,7 +26,7 @@ pub(super) fn unpack_plugin_results(
     }
     fs::create_dir_all(&staging_dir)?;
     archive.rewind()?;
-    let cleaner = Cleaner::new(redactor).overwriting();
+    let cleaner = SecretCleaner::new(redactor).overwriting();
     // Decompress here, because logs can exceed the archive reader's limit on the compression ratio. The reader's size
     // limit still applies.
     let unpacked = write_files(GzDecoder::new(BufReader::new(archive)), &staging_dir, cleaner);
@@ -37,16 +38,16 @@ pub(super) fn unpack_plugin_results(
 fn write_files(
     mut archive: impl Read,
     destination: &Path,
-    cleaner: Cleaner<'_>,
+    cleaner: SecretCleaner<'_>,
 ) -> io::Result<Vec<(String, RedactionError)>> {
     let mut omitted_files = Vec::new();
     let write = |name: &str, content: &mut dyn Read| {
-        // This file only signals that the plugin has ended.
+        // A plugin writes `done` only to signal that it has ended. The file is not a result.
         if name == "done" {
             return Ok(());
         }
         let (name, mut copy) = create_with_redacted_name(destination, name, cleaner)?;
-        if cleaner.is_idle() {
+        if cleaner.has_no_secrets() {
             return io::copy(content, &mut copy).map(drop);
         }
         // The unredacted content goes into an unnamed file, which a crash cannot leave behind.
@@ -55,7 +56,8 @@ fn write_files(
         original.rewind()?;
         match cleaner.copy_file(&name, original, copy)? {
             Ok(()) => Ok(()),
-            // The file may report a failed test, so omitting it could hide a failure.
+            // Redaction would break the file's syntax. Fail rather than omit the file, because it may report a failed
+            // test.
             Err(reason @ RedactionError::Structure) => {
                 Err(io::Error::other(format!("{name}: {reason}")))
             }
@@ -63,10 +65,10 @@ fn write_files(
                 .map(|()| omitted_files.push((name, reason))),
         }
     };
-    if !each_in_archive(&mut archive, "its archive", write)? {
+    if !for_each_archive_file(&mut archive, "its archive", write)? {
         return Err(io::Error::other("expected a tar archive"));
     }
-    // The gzip checksum is at the end, after some padding.
+    // Read past the tar padding to the end of the stream, so that the decoder verifies the gzip checksum.
     io::copy(&mut archive.take(1 << 20), &mut io::sink())?;
     Ok(omitted_files)
 }
@@ -75,9 +77,9 @@ fn write_files(
 fn create_with_redacted_name(
     destination: &Path,
     original: &str,
-    cleaner: Cleaner<'_>,
+    cleaner: SecretCleaner<'_>,
 ) -> io::Result<(String, File)> {
-    let name = cleaner.name(original);
+    let name = cleaner.redact_file_name(original);
     if name != original && destination.join(&name).exists() {
         return Err(io::Error::other(format!("two files are named {name} without their secrets")));
     }

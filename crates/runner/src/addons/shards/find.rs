@@ -10,21 +10,21 @@ use multibeam_reader::checksums::{
 };
 use multibeam_reader::limits::{MAX_SEARCH_DEPTH, MAX_SUMMARY_BYTES};
 use multibeam_reader::own::{self, NoResultsReason};
-use multibeam_reader::plugins::records;
+use multibeam_reader::plugins::read_plugin_records;
 use multibeam_reader::unpack::{MAX_NESTED_ARCHIVES, Unpacker, has_archive_extension};
 use multibeam_reader::{ReadError, RunResults};
 use multibeam_results::expected::MatrixScope;
 use multibeam_results::layout::{RUN_JSON, RunDirectory};
 use multibeam_shards::command::{LocatedCommandRecord, assess_commands};
 use multibeam_shards::merge::Job;
-use multibeam_shards::{MERGED_JSON, MergeRecord, Record, SHARD_JSON};
+use multibeam_shards::{MERGED_JSON, MergeRecord, SHARD_JSON, ShardRecord};
 
-use super::command::{is_command_record_name, read_command_record};
+use super::command_record::{is_command_record_name, read_command_record};
 use super::compat::FAILED_MARK;
-use super::cover::StandaloneProfiles;
+use super::cover_profiles::StandaloneProfiles;
 use crate::results::runs::timeline;
-use crate::support::error::with_causes;
-use crate::support::files::read;
+use crate::support::error::format_error_chain;
+use crate::support::files::read_limited;
 use crate::support::notice::Notices;
 
 /// The runs and related files that the search found.
@@ -32,14 +32,14 @@ use crate::support::notice::Notices;
 pub(super) struct MergeInputs {
     pub(super) jobs: Vec<Job>,
     /// The directory of each job.
-    pub(super) directories: Vec<PathBuf>,
-    /// Why the merge is incomplete: unreadable files, which might hold the newest result of any shard, and job failures
-    /// that no run records.
+    pub(super) job_dirs: Vec<PathBuf>,
+    /// Reasons why the merge is incomplete. There are two kinds: a file is unreadable, and might hold the newest result
+    /// of some shard; or a job failed outside any run.
     pub(super) problems: Vec<String>,
     /// Job failures that a later attempt supersedes.
     pub(super) superseded_failures: Vec<String>,
     /// The Go coverage profiles of `ginkgo` commands that started no run.
-    pub(super) profiles: Vec<PathBuf>,
+    pub(super) coverage_profiles: Vec<PathBuf>,
 }
 
 /// A file or directory to search.
@@ -58,12 +58,14 @@ struct Search<'a> {
     archive_count: usize,
     /// Each run with its directory and, if it is itself a merge, the ids of its source runs.
     runs: Vec<(Job, PathBuf, Vec<String>)>,
+    /// The command records: files that say how each `multibeam ginkgo` command finished.
     commands: Vec<LocatedCommandRecord>,
     profiles: StandaloneProfiles,
     problems: Vec<String>,
 }
 
-/// Searches `paths` recursively. Archives are unpacked below `scratch`.
+/// Searches `paths` recursively for runs. Archives are unpacked below `scratch`. Skips, with a notice, reruns of
+/// failures, runs with `--repeat`, and earlier merges whose source runs are also present.
 pub(super) fn find_merge_inputs(
     paths: &[PathBuf],
     scratch: &Path,
@@ -93,7 +95,7 @@ pub(super) fn find_merge_inputs(
     let profiles = profiles.into_latest();
     let mut inputs = MergeInputs {
         problems,
-        profiles,
+        coverage_profiles: profiles,
         superseded_failures: assessment.superseded_failures,
         ..MergeInputs::default()
     };
@@ -114,7 +116,7 @@ pub(super) fn find_merge_inputs(
             notices.note(format_args!("run {} is left out: {reason}", run_id(&job)));
         } else {
             inputs.jobs.push(job);
-            inputs.directories.push(directory);
+            inputs.job_dirs.push(directory);
         }
     }
     inputs
@@ -136,6 +138,8 @@ impl Search<'_> {
         }
     }
 
+    /// Handles one path according to its kind: reads a command record, unpacks and searches an archive, reads a
+    /// Multibeam run directory, or searches the entries of any other directory.
     fn try_visit(&mut self, current: &SearchEntry) -> io::Result<()> {
         let SearchEntry { path, display_path, depth, archive_depth } = current;
         if *depth > MAX_SEARCH_DEPTH || *archive_depth > MAX_NESTED_ARCHIVES {
@@ -164,8 +168,8 @@ impl Search<'_> {
                 ..current.clone()
             });
         }
-        // Before Multibeam 0.6, a run was recorded only when it ended, so also look for the files that it writes at its
-        // start.
+        // Before Multibeam 0.6, the files that `has_run_files` looks for were written only when a run ended. To
+        // recognize unfinished runs of those versions, also look for the shard record and the ledger.
         let has_started =
             path.join(SHARD_JSON).exists() || RunDirectory::at(path).ledger().exists();
         if own::has_run_files(path) || has_started {
@@ -198,20 +202,27 @@ impl Search<'_> {
         Ok(())
     }
 
+    /// Reads the run in `directory`, verifies its checksums, and adds it to `self.runs`.
+    ///
+    /// A shard with missing or damaged results is still added, with the reason in place of its summary. An unsharded
+    /// run that never wrote `run.json` gets a placeholder summary if it recorded which results to expect. An unfinished
+    /// merge is skipped.
     fn read_run(&mut self, directory: &Path) -> io::Result<()> {
         let read_optional = |name: &str| {
             let path = directory.join(name);
-            path.exists().then(|| read(&path, MAX_SUMMARY_BYTES as usize)).transpose()
+            path.exists().then(|| read_limited(&path, MAX_SUMMARY_BYTES as usize)).transpose()
         };
         let damaged =
             |name: &str, error| io::Error::other(format!("its {name} is damaged: {error}"));
-        let record = read_optional(SHARD_JSON)?.map(|bytes| Record::read(&bytes));
-        let record = record.transpose().map_err(|error| damaged(SHARD_JSON, error))?;
+        let shard_record = read_optional(SHARD_JSON)?.map(|bytes| ShardRecord::read(&bytes));
+        let shard_record = shard_record.transpose().map_err(|error| damaged(SHARD_JSON, error))?;
         let merge_record = read_optional(MERGED_JSON)?.map(|bytes| MergeRecord::read(&bytes));
         let merge_record = merge_record.transpose().map_err(|error| damaged(MERGED_JSON, error))?;
-        let unreadable =
-            |error: ReadError| io::Error::other(strip_directory(directory, &with_causes(&error)));
-        // With a corrupt record, the results could be attributed to another shard or an earlier attempt.
+        let unreadable = |error: ReadError| {
+            io::Error::other(strip_run_dir_from_message(directory, &format_error_chain(&error)))
+        };
+        // Verify the shard and merge records first. If either is corrupt, the results could be attributed to the wrong
+        // shard or attempt.
         let checksums = Checksums::read(directory).map_err(unreadable)?;
         checksums.check(|name| [SHARD_JSON, MERGED_JSON].contains(&name)).map_err(unreadable)?;
         let results = RunResults::in_directory(directory.to_owned());
@@ -231,7 +242,7 @@ impl Search<'_> {
                 };
                 match own::read_expected_results(directory) {
                     Ok(Some(expected))
-                        if record.is_none() && !checksums_list_run_json(directory) =>
+                        if shard_record.is_none() && !checksums_list_run_json(directory) =>
                     {
                         if expected.scope == MatrixScope::Merged {
                             return Ok(());
@@ -241,21 +252,22 @@ impl Search<'_> {
                     _ => Err(reason),
                 }
             }
-            Err(error) => Err(strip_directory(directory, &with_causes(&error))),
+            Err(error) => Err(strip_run_dir_from_message(directory, &format_error_chain(&error))),
         };
-        if let (None, Err(reason)) = (&record, &summary) {
+        if let (None, Err(reason)) = (&shard_record, &summary) {
             return Err(io::Error::other(reason.clone()));
         }
         let targets = summary.iter().flat_map(|run| &run.targets);
         let plugins = targets.filter(|target| !target.dir.is_empty()).map(|target| {
-            let plugin_records = records(&directory.join(&target.dir)).map_err(io::Error::other)?;
+            let plugin_records =
+                read_plugin_records(&directory.join(&target.dir)).map_err(io::Error::other)?;
             Ok((
                 target.name.clone(),
                 plugin_records.into_iter().map(|plugin| plugin.name).collect(),
             ))
         });
         let plugins = plugins.collect::<io::Result<_>>()?;
-        let mut job = Job { record, summary, timeline: Default::default(), plugins };
+        let mut job = Job { record: shard_record, summary, timeline: Default::default(), plugins };
         job.timeline = timeline::read(directory, run_id(&job));
         self.runs.push((
             job,
@@ -267,6 +279,6 @@ impl Search<'_> {
 }
 
 /// Removes the run's directory, which may be temporary, from the paths in a message.
-pub(super) fn strip_directory(directory: &Path, message: &str) -> String {
+pub(super) fn strip_run_dir_from_message(directory: &Path, message: &str) -> String {
     message.replace(&*directory.join("").to_string_lossy(), "")
 }

@@ -6,8 +6,8 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use multibeam_coordinator::Narrow;
-use multibeam_ginkgo::admission::Admission;
+use multibeam_coordinator::CatalogFilter;
+use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_history::{History, file};
 use multibeam_model::TargetId;
 use multibeam_model::compat::is_worker_variable;
@@ -16,44 +16,48 @@ use multibeam_reader::checksums::COMMAND_JOB_FILE;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
 use multibeam_results::layout::RunDirectory;
 use multibeam_shards::merge::Invocation;
-use multibeam_shards::{DivisionRecord, FORMAT, LABEL, Record, SHARD_JSON, Shard, TargetRecord};
+use multibeam_shards::{
+    DivisionRecord, FORMAT, SHARD_JSON, SHARD_LABEL, Shard, ShardRecord, TargetRecord,
+};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::command::read_command_record;
-use super::names::ChangingNames;
-use super::settings::{Settings, read_durations};
-use crate::results::runs::expected::ci_pipeline_id;
+use super::changing_names::ChangingSpecNames;
+use super::command_record::read_command_record;
+use super::settings::{ShardSettings, read_durations};
+use crate::results::runs::expected_results::ci_pipeline_id;
 use crate::run::request::RunRequest;
-use crate::setup::suites::discovery::SEED;
+use crate::setup::suites::discovery::FIXED_SEED;
 use crate::support::clock::now_as_go_time;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{read, write_creating_dirs, write_file};
+use crate::support::files::{read_limited, write_creating_dirs, write_file};
 use crate::support::notice::Notices;
 
 /// A shard that is in progress.
 #[derive(Debug)]
 pub(crate) struct ShardJob {
-    settings: Settings,
-    changing_names: ChangingNames,
-    record: Mutex<Record>,
+    settings: ShardSettings,
+    /// Identifies the specs whose names differ from one listing of the suite to the next.
+    changing_names: ChangingSpecNames,
+    record: Mutex<ShardRecord>,
     env_digests: BTreeMap<String, String>,
     record_path: PathBuf,
 }
 
-impl Settings {
+impl ShardSettings {
     /// Labels the targets of a new run with their shard, if one is configured.
-    pub(crate) fn label_targets(&self, spec: &mut RunSpec) {
+    pub(crate) fn apply_shard_label_and_seed(&self, spec: &mut RunSpec) {
         remove_shard_label(spec);
         let Some(shard) = self.shard else { return };
         // A suite may use the seed to generate its specs, so all shards need the same seed.
-        spec.seed.get_or_insert(SEED);
+        spec.seed.get_or_insert(FIXED_SEED);
         for target in &mut spec.targets {
-            target.labels.insert(LABEL.to_owned(), shard.to_string());
+            target.labels.insert(SHARD_LABEL.to_owned(), shard.to_string());
         }
     }
 
-    /// Saves the durations and the record of the shard in the directory of a new run.
+    /// Saves two files in the directory of a new run: the spec durations that are used to balance the shards, and the
+    /// record that says which shard this run is.
     pub(crate) fn save(&self, spec: &RunSpec, directory: &RunDirectory) -> Result<(), Error> {
         let mut csv = Vec::new();
         if !self.durations.is_empty() {
@@ -64,7 +68,7 @@ impl Settings {
         let mut unsharded = spec.clone();
         remove_shard_label(&mut unsharded);
         let targets = unsharded.targets.into_iter();
-        let record = Record {
+        let record = ShardRecord {
             format: FORMAT,
             run: directory.name(),
             name: unsharded.name,
@@ -86,33 +90,33 @@ impl Settings {
 
 /// Removes the shard label, which a run has if its settings were copied from a shard.
 fn remove_shard_label(spec: &mut RunSpec) {
-    spec.targets.iter_mut().for_each(|target| drop(target.labels.remove(LABEL)));
+    spec.targets.iter_mut().for_each(|target| drop(target.labels.remove(SHARD_LABEL)));
 }
 
-/// Returns settings with the durations that were saved when the run started.
+/// Returns settings with the spec durations that were saved when the run started.
 pub(crate) fn load_saved_durations(
     directory: &RunDirectory,
     notices: &Notices,
-) -> Result<Settings, Error> {
+) -> Result<ShardSettings, Error> {
     let path = durations_path(directory);
     let durations =
         if path.exists() { read_durations(&path, notices)? } else { History::default() };
-    Ok(Settings { shard: None, durations })
+    Ok(ShardSettings { shard: None, durations })
 }
 
 impl ShardJob {
     /// Loads the filter that restricts a run to its shard; `None` if the run is not a shard.
-    pub(crate) fn load(
+    pub(crate) fn load_catalog_filter(
         spec: &RunSpec,
         directory: &RunDirectory,
-        settings: Settings,
-    ) -> Result<Option<Arc<dyn Narrow>>, Error> {
-        if spec.targets.iter().all(|target| Shard::of(&target.labels).is_none()) {
+        settings: ShardSettings,
+    ) -> Result<Option<Arc<dyn CatalogFilter>>, Error> {
+        if spec.targets.iter().all(|target| Shard::from_labels(&target.labels).is_none()) {
             return Ok(None);
         }
         let record = Mutex::new(Self::read_shard_record(directory)?);
         let (changing_names, path) =
-            (ChangingNames::load(directory)?, directory.path().join(SHARD_JSON));
+            (ChangingSpecNames::load(directory)?, directory.path().join(SHARD_JSON));
         Ok(Some(Arc::new(Self {
             settings,
             changing_names,
@@ -135,53 +139,54 @@ impl ShardJob {
         }
     }
 
-    fn read_shard_record(directory: &RunDirectory) -> Result<Record, Error> {
+    fn read_shard_record(directory: &RunDirectory) -> Result<ShardRecord, Error> {
         let path = directory.path().join(SHARD_JSON);
-        let record = read(&path, MAX_SUMMARY_BYTES as usize).or_fail(ErrorKind::Input);
-        let record = record.and_then(|bytes| Record::read(&bytes).or_fail(ErrorKind::Input));
-        record.map_err(|error| error.within(format!("in {}", path.display())))
+        let record = read_limited(&path, MAX_SUMMARY_BYTES as usize).or_fail(ErrorKind::Input);
+        let record = record.and_then(|bytes| ShardRecord::read(&bytes).or_fail(ErrorKind::Input));
+        record.map_err(|error| error.with_context(format!("in {}", path.display())))
     }
 }
 
-impl Narrow for ShardJob {
-    /// Divides a target's specs among the shards. Returns the target's encoded admission (its catalog and selection),
-    /// reduced to this shard.
+impl CatalogFilter for ShardJob {
+    /// Divides a target's specs among the shards, and saves the division in the shard record. Returns `discovery` (the
+    /// target's catalog and spec selection), restricted to this shard and encoded for the ledger.
     fn narrow(
         &self,
         target: TargetId,
         cluster_version: Option<String>,
-        full_admission: &Admission,
+        discovery: &DiscoveryRecord,
     ) -> Result<Vec<u8>, String> {
         let mut record = self.record.lock().unwrap_or_else(PoisonError::into_inner);
         let division = self.settings.divide_with_changing_names(
-            &full_admission.catalog,
+            &discovery.catalog,
             &self.changing_names,
             record.shard.count(),
         );
-        let admission =
-            division.admission(full_admission, record.shard).map_err(|error| error.to_string())?;
+        let shard_discovery = division
+            .admission_for_shard(discovery, record.shard)
+            .map_err(|error| error.to_string())?;
         let target_record = record
             .targets
             .get_mut(target.0 as usize)
             .ok_or(format!("{SHARD_JSON} lacks the target"))?;
         target_record.divided = Some(DivisionRecord {
-            suite: full_admission.catalog.suite_digest.clone(),
+            suite: discovery.catalog.suite_digest.clone(),
             cluster_version,
             division,
         });
         // Write the record now, because this method is not called again once the catalog is stored.
         write_shard_record(&record, &self.env_digests, &self.record_path)
             .map_err(|error| error.message().to_owned())?;
-        Ok(admission)
+        Ok(shard_discovery)
     }
 }
 
 fn durations_path(directory: &RunDirectory) -> PathBuf {
-    directory.hidden().join("durations.csv")
+    directory.internal_dir().join("durations.csv")
 }
 
-/// The SHA-256 of each target's environment variables. Secrets and directories are excluded, because they differ
-/// between attempts of a job.
+/// The SHA-256 of each target's environment variables, by target name. Secret values and the directory part of absolute
+/// paths are excluded, because they differ between attempts of a CI job.
 pub(crate) fn env_digests(spec: &RunSpec) -> BTreeMap<String, String> {
     let digests = spec.targets.iter().map(|target| {
         let mut suite = target.suite.clone();
@@ -202,27 +207,28 @@ pub(super) fn read_invocation(directory: &Path) -> Invocation {
     struct ShardFile {
         variables: BTreeMap<String, String>,
     }
-    let json = read(&directory.join(SHARD_JSON), MAX_SUMMARY_BYTES as usize).unwrap_or_default();
+    let json =
+        read_limited(&directory.join(SHARD_JSON), MAX_SUMMARY_BYTES as usize).unwrap_or_default();
     let from_shard = serde_json::from_slice(&json).ok().map(|ShardFile { variables }| variables);
     let variables = from_shard
-        .or_else(|| Some(RunRequest::load(&RunDirectory::at(directory)).ok()??.variables));
-    let command =
+        .or_else(|| Some(RunRequest::load(&RunDirectory::at(directory)).ok()??.env_digests));
+    let command_hash =
         read_command_record(&directory.join(COMMAND_JOB_FILE)).ok().map(|record| record.key);
-    Invocation { command, variables: variables.unwrap_or_default() }
+    Invocation { command_hash, env_digests: variables.unwrap_or_default() }
 }
 
 fn write_shard_record(
-    record: &Record,
-    variables: &BTreeMap<String, String>,
+    record: &ShardRecord,
+    env_digests: &BTreeMap<String, String>,
     path: &Path,
 ) -> Result<(), Error> {
     #[derive(Serialize)]
     struct ShardFile<'a> {
         #[serde(flatten)]
-        record: &'a Record,
+        record: &'a ShardRecord,
         variables: &'a BTreeMap<String, String>,
     }
-    let json = serde_json::to_string_pretty(&ShardFile { record, variables })
+    let json = serde_json::to_string_pretty(&ShardFile { record, variables: env_digests })
         .or_fail(ErrorKind::Environment)?;
     write_creating_dirs(path, |out| Ok(writeln!(out, "{json}")?))
 }

@@ -11,34 +11,34 @@ use multibeam_model::outcome::Verdict;
 use multibeam_reader::{RunResults, own};
 use multibeam_results::RunJson;
 use multibeam_results::expected::{ExpectedResults, MatrixScope};
-use multibeam_results::layout::{PAGE, RunDirectory, TIMELINE};
-use multibeam_results::status::status_of;
+use multibeam_results::layout::{HTML_REPORT, RunDirectory, TIMELINE};
+use multibeam_results::status::status_from_run_json;
 use multibeam_results::triage::Triage;
-use multibeam_shards::merge::{Summary, drop_earlier_pipelines, group_into_targets};
+use multibeam_shards::merge::{MergedSummary, drop_earlier_pipelines, group_into_targets};
 use multibeam_shards::{FORMAT, MERGED_JSON, MergeRecord};
-use multibeam_state::Owner;
+use multibeam_state::RunDirOwner;
 
-use super::cover::{COVER_PROFILE, merge_coverage_profiles};
+use super::cover_profiles::{COVER_PROFILE_FILE, merge_coverage_profiles};
 use super::find::{MergeInputs, find_merge_inputs};
 use super::job::read_invocation;
 use super::scratch::MergeScratchDir;
-use super::settings::{Settings, read_durations};
+use super::settings::{ShardSettings, read_durations};
 use super::write::{self, DURATIONS_CSV};
-use crate::addons::triage::examine::{
-    TriageCriteria, custom_suite_targets, requests_certification, triage_results,
+use crate::addons::triage::classify::{
+    TriageCriteria, non_kubernetes_target_names, requests_certification, triage_results,
 };
-use crate::addons::triage::stored;
-use crate::results::history::import;
+use crate::addons::triage::triage_file;
+use crate::results::history::import_spec_durations;
 use crate::results::runs::paste::RunAt;
 use crate::results::runs::report_file::write_matrix_junit;
-use crate::results::runs::summary::write_run_json as write_summary;
-use crate::results::runs::{expected, past};
+use crate::results::runs::run_json::write_run_json;
+use crate::results::runs::{expected_results, past};
 use crate::results::{certification, page};
 use crate::run::Outcome;
 use crate::run::conflicts::certified_run_with_notes_error;
-use crate::services::directory;
+use crate::services::run_directory;
 use crate::setup::run_file::disk::PathChecks;
-use crate::setup::run_file::load::load;
+use crate::setup::run_file::load::load_run_file;
 use crate::support::error::Error;
 use crate::support::files::{write_creating_dirs, write_error, write_file, write_json};
 use crate::support::notice::Notices;
@@ -63,18 +63,23 @@ pub fn is_merged(directory: &Path) -> bool {
 }
 
 impl Merge {
-    /// Merges the runs into a new one, and compares its failures with `notes`, a file of known failures. Any such files
-    /// that the jobs used are ignored. Missing, damaged, and unrelated shards are not errors: they make the run
-    /// incomplete.
+    /// Merges the runs into a new run, and compares its failures with `known_failures`, a file that lists known
+    /// failures. The known-failure files that the individual jobs used are ignored. Missing, damaged, and unrelated
+    /// shards are not errors: they make the run incomplete.
     ///
     /// # Errors
-    /// When there is no run at all, or the files cannot be written. With notes, also when a job is certified.
-    pub fn perform(&self, notes: Option<&Path>, notices: &Notices) -> Result<Outcome, Error> {
-        self.perform_with_run_file(None, notes, notices)
+    /// When there is no run at all, or the files cannot be written. Also when `known_failures` is given and a job ran
+    /// in certified-conformance mode, which allows no known failures.
+    pub fn perform(
+        &self,
+        known_failures: Option<&Path>,
+        notices: &Notices,
+    ) -> Result<Outcome, Error> {
+        self.perform_with_run_file(None, known_failures, notices)
     }
 
-    /// Like [`Self::perform`]. With a run file, the merged run is incomplete unless it has all of the file's targets,
-    /// and `notes` defaults to the file's setting.
+    /// Like [`Self::perform`]. With a run file, the merged run is incomplete unless it has all of the run file's
+    /// targets, and `known_failures` defaults to the run file's `known_failures` setting.
     ///
     /// # Errors
     /// As [`Self::perform`], and when the run file has mistakes.
@@ -82,41 +87,47 @@ impl Merge {
     pub fn perform_with_run_file(
         &self,
         run_file: Option<&Path>,
-        notes: Option<&Path>,
+        known_failures: Option<&Path>,
         notices: &Notices,
     ) -> Result<Outcome, Error> {
-        let file =
-            run_file.map(|path| load(path, None, PathChecks::NOTHING, notices)).transpose()?;
-        let notes = notes.or_else(|| file.as_ref()?.options.notes.as_deref());
-        let notes = notes.map(past::read_notes_text).transpose();
+        let file = run_file
+            .map(|path| load_run_file(path, None, PathChecks::NOTHING, notices))
+            .transpose()?;
+        let known_failures = known_failures.or_else(|| file.as_ref()?.options.notes.as_deref());
+        let known_failures = known_failures.map(past::read_known_failures_text).transpose();
         let expected_targets = file.as_ref().map_or(&[][..], |file| &file.run.targets);
-        let record = ExpectedResults {
-            notes: notes.as_ref().ok().cloned().flatten(),
-            ..expected::new_record(MatrixScope::Merged, expected_targets, file.as_ref())
+        let expected = ExpectedResults {
+            known_failures_text: known_failures.as_ref().ok().cloned().flatten(),
+            ..expected_results::new_record(MatrixScope::Merged, expected_targets, file.as_ref())
         };
-        let directory = directory::for_new_run(&self.results);
-        notes.and_then(|_| self.write(directory.clone(), record.clone(), notices)).inspect_err(
-            |error| {
-                // Record the failed merge. Otherwise `grid --gate` would treat the previous run as the newest.
+        let directory = run_directory::for_new_run(&self.results);
+        known_failures
+            .and_then(|_| self.write_merged_run(directory.clone(), expected.clone(), notices))
+            .inspect_err(|error| {
+                // Leave a run directory that records the failed merge. Otherwise the CI check `multibeam grid --gate`
+                // would judge the previous run, and might pass.
                 if file.is_some()
                     && !directory.path().exists()
                     && fs::create_dir_all(directory.path()).is_ok()
                 {
-                    let record = expected::with_start_failure(record, error);
-                    let _ =
-                        expected::write_record(&Owner::unlocked(directory.path()), Some(record));
+                    let expected = expected_results::with_start_failure(expected, error);
+                    let _ = expected_results::write_record(
+                        &RunDirOwner::unlocked(directory.path()),
+                        Some(expected),
+                    );
                 }
-            },
-        )
+            })
     }
 
-    fn write(
+    /// Finds the jobs' runs, and writes the merged run to `directory`: its reports, summary, failure classification,
+    /// spec durations, and HTML report.
+    fn write_merged_run(
         &self,
         directory: RunDirectory,
         mut expected_results: ExpectedResults,
         notices: &Notices,
     ) -> Result<Outcome, Error> {
-        let notes = expected_results.notes.clone();
+        let known_failures_text = expected_results.known_failures_text.clone();
         let Merge { paths, results, targets, durations } = self;
         // Fail on an unusable durations file before anything is written.
         if let Some(path) = durations.as_deref().filter(|path| path.exists()) {
@@ -128,72 +139,83 @@ impl Merge {
         let staging_dir = scratch.path().join("run");
         fs::create_dir(&staging_dir).map_err(to_error)?;
         let inputs = find_merge_inputs(paths, scratch.path(), notices);
-        if notes.is_some()
+        if known_failures_text.is_some()
             && inputs.jobs.iter().flat_map(|job| &job.summary).any(requests_certification)
         {
             return Err(certified_run_with_notes_error());
         }
-        let owner = Owner::unlocked(&staging_dir);
-        let (mut summary, job_triage, warnings) =
-            write_run(&inputs, &directory.name(), *targets, &mut expected_results, &staging_dir)?;
-        expected::write_record(&owner, Some(expected_results))?;
-        certification::record_answers(&mut summary, &staging_dir);
-        write_summary(&owner, &summary)?;
+        let owner = RunDirOwner::unlocked(&staging_dir);
+        let (mut summary, job_triage, warnings) = merge_job_files(
+            &inputs,
+            &directory.name(),
+            *targets,
+            &mut expected_results,
+            &staging_dir,
+        )?;
+        expected_results::write_record(&owner, Some(expected_results))?;
+        certification::record_certification_answers(&mut summary, &staging_dir);
+        write_run_json(&owner, &summary)?;
         let merged = RunResults::in_directory(staging_dir.clone())?;
-        let mut triage = triage_results(&merged, &TriageCriteria { notes, rerun: None }, notices)?;
-        (triage.alone, triage.skips_unchecked) = (job_triage.alone, job_triage.skips_unchecked);
-        if triage.notes.is_some() || summary.verdict == Some(Verdict::Passed) {
-            triage.test_main_unchecked = custom_suite_targets(&merged, |target| {
+        let mut triage =
+            triage_results(&merged, &TriageCriteria { known_failures_text, rerun: None }, notices)?;
+        (triage.isolated_retries, triage.skips_unchecked) =
+            (job_triage.isolated_retries, job_triage.skips_unchecked);
+        if triage.known_failures.is_some() || summary.verdict == Some(Verdict::Passed) {
+            triage.test_main_unchecked = non_kubernetes_target_names(&merged, |target| {
                 job_triage.test_main_unchecked.contains(&target.name)
             })?;
             triage.problems.extend(job_triage.problems);
         }
-        stored::write_triage(&owner, &merged.summary, triage)?;
+        triage_file::write_triage(&owner, &merged.summary, triage)?;
         let measured_durations =
-            import(std::slice::from_ref(&staging_dir), &Labels::new()).history();
+            import_spec_durations(std::slice::from_ref(&staging_dir), &Labels::new()).history();
         write_durations(&staging_dir.join(DURATIONS_CSV), &measured_durations)?;
-        let mut page =
+        let mut html_report =
             page::write_report_and_checksums(&owner, results, RunAt::Here(results), notices);
-        page.page = page.page.map(|_| directory.path().join(PAGE));
+        html_report.page = html_report.page.map(|_| directory.path().join(HTML_REPORT));
         fs::rename(&staging_dir, directory.path()).map_err(to_error)?;
         if let Some(path) = durations {
             add_durations(path, measured_durations)?;
         }
         let summary =
             RunResults { directory: directory.path().to_owned(), summary }.with_plugins().summary;
-        let mut status = status_of(&summary);
+        let mut status = status_from_run_json(&summary);
         status.warnings = warnings;
-        Ok(Outcome { status, summary, directory, page })
+        Ok(Outcome { status, summary, directory, page: html_report })
     }
 }
 
-/// Writes the files of the merged run. Returns its summary, the combined triage (classification of failures) of its
-/// jobs, and warnings.
-fn write_run(
+/// Writes the files of the merged run. Each merged target consists of parts, one for each job that ran some of its
+/// specs. Returns the run's summary, the combined triage (classification of failures) of the jobs, and warnings.
+fn merge_job_files(
     inputs: &MergeInputs,
     id: &str,
     expected_target_count: Option<usize>,
-    record: &mut ExpectedResults,
+    expected_results: &mut ExpectedResults,
     run_dir: &Path,
 ) -> Result<(RunJson, Triage, Vec<String>), Error> {
-    let invocations: Vec<_> = inputs.directories.iter().map(|job| read_invocation(job)).collect();
+    let invocations: Vec<_> = inputs.job_dirs.iter().map(|job| read_invocation(job)).collect();
     let mut targets = group_into_targets(&inputs.jobs, &invocations);
-    let pipelines = inputs.jobs.iter().zip(&inputs.directories).map(|(job, directory)| {
-        let from_shard = job.record.as_ref().and_then(|record| record.pipeline.clone());
+    let pipelines = inputs.jobs.iter().zip(&inputs.job_dirs).map(|(job, directory)| {
+        let from_shard =
+            job.record.as_ref().and_then(|expected_results| expected_results.pipeline.clone());
         from_shard.or_else(|| own::read_expected_results(directory).ok()??.pipeline)
     });
-    record.pipeline = drop_earlier_pipelines(&mut targets, &Vec::from_iter(pipelines));
-    let mut summary = Summary::new(id, &targets).ok_or_else(|| {
+    expected_results.pipeline = drop_earlier_pipelines(&mut targets, &Vec::from_iter(pipelines));
+    let mut summary = MergedSummary::new(id, &targets).ok_or_else(|| {
         let no_run = Error::input("found no run to merge")
             .hint("pass the jobs' results: directories or archives that contain a run.json");
-        inputs.problems.iter().fold(no_run, |error, problem| error.and(Error::input(problem)))
+        inputs
+            .problems
+            .iter()
+            .fold(no_run, |error, problem| error.followed_by(Error::input(problem)))
     })?;
     let mut used_jobs = BTreeSet::new();
     let mut triage = Triage::default();
     let mut read_errors = Vec::new();
     for target in &mut targets {
         target.problems.extend(inputs.problems.iter().cloned());
-        let merged_target = write::write_merged_target(target, &inputs.directories, run_dir)?;
+        let merged_target = write::write_merged_target(target, &inputs.job_dirs, run_dir)?;
         used_jobs.extend(
             merged_target
                 .used
@@ -203,7 +225,7 @@ fn write_run(
         summary.add(target, &merged_target);
         for part in &merged_target.used {
             if let Err(error) =
-                write::merge_part_triage(&mut triage, target, *part, &inputs.directories)
+                write::merge_part_triage(&mut triage, target, *part, &inputs.job_dirs)
             {
                 read_errors.push(error.to_string());
             }
@@ -214,16 +236,16 @@ fn write_run(
         .flat_map(|target| target.repeats.iter().map(|note| format!("{}: {note}", target.name)));
     summary.run.notes.extend(inputs.superseded_failures.iter().cloned());
     let messages = messages.chain(inputs.superseded_failures.iter().cloned()).chain(read_errors);
-    let mut warnings: Vec<String> = messages
-        .chain(
-            expected_target_count
-                .and_then(|expected_target_count| summary.expect_targets(expected_target_count)),
-        )
-        .collect();
-    warnings.extend(summary.check_expected_targets(record, &targets));
-    // Only a warning, because a pipeline may deliberately merge the results of another.
+    let mut warnings: Vec<String> =
+        messages
+            .chain(expected_target_count.and_then(|expected_target_count| {
+                summary.check_target_count(expected_target_count)
+            }))
+            .collect();
+    warnings.extend(summary.check_expected_targets(expected_results, &targets));
+    // Results from a different CI pipeline are only a warning, because merging them may be deliberate.
     if let Some((current_pipeline, job_pipeline)) =
-        expected::ci_pipeline_id().zip(record.pipeline.as_ref())
+        expected_results::ci_pipeline_id().zip(expected_results.pipeline.as_ref())
         && current_pipeline != *job_pipeline
     {
         warnings.push(format!(
@@ -233,20 +255,20 @@ fn write_run(
     let jobs = targets.iter().flat_map(|target| &target.parts).map(|part| (part.run, part.job));
     let profiles = BTreeMap::from_iter(jobs)
         .into_values()
-        .map(|job| inputs.directories[job].join(COVER_PROFILE))
-        .chain(inputs.profiles.iter().cloned());
+        .map(|job| inputs.job_dirs[job].join(COVER_PROFILE_FILE))
+        .chain(inputs.coverage_profiles.iter().cloned());
     match merge_coverage_profiles(&Vec::from_iter(profiles)) {
         Ok(Some(merged_profile)) => {
-            write_file(&run_dir.join(COVER_PROFILE), merged_profile.as_bytes())?
+            write_file(&run_dir.join(COVER_PROFILE_FILE), merged_profile.as_bytes())?
         }
         Ok(None) => {}
         Err(error) => warnings.push(error.to_string()),
     }
     for (_, job) in &used_jobs {
-        write::copy_unmerged_files(&inputs.jobs[*job], &inputs.directories[*job], run_dir)?;
+        write::copy_unmerged_files(&inputs.jobs[*job], &inputs.job_dirs[*job], run_dir)?;
     }
     for (job, name, new_name) in &summary.clusters {
-        write::copy_snapshot(&inputs.directories[*job], name, run_dir, new_name)?;
+        write::copy_snapshot(&inputs.job_dirs[*job], name, run_dir, new_name)?;
     }
     if summary.run.matrix_junit {
         write_matrix_junit(&summary.run, run_dir)?;
@@ -262,7 +284,7 @@ fn write_run(
 fn add_durations(path: &Path, durations: History) -> Result<(), Error> {
     let _lock = lock_file(path).map_err(|error| write_error(path, error))?;
     let earlier = read_durations(path, &Notices::default())?;
-    write_durations(path, &Settings { shard: None, durations }.add_to(earlier))
+    write_durations(path, &ShardSettings { shard: None, durations }.add_durations_to(earlier))
 }
 
 /// Locks a file, and retries if the previous holder has replaced it. A missing file is created empty.
@@ -270,7 +292,7 @@ fn lock_file(path: &Path) -> io::Result<File> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
     loop {
         let file = File::options().create(true).append(true).open(path)?;
-        // Some network drives have no locks.
+        // If locking fails, continue without a lock, because some network file systems do not support locks.
         if file.lock().is_err() || file.metadata()?.ino() == fs::metadata(path)?.ino() {
             return Ok(file);
         }

@@ -4,7 +4,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use multibeam_images::internal::LockedTempDir as Folder;
+use multibeam_images::internal::LockedTempDir;
 
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
@@ -14,7 +14,7 @@ const CLEANUP_SCRIPT: &str = r#"trap '' HUP INT TERM; read -r _; rm -rf -- "$1""
 /// A hidden temporary directory. It can be left behind if there is no shell or the machine crashes. Creating another
 /// such directory in the same parent deletes the leftover.
 pub(super) struct MergeScratchDir {
-    directory: Folder,
+    directory: LockedTempDir,
     /// Declared last, so that it is killed only after `directory` has deleted itself.
     _cleanup: Option<CleanupProcess>,
 }
@@ -23,7 +23,7 @@ struct CleanupProcess(Child);
 
 impl MergeScratchDir {
     pub(super) fn new(parent: &Path) -> Result<Self, Error> {
-        let directory = Folder::new(parent).or_fail(ErrorKind::Environment)?;
+        let directory = LockedTempDir::new(parent).or_fail(ErrorKind::Environment)?;
         let mut shell = Command::new("/bin/sh");
         shell.args(["-c", CLEANUP_SCRIPT, "sh"]).arg(directory.path()).process_group(0);
         // The shell inherits stdout, so a caller that reads stdout to EOF also waits for the cleanup.

@@ -4,14 +4,14 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use multibeam_ginkgo::catalog::Catalog;
-use multibeam_history::file::{self, Origin};
-use multibeam_history::{Durations, History, Labels};
+use multibeam_history::file::{self, RowDefaults};
+use multibeam_history::{DurationEstimator, History, Labels};
 use multibeam_shards::{Division, Shard};
 
-use super::names::ChangingNames;
+use super::changing_names::ChangingSpecNames;
 use crate::results::history::build_history;
 use crate::support::error::{Error, ErrorKind};
-use crate::support::files::read;
+use crate::support::files::read_limited;
 use crate::support::notice::Notices;
 
 const SHARD_VARIABLE: &str = "MULTIBEAM_SHARD";
@@ -30,7 +30,7 @@ pub struct Sharding {
 
 /// A [`Sharding`] with its environment variables resolved and its durations file loaded.
 #[derive(Clone, Debug, Default)]
-pub struct Settings {
+pub struct ShardSettings {
     /// The shard to run.
     pub shard: Option<Shard>,
     /// The durations in the file.
@@ -49,7 +49,7 @@ impl Sharding {
     /// # Errors
     /// When a variable or the file is invalid. A job that continued without the file would divide the specs differently
     /// from the other jobs.
-    pub fn read(&self, notices: &Notices) -> Result<Settings, Error> {
+    pub fn read(&self, notices: &Notices) -> Result<ShardSettings, Error> {
         let shard = match (self.shard, non_empty_env(SHARD_VARIABLE)) {
             (None, Some(text)) => {
                 let shard = text.to_string_lossy().parse::<Shard>();
@@ -60,33 +60,34 @@ impl Sharding {
         let file =
             self.durations.clone().or_else(|| non_empty_env(DURATIONS_VARIABLE).map(PathBuf::from));
         let durations = file.map(|file| read_durations(&file, notices)).transpose()?;
-        Ok(Settings { shard, durations: durations.unwrap_or_default() })
+        Ok(ShardSettings { shard, durations: durations.unwrap_or_default() })
     }
 
-    /// Reads only the durations file, because a job's environment variables do not apply to a rerun of its failures.
-    pub(crate) fn read_ignoring_env(&self, notices: &Notices) -> Result<Settings, Error> {
+    /// Like [`Self::read`], but ignores the environment variables. This is for rerunning a job's failed specs, which
+    /// must not be sharded again.
+    pub(crate) fn read_ignoring_env(&self, notices: &Notices) -> Result<ShardSettings, Error> {
         let durations =
             self.durations.as_ref().map(|file| read_durations(file, notices)).transpose()?;
-        Ok(Settings { shard: self.shard, durations: durations.unwrap_or_default() })
+        Ok(ShardSettings { shard: self.shard, durations: durations.unwrap_or_default() })
     }
 }
 
-impl Settings {
+impl ShardSettings {
     /// Divides the selected specs of a suite into `count` shards. The result does not depend on this machine or its
     /// timing history.
     #[must_use]
     pub fn divide(&self, catalog: &Catalog, count: u32) -> Division {
-        self.divide_with_changing_names(catalog, &ChangingNames::default(), count)
+        self.divide_with_changing_names(catalog, &ChangingSpecNames::default(), count)
     }
 
     /// Like [`Self::divide`]. Specs whose names change on every start of the suite are assigned by source location.
     pub(super) fn divide_with_changing_names(
         &self,
         catalog: &Catalog,
-        changing_names: &ChangingNames,
+        changing_names: &ChangingSpecNames,
         count: u32,
     ) -> Division {
-        let durations = Durations::of(&self.durations, &Labels::new());
+        let durations = DurationEstimator::of(&self.durations, &Labels::new());
         Division::with_changing_names(catalog, &changing_names.0, count, |spec| {
             durations.expected_duration(spec)
         })
@@ -94,18 +95,20 @@ impl Settings {
 
     /// Returns the catalog (the suite's spec list) with only this shard's specs selected.
     #[must_use]
-    pub fn narrow(&self, full_catalog: Catalog) -> Catalog {
+    pub fn restrict_to_shard(&self, full_catalog: Catalog) -> Catalog {
         match self.shard {
-            Some(shard) => self.divide(&full_catalog, shard.count()).catalog(&full_catalog, shard),
+            Some(shard) => {
+                self.divide(&full_catalog, shard.count()).catalog_for_shard(&full_catalog, shard)
+            }
             None => full_catalog,
         }
     }
 
-    /// Adds the durations of the file to a history.
+    /// Adds the loaded spec durations to `history`.
     #[must_use]
-    pub fn add_to(&self, mut history: History) -> History {
+    pub fn add_durations_to(&self, mut history: History) -> History {
         for measurement in self.durations.measurements() {
-            history.learn(&measurement);
+            history.add_measurement(&measurement);
         }
         history
     }
@@ -115,10 +118,12 @@ fn non_empty_env(name: &str) -> Option<OsString> {
     std::env::var_os(name).filter(|value| !value.is_empty())
 }
 
-/// Reads a durations file. An empty file is valid, for a first run without timing history.
+/// Reads a durations file, and builds a timing history from its valid rows (`lessons`). Invalid rows produce one
+/// warning, which quotes the first of the listed problems (`told`). An empty file is valid, for a first run without
+/// timing history.
 pub(super) fn read_durations(path: &Path, notices: &Notices) -> Result<History, Error> {
     let name = path.display();
-    let bytes = read(path, MAX_DURATIONS_BYTES).map_err(|error| {
+    let bytes = read_limited(path, MAX_DURATIONS_BYTES).map_err(|error| {
         Error::input(format!("cannot read the durations in {name}"))
             .caused_by(error)
             .hint("until `multibeam merge --durations` has written the file, use an empty file")
@@ -126,8 +131,8 @@ pub(super) fn read_durations(path: &Path, notices: &Notices) -> Result<History, 
     if bytes.trim_ascii().is_empty() {
         return Ok(History::default());
     }
-    let parsed = file::read(&bytes[..], &Origin::default()).map_err(|error| {
-        Error::from_source(ErrorKind::Input, error).within(format!("in {name}"))
+    let parsed = file::read(&bytes[..], &RowDefaults::default()).map_err(|error| {
+        Error::from_source(ErrorKind::Input, error).with_context(format!("in {name}"))
     })?;
     if let Some(first_problem) = parsed.problems.told.first() {
         let lines = multibeam_text::count(parsed.problems.count, "line");

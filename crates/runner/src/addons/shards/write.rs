@@ -5,20 +5,21 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use multibeam_ginkgo::render::{Dialect, ReportSource, console};
+use multibeam_ginkgo::render::{ReportDialect, ReportSource, console};
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_reader::checksums::{CHECKSUMS_FILE, COMMAND_JOB_FILE};
 use multibeam_results::context::SHARD_DIRECTORY_PREFIX;
 use multibeam_results::expected::EXPECTED_JSON;
 use multibeam_results::layout::{
-    LOG, MATRIX_JUNIT, PAGE, REQUIRED_TESTS, RUN_JSON, TARGET_FILES, TIMELINE, is_plain_name,
+    E2E_LOG, HTML_REPORT, MATRIX_JUNIT, REQUIRED_TESTS, RUN_JSON, TARGET_FILES, TIMELINE,
+    is_single_path_component,
 };
 use multibeam_results::problem::{Problem, ProblemKind};
 use multibeam_results::triage::{TRIAGE_JSON, Triage};
-use multibeam_shards::merge::{Entry, Job, JoinedReport, Report, Target, join};
+use multibeam_shards::merge::{Job, JoinedReport, MergedEntry, MergedTarget, Report, join_reports};
 use multibeam_shards::{MERGED_JSON, SHARD_JSON};
 
-use super::find::strip_directory;
+use super::find::strip_run_dir_from_message;
 use crate::addons::snapshot::SNAPSHOTS_DIR;
 use crate::addons::triage;
 use crate::results::runs::report_file::{ReportFile, write_reports};
@@ -34,28 +35,30 @@ const JOBS_DIR: &str = "_shards";
 /// The merged report of a target, read from the reports of its parts. A part is one job's share of the target.
 struct MergedReport<'a> {
     suite: &'a SuiteHeader,
-    entries: &'a [Entry],
+    entries: &'a [MergedEntry],
     summaries: Vec<SpecSummary>,
     files: &'a [Result<ReportFile, Error>],
 }
 
-/// Merges a target into `run_dir`. `job_dirs` has the directory of each job.
+/// Joins the reports of a target's parts, writes the result to the target's directory in `run_dir`, and copies the
+/// parts' other files there. `job_dirs` has the directory of each job.
 pub(super) fn write_merged_target(
-    target: &Target<'_>,
+    target: &MergedTarget<'_>,
     job_dirs: &[PathBuf],
     run_dir: &Path,
 ) -> Result<JoinedReport, Error> {
     let files = Vec::from_iter(target.parts.iter().map(|part| {
         let from = &job_dirs[part.job];
-        ReportFile::of(from, part.target().ok_or_else(|| Error::input(""))?)
+        ReportFile::for_target(from, part.target_summary().ok_or_else(|| Error::input(""))?)
     }));
     let reports = files.iter().zip(&target.parts).map(|(file, part)| {
-        let file =
-            file.as_ref().map_err(|error| strip_directory(&job_dirs[part.job], error.message()))?;
+        let file = file
+            .as_ref()
+            .map_err(|error| strip_run_dir_from_message(&job_dirs[part.job], error.message()))?;
         let specs = (0..file.len()).map(|index| file.summary(index).clone()).collect();
         Ok(Report { suite: file.suite.clone(), specs })
     });
-    let joined = join(target, &Vec::from_iter(reports));
+    let joined = join_reports(target, &Vec::from_iter(reports));
     let target_dir = run_dir.join(&target.dir);
     let first_report = joined.used.first().and_then(|index| files[*index].as_ref().ok());
     if let Some((suite, first_report)) = joined.suite.as_ref().zip(first_report) {
@@ -66,7 +69,7 @@ pub(super) fn write_merged_target(
             .map_err(|error| write_error(&target_dir, error))?;
     }
     for part in joined.used.iter().map(|index| &target.parts[*index]) {
-        let Some(job_target) = part.target() else { continue };
+        let Some(job_target) = part.target_summary() else { continue };
         let from = job_dirs[part.job].join(&job_target.dir);
         let extras_dir = part.shard.map_or(target_dir.clone(), |shard| {
             target_dir.join(format!("{SHARD_DIRECTORY_PREFIX}{}", shard.number()))
@@ -81,13 +84,13 @@ pub(super) fn write_merged_target(
 /// Copies a job's files, except its target directories and the files that are merged.
 pub(super) fn copy_unmerged_files(job: &Job, from: &Path, run_dir: &Path) -> Result<(), Error> {
     let Ok(summary) = &job.summary else { return Ok(()) };
-    if !is_plain_name(&summary.run) {
+    if !is_single_path_component(&summary.run) {
         return Ok(());
     }
     let merged_files = [
         RUN_JSON,
         TIMELINE,
-        PAGE,
+        HTML_REPORT,
         MATRIX_JUNIT,
         SHARD_JSON,
         MERGED_JSON,
@@ -107,33 +110,35 @@ pub(super) fn copy_unmerged_files(job: &Job, from: &Path, run_dir: &Path) -> Res
 /// merged run.
 pub(super) fn merge_part_triage(
     merged: &mut Triage,
-    target: &Target<'_>,
+    target: &MergedTarget<'_>,
     part: usize,
     job_dirs: &[PathBuf],
 ) -> Result<(), Error> {
     let part = &target.parts[part];
     let Triage {
-        alone: mut retry_tallies,
+        isolated_retries: mut retry_tallies,
         mut problems,
-        notes,
+        known_failures,
         test_main_unchecked,
         skips_unchecked,
         ..
     } = triage::read_triage(&job_dirs[part.job])?;
     let is_this_target =
-        |name: &str| part.target().is_some_and(|job_target| job_target.name == name);
-    // A spec failure can mask a `TestMain` failure. A job checks for that only if it has `notes`, a list of known
-    // failures.
-    let is_unchecked =
-        notes.is_none() && part.target().is_some_and(|job_target| !job_target.failures.is_empty());
+        |name: &str| part.target_summary().is_some_and(|job_target| job_target.name == name);
+    // A failed spec can hide a failure of the suite's `TestMain`, because both make the process exit with an error. A
+    // job checks for such a hidden failure only if it was given a list of known failures.
+    let is_unchecked = known_failures.is_none()
+        && part.target_summary().is_some_and(|job_target| !job_target.failures.is_empty());
     if is_unchecked || test_main_unchecked.iter().any(|name| is_this_target(name)) {
         merged.test_main_unchecked.insert(target.name.clone());
     }
     problems.retain(|problem| {
-        problem.kind == ProblemKind::Unexamined
+        problem.kind == ProblemKind::TriageUnfinished
             || matches!(
                 problem.kind,
-                ProblemKind::Masked | ProblemKind::MaskedByStop | ProblemKind::Inseparable
+                ProblemKind::MaskedByKnownFailure
+                    | ProblemKind::MaskedByStop
+                    | ProblemKind::Inseparable
             ) && is_this_target(&problem.target)
     });
     merged.problems.extend(problems.into_iter().map(|problem| Problem {
@@ -157,7 +162,7 @@ pub(super) fn merge_part_triage(
             failure.dir = format!("{JOBS_DIR}/{}/{}", part.run, failure.dir);
         }
     }
-    merged.alone.extend(retry_tallies);
+    merged.isolated_retries.extend(retry_tallies);
     Ok(())
 }
 
@@ -171,8 +176,8 @@ pub(super) fn copy_snapshot(
     let snapshots_dir = job_dir.join(SNAPSHOTS_DIR);
     let (from, to) = (snapshots_dir.join(name), run_dir.join(SNAPSHOTS_DIR).join(new_name));
     let is_real_dir = |path: &Path| path.symlink_metadata().is_ok_and(|meta| meta.is_dir());
-    if is_plain_name(name)
-        && is_plain_name(new_name)
+    if is_single_path_component(name)
+        && is_single_path_component(new_name)
         && is_real_dir(&snapshots_dir)
         && is_real_dir(&from)
     {
@@ -201,7 +206,8 @@ fn copy_tree(from: &Path, to: &Path, include: &dyn Fn(&str) -> bool) -> io::Resu
 }
 
 impl MergedReport<'_> {
-    fn write(mut self, dialect: Dialect, to: &Path) -> io::Result<()> {
+    /// Writes the merged JSON and JUnit reports and `e2e.log` into the directory `to`.
+    fn write(mut self, dialect: ReportDialect, to: &Path) -> io::Result<()> {
         for (index, entry) in self.entries.iter().enumerate() {
             let summary = match entry.substitute {
                 Some(_) => SpecSummary::parse(&self.load(index)?).map_err(io::Error::other)?,
@@ -211,12 +217,12 @@ impl MergedReport<'_> {
         }
         fs::create_dir_all(to)?;
         write_reports(&self, dialect, to)?;
-        write_atomically(&to.join(LOG), |out| {
+        write_atomically(&to.join(E2E_LOG), |out| {
             console::write(&self, dialect, out).map_err(io::Error::other)
         })
     }
 
-    fn file(&self, entry: &Entry) -> io::Result<&ReportFile> {
+    fn file(&self, entry: &MergedEntry) -> io::Result<&ReportFile> {
         self.files[entry.part].as_ref().map_err(|error| io::Error::other(error.to_string()))
     }
 }

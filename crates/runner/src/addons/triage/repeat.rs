@@ -7,7 +7,7 @@ use multibeam_ginkgo::compat::SpecDisposition;
 use multibeam_model::compat::Round;
 use multibeam_model::run::{RunSpec, TargetSpec};
 use multibeam_model::spec_id::SpecId;
-use multibeam_model::spec_text::squeeze;
+use multibeam_model::spec_text::collapse_white_space;
 use multibeam_reader::RunResults;
 use multibeam_results::triage::{FailedRound, PassFailTally};
 use multibeam_text::shorten;
@@ -76,9 +76,9 @@ pub(crate) fn failure_rates(results: &RunResults) -> Result<Vec<PassFailTally>, 
     // Each tally is paired with the number of rounds that had a failure outside any spec.
     let mut by_spec: BTreeMap<(&str, SpecId), (PassFailTally, usize)> = BTreeMap::new();
     for target in results.summary.targets.iter().filter(|_| results.summary.is_repeated()) {
-        let round = results.summary.round(target);
+        let round = results.summary.target_round(target);
         let mut report = TargetSpecReport::read(results, target)?;
-        if results.summary.is_cut_short() {
+        if results.summary.is_cancelled_or_unfinished() {
             report.specs.retain(|spec| spec.outcome != SpecDisposition::CutShort);
         }
         let has_non_spec_failure = failure_outside_specs(&report).is_some();
@@ -109,7 +109,7 @@ pub(crate) fn failure_rates(results: &RunResults) -> Result<Vec<PassFailTally>, 
 }
 
 fn shorten_message(message: Option<&str>) -> String {
-    shorten(&squeeze(message.unwrap_or_default()), MAX_MESSAGE_CHARS).into_owned()
+    shorten(&collapse_white_space(message.unwrap_or_default()), MAX_MESSAGE_CHARS).into_owned()
 }
 
 fn failure_percent(tally: &PassFailTally) -> usize {

@@ -6,7 +6,7 @@ use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_model::spec_id::{SpecId, SpecList};
 use multibeam_reader::RunResults;
 use multibeam_results::TargetJson;
-use multibeam_results::layout::REPORT;
+use multibeam_results::layout::REPORT_JSON;
 use multibeam_results::run_json::SessionJson;
 
 use crate::results::runs::report_file::ReportFile;
@@ -17,12 +17,12 @@ use crate::support::error::Error;
 pub(crate) struct TargetSpecReport<'a> {
     pub(crate) suite: SuiteHeader,
     /// All specs, including unselected ones.
-    pub(crate) specs: Vec<Spec<'a>>,
+    pub(crate) specs: Vec<ReportedSpec<'a>>,
     pub(crate) suite_nodes: Vec<SpecSummary>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Spec<'a> {
+pub(crate) struct ReportedSpec<'a> {
     pub(crate) id: SpecId,
     pub(crate) outcome: SpecDisposition,
     /// The session (one Ginkgo run on one cluster) in which the spec ran. `None` if the spec's worker was lost.
@@ -37,8 +37,8 @@ impl<'a> TargetSpecReport<'a> {
             return Ok(Self::default());
         }
         // Called only to verify the file's checksum.
-        results.file(target, REPORT)?;
-        let file = ReportFile::of(&results.directory, target)?;
+        results.open_target_file(target, REPORT_JSON)?;
+        let file = ReportFile::for_target(&results.directory, target)?;
         let mut sessions = target
             .sessions
             .iter()
@@ -47,7 +47,7 @@ impl<'a> TargetSpecReport<'a> {
         for report in (0..file.len()).map(|index| file.summary(index).clone()) {
             let session = sessions.next();
             if report.is_spec() {
-                target_report.specs.push(Spec {
+                target_report.specs.push(ReportedSpec {
                     id: report.id(),
                     outcome: SpecDisposition::from_summary(&report),
                     session,

@@ -6,15 +6,15 @@ use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use multibeam_history::file::{self, FileError, Mistake, Origin, Problems};
+use multibeam_history::file::{self, FileError, Problems, RowDefaults, RowError};
 use multibeam_history::{History, Labels, should_record_duration};
 use multibeam_model::Timestamp;
 use multibeam_model::idle_waits;
 use multibeam_model::measurement::{Measurement, SpecTiming};
 use multibeam_model::outcome::SpecState;
-use multibeam_model::spec_text::squeeze;
+use multibeam_model::spec_text::collapse_white_space;
 use multibeam_reader::{
-    Outcome, ReadError, Role, RunLocation, RunLocationKind, RunResults, Test, Warning,
+    Outcome, ReadError, RunLocation, RunLocationKind, RunResults, Test, TestRole, Warning,
 };
 
 use super::local::build_history;
@@ -26,7 +26,7 @@ pub struct DurationImport {
     measurements: Vec<Measurement>,
     /// The number of files that were read.
     pub files: usize,
-    /// Lines with impossible values.
+    /// The lines of each file that were rejected for invalid values, such as a negative duration.
     pub problems: Vec<(PathBuf, Problems)>,
     /// Warnings about other skipped input.
     pub warnings: Vec<Warning>,
@@ -57,15 +57,16 @@ impl DurationImport {
     }
 
     /// The number of imported specs that [`Self::history`] dropped because of its size limits.
-    pub fn left_out(&self, history: &History) -> usize {
+    pub fn dropped_spec_count(&self, history: &History) -> usize {
         let durations = self.measurements.iter().flat_map(|measurement| &measurement.durations);
-        BTreeSet::from_iter(durations.map(|duration| squeeze(&duration.spec)))
+        BTreeSet::from_iter(durations.map(|duration| collapse_white_space(&duration.spec)))
             .len()
-            .saturating_sub(history.specs())
+            .saturating_sub(history.spec_count())
     }
 
+    /// Searches `path` for test results and CSV files, and imports each location that the search finds (`places`).
     fn import_path(&mut self, path: &Path, labels: &Labels) -> Result<(), ImportError> {
-        let search = multibeam_reader::find(path)?;
+        let search = multibeam_reader::discover_runs(path)?;
         self.warnings.extend(search.warnings);
         let is_only_input = search.places.len() == 1;
         for location in &search.places {
@@ -90,23 +91,25 @@ impl DurationImport {
         Ok(())
     }
 
+    /// Imports the valid rows (`lessons`) of a CSV file. Missing values default to the file's digest as the source, its
+    /// modification time, and `labels`.
     fn import_csv(
         &mut self,
         path: &Path,
         location: &RunLocation,
         labels: &Labels,
     ) -> Result<(), ImportError> {
-        let written_at = location.written(now()).unwrap_or_default();
-        let origin =
-            Origin { source: source_id(location)?, at: written_at, labels: labels.clone() };
-        let parsed = file::read(BufReader::new(File::open(path)?), &origin)?;
+        let written_at = location.modified_at(now()).unwrap_or_default();
+        let row_defaults =
+            RowDefaults { source: source_id(location)?, at: written_at, labels: labels.clone() };
+        let parsed = file::read(BufReader::new(File::open(path)?), &row_defaults)?;
         self.add(path, parsed.lessons, parsed.problems);
         Ok(())
     }
 
     /// Imports the durations of the tests that had one attempt. Runs with `--repeat` are skipped.
     fn import_run(&mut self, location: &RunLocation, labels: &Labels) -> Result<(), ImportError> {
-        let summary = RunResults::of(&location.path).map(|results| results.summary);
+        let summary = RunResults::try_in_directory(&location.path).map(|results| results.summary);
         if summary.as_ref().is_some_and(|run| run.is_repeated()) {
             return Ok(());
         }
@@ -120,15 +123,16 @@ impl DurationImport {
             (if is_multibeam_run { run.id } else { source_id(location)? }, run.targets.len() == 1);
         for target in run.targets.into_iter().filter(|target| !target.tests.is_empty()) {
             let mut problems = Problems::default();
-            let tests = target.tests.iter().filter(|test| test.role == Role::Test);
+            let tests = target.tests.iter().filter(|test| test.role == TestRole::Test);
             let mut usable_tests: Vec<_> = tests.filter(|test| has_usable_duration(test)).collect();
             // In a dry run, no test takes any time.
             if usable_tests.iter().all(|test| test.took == Some(Duration::ZERO)) {
                 usable_tests.clear();
             }
             usable_tests.retain(|test| {
-                // `--skip-idle-waits` shortens some specs, whose durations are then misleading. Without a summary, only
-                // a short duration reveals that the flag was used.
+                // `--skip-idle-waits` shortens some specs, so their durations must not be imported. If there is no run
+                // summary to say whether the flag was used, assume that it was when the spec took less time than the
+                // wait itself.
                 let is_shortened =
                     skips_waits.unwrap_or(test.took < Some(idle_waits::IDLE_WAIT_TIME));
                 !(is_shortened && idle_waits::has_idle_wait(&test.name))
@@ -166,7 +170,7 @@ impl DurationImport {
 }
 
 /// Imports spec durations from files and directories. `labels` are used for targets whose labels are not in the file.
-pub fn import(paths: &[PathBuf], labels: &Labels) -> DurationImport {
+pub fn import_spec_durations(paths: &[PathBuf], labels: &Labels) -> DurationImport {
     let mut imported = DurationImport::default();
     for path in paths {
         if let Err(error) = imported.import_path(path, labels) {
@@ -189,18 +193,20 @@ fn has_usable_duration(test: &Test) -> bool {
         Outcome::Flaked | Outcome::Interrupted => return false,
     };
     test.attempts <= 1
-        && should_record_duration(test.own_name(), state, test.took.unwrap_or_default())
+        && should_record_duration(test.unqualified_name(), state, test.took.unwrap_or_default())
 }
 
+/// Converts a test's duration for the history. If the duration is missing or invalid, returns `None` and adds a problem
+/// that quotes the value, or the text that could not be parsed (`unread_time`).
 fn spec_duration(test: &Test, problems: &mut Problems) -> Option<SpecTiming> {
     let seconds = test.took.map(|duration| duration.as_secs_f64());
-    let millis = seconds.and_then(file::millis);
+    let millis = seconds.and_then(file::seconds_to_millis);
     if millis.is_none() {
         let text = seconds.map(|seconds| seconds.to_string());
         let text = text.as_deref().or(test.unread_time.as_deref()).unwrap_or_default();
-        problems.push(test.line.unwrap_or_default(), Mistake::seconds(text));
+        problems.push(test.line.unwrap_or_default(), RowError::seconds(text));
     }
-    Some(SpecTiming { spec: test.own_name().to_owned(), millis: millis? })
+    Some(SpecTiming { spec: test.unqualified_name().to_owned(), millis: millis? })
 }
 
 #[cfg(test)]
@@ -248,7 +254,7 @@ mod tests {
             write(home.path(), "other.json", "{}"),
             home.path().join("absent.csv"),
         ];
-        let imported = import(&paths, &Labels::new());
+        let imported = import_spec_durations(&paths, &Labels::new());
         let expected = [
             ("[sig-a] failed", 9000),
             ("[sig-a] x", 1500),
@@ -273,7 +279,8 @@ mod tests {
     fn a_dry_run_adds_no_durations() {
         let home = tempfile::tempdir().unwrap();
         let dry = REPORT.replace("2500000000", "0").replace("9000000000", "0").replace(":-1", ":0");
-        let imported = import(&[write(home.path(), "report.json", &dry)], &Labels::new());
+        let imported =
+            import_spec_durations(&[write(home.path(), "report.json", &dry)], &Labels::new());
         assert_eq!((imported.files, millis_by_spec(&imported)), (1, Vec::new()));
     }
 
@@ -284,13 +291,13 @@ mod tests {
         write(home.path(), "b/target/junit_01.xml", "no results: there is a report beside it");
         write(home.path(), "b/target/report.json", REPORT);
         write(home.path(), "copy/junit_01.xml", JUNIT);
-        let imported = import(&[home.path().to_owned()], &Labels::new());
+        let imported = import_spec_durations(&[home.path().to_owned()], &Labels::new());
         assert_eq!((imported.files, imported.failed.len()), (3, 0), "{imported:?}");
         assert_eq!(imported.history().rows().map(|row| row.seen.len()).collect::<Vec<_>>(), [1; 4]);
         let empty = home.path().join("empty");
         fs::create_dir(&empty).unwrap();
         assert!(matches!(
-            import(&[empty], &Labels::new()).failed[..],
+            import_spec_durations(&[empty], &Labels::new()).failed[..],
             [(_, ImportError::Results(ReadError::NoRuns { .. }))]
         ));
     }

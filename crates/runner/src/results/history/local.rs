@@ -8,10 +8,10 @@ use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 
 use multibeam_history::History;
-use multibeam_history::file::{self, FileError, Origin, ParsedHistory};
+use multibeam_history::file::{self, FileError, ParsedHistory, RowDefaults};
 use multibeam_model::measurement::Measurement;
 
-use crate::support::error::with_causes;
+use crate::support::error::format_error_chain;
 use crate::support::files::{WriteError, write_atomically};
 use crate::support::notice::Notices;
 
@@ -52,7 +52,8 @@ impl LocalHistory {
         Self { path: results_dir.join(HISTORY_FILE) }
     }
 
-    /// Reads the file. Invalid lines are skipped with one warning, so that no run fails because of its history.
+    /// Builds the history from the file's valid rows (`lessons`). Invalid lines are skipped, so that no run fails
+    /// because of its history. They produce one warning, which quotes the first of the listed problems (`told`).
     pub(crate) fn load(&self, notices: &Notices) -> History {
         let path = self.path.display();
         match self.read() {
@@ -67,7 +68,7 @@ impl LocalHistory {
                 build_history(&parsed.lessons)
             }
             Err(error) => {
-                notices.warn(format_args!("{path} is not used: {}", with_causes(&error)));
+                notices.warn(format_args!("{path} is not used: {}", format_error_chain(&error)));
                 History::default()
             }
         }
@@ -75,19 +76,19 @@ impl LocalHistory {
 
     fn read(&self) -> Result<ParsedHistory, FileError> {
         match File::open(&self.path) {
-            Ok(opened) => file::read(BufReader::new(opened), &Origin::default()),
+            Ok(opened) => file::read(BufReader::new(opened), &RowDefaults::default()),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(ParsedHistory::default()),
             Err(error) => Err(error.into()),
         }
     }
 
-    /// Adds the durations of a run. A failure is a warning, unless [`LocalHistory::load`] has already warned that the
-    /// file is not a history file.
+    /// Adds the durations of a run, and warns if they cannot be saved. There is no warning if the file is not a history
+    /// file, because [`LocalHistory::load`] has already reported that.
     pub(crate) fn add_or_warn(&self, measurements: &[Measurement], notices: &Notices) {
         match self.add_measurements(measurements) {
             Ok(()) | Err(SaveHistoryError::NotHistory { .. }) => {}
             Err(error) => {
-                let reason = with_causes(&error);
+                let reason = format_error_chain(&error);
                 notices.warn(format_args!(
                     "cannot save the durations of this run for later runs: {reason}"
                 ));
@@ -108,8 +109,8 @@ impl LocalHistory {
             |source: io::Error| SaveHistoryError::Write(WriteError { path: path(), source });
         let directory = self.path.parent().unwrap_or(Path::new("."));
         fs::create_dir_all(directory).map_err(to_error)?;
-        // The lock is a separate file, because the history itself is replaced, and some file systems cannot
-        // lock a directory.
+        // Lock a separate file. A lock on the history file would be lost when that file is replaced, and some file
+        // systems cannot lock a directory.
         let mut options = File::options();
         let options = options.create(true).truncate(false).write(true);
         let lock = options.open(directory.join(LOCK_FILE)).map_err(to_error)?;
@@ -121,7 +122,7 @@ impl LocalHistory {
         let mut history = build_history(&stored.lessons);
         let mut changed = false;
         for measurement in measurements {
-            changed |= history.learn(measurement);
+            changed |= history.add_measurement(measurement);
         }
         if !changed {
             return Ok(());
@@ -133,7 +134,7 @@ impl LocalHistory {
 pub(crate) fn build_history(measurements: &[Measurement]) -> History {
     let mut history = History::default();
     for measurement in measurements {
-        history.learn(measurement);
+        history.add_measurement(measurement);
     }
     history
 }
@@ -187,7 +188,7 @@ mod tests {
         let results = tempfile::tempdir().unwrap();
         let history = LocalHistory::new(results.path());
         fs::write(&history.path, "spec,seconds\na,-1\n[sig-x] a,0.01\nb,NaN\nc,1e9\n").unwrap();
-        assert_eq!(history.load(&Default::default()).specs(), 1);
+        assert_eq!(history.load(&Default::default()).spec_count(), 1);
         history.add_measurements(&[measurement(1, 20)]).unwrap();
         assert_eq!(history.load(&Default::default()).rows().next().unwrap().seen.len(), 2);
     }

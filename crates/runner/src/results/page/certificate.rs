@@ -6,13 +6,13 @@ use std::path::Path;
 use multibeam_conformance::catalog::Test;
 use multibeam_conformance::rules::{Level, Outcome, Rule, Status};
 use multibeam_conformance::{Evidence, Verdict, VerificationReport, verify_with};
-use multibeam_model::spec_text::squeeze;
-use multibeam_report::input::{Answer, Certificate, ConformanceListEntry, Problem};
-use multibeam_results::layout::{JUNIT, LOG};
+use multibeam_model::spec_text::collapse_white_space;
+use multibeam_report::input::{Certificate, ConformanceAnswer, ConformanceListEntry, Problem};
+use multibeam_results::layout::{E2E_LOG, JUNIT};
 use multibeam_results::{RunJson, TargetJson};
 
 use crate::results::certification::{
-    default_verification_request, read_evidence, verify_certifiability,
+    default_verification_request, read_certification_files, verify_certifiability,
 };
 use crate::setup::suites::required::required_test_lists;
 use crate::support::error::Error;
@@ -24,10 +24,10 @@ pub(super) fn certification_section(
     directory: &Path,
 ) -> Result<Option<(Certificate, VerificationReport)>, Error> {
     let target_dir = directory.join(&target.dir);
-    if !target_dir.join(LOG).exists() || !target_dir.join(JUNIT).exists() {
+    if !target_dir.join(E2E_LOG).exists() || !target_dir.join(JUNIT).exists() {
         return Ok(None);
     }
-    let evidence = Some(read_evidence(&target_dir)?).filter(has_conformance_tests);
+    let evidence = Some(read_certification_files(&target_dir)?).filter(has_conformance_tests);
     Ok(evidence.map(|evidence| {
         let verification = verify_certifiability(
             run,
@@ -45,10 +45,13 @@ pub(super) fn certification_section(
 pub(super) fn foreign_certification_section(evidence: &Evidence) -> (Certificate, String) {
     let verification =
         verify_with(evidence, &default_verification_request(), &required_test_lists());
-    (build_certificate(evidence, &verification), verification.describe_list().unwrap_or_default())
+    (
+        build_certificate(evidence, &verification),
+        verification.describe_test_list().unwrap_or_default(),
+    )
 }
 
-/// Whether a conformance test ran. An unreadable JUnit file might contain one, so it counts.
+/// Whether a conformance test ran. Also true if the JUnit file is unreadable, because the file might list such a test.
 fn has_conformance_tests(evidence: &Evidence) -> bool {
     match &evidence.junit {
         Some((_, Ok(junit))) => {
@@ -59,15 +62,17 @@ fn has_conformance_tests(evidence: &Evidence) -> bool {
     }
 }
 
+/// Converts a verification result to the report section. Problems that prevent certification (`counts` is true) come
+/// before warnings.
 fn build_certificate(evidence: &Evidence, verification: &VerificationReport) -> Certificate {
     let mut problems: Vec<Problem> =
         verification.outcomes.iter().filter_map(problem_from_outcome).collect();
     problems.sort_by_key(|problem| !problem.counts);
     Certificate {
         answer: match verification.verdict {
-            Verdict::Verified => Answer::Yes,
-            Verdict::CouldNotTell => Answer::Unknown,
-            Verdict::NotVerified => Answer::No,
+            Verdict::Verified => ConformanceAnswer::Yes,
+            Verdict::CouldNotTell => ConformanceAnswer::Unknown,
+            Verdict::NotVerified => ConformanceAnswer::No,
         },
         release: verification.claim.map(|claim| claim.minor.to_string()).unwrap_or_default(),
         required: verification.required,
@@ -87,12 +92,13 @@ fn required_test_details(
         return BTreeMap::new();
     };
     let entry = |test: &Test| ConformanceListEntry {
-        since: test.promoted().map(|minor| minor.to_string()).unwrap_or_default(),
+        since: test.promoted_in().map(|minor| minor.to_string()).unwrap_or_default(),
         description: list.description(test).to_owned(),
     };
-    list.tests().map(|test| (squeeze(&test.text), entry(test))).collect()
+    list.tests().map(|test| (collapse_white_space(&test.text), entry(test))).collect()
 }
 
+/// Describes a rule that was violated or could not be decided. Returns `None` for a rule that was met or not checked.
 fn problem_from_outcome(outcome: &Outcome) -> Option<Problem> {
     let info = outcome.rule.info();
     let findings: Vec<String> = match &outcome.status {
@@ -153,7 +159,7 @@ mod tests {
         let junit = junit.replace("[It] a", "[It] [sig-a] b [Conformance]");
         std::fs::write(temp_dir.path().join("junit_01.xml"), junit).unwrap();
         let section = certificate(temp_dir.path()).unwrap().unwrap();
-        assert_ne!(section.answer, Answer::Yes);
+        assert_ne!(section.answer, ConformanceAnswer::Yes);
         let list = "- codename: '[sig-a]  b [Conformance]'\n  release: v1.9, v1.18\n  description: It MUST.";
         std::fs::write(temp_dir.path().join("conformance.yaml"), list).unwrap();
         let section = certificate(temp_dir.path()).unwrap().unwrap();

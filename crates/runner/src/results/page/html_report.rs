@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use multibeam_model::spec_text::squeeze;
+use multibeam_model::spec_text::collapse_white_space;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
-use multibeam_reader::roster::Omissions;
-use multibeam_report::causes::{RecognizedCause, causes};
+use multibeam_reader::roster::OmittedSpecs;
+use multibeam_report::causes::{RecognizedCause, group_failures_by_cause};
 use multibeam_report::clusters::ClusterBreakdown;
 use multibeam_report::input::Run;
 use multibeam_report::reading::Failure;
@@ -14,10 +14,10 @@ use multibeam_results::TargetJson;
 use multibeam_results::layout::RUN_JSON;
 use serde::{Deserialize, Serialize};
 
-use super::run_data::{read_target_report, with_shared_skips};
+use super::run_data::{read_target_report, with_skips_per_cluster};
 use crate::results::certification::{CertificationAnswer, read_certification_answers};
 use crate::results::runs::read::RunResults;
-use crate::support::files::read;
+use crate::support::files::read_limited;
 use crate::support::json_object::JsonObject;
 
 /// The path and the findings of a run's HTML report.
@@ -31,7 +31,7 @@ pub struct HtmlReport {
     failures: Vec<Vec<Failure>>,
     /// The specs that did not run, by target index.
     #[doc(hidden)]
-    pub omissions: Vec<Omissions>,
+    pub omissions: Vec<OmittedSpecs>,
     /// Results per cluster, for targets with several clusters.
     #[doc(hidden)]
     pub by_cluster: Vec<ClusterBreakdown>,
@@ -67,23 +67,24 @@ impl HtmlReport {
     /// Extracts the findings from the data that the report was rendered from.
     pub(super) fn new(
         run: Run,
-        omissions: Vec<Omissions>,
+        omissions: Vec<OmittedSpecs>,
         certification: Vec<CertificationAnswer>,
-        page: PathBuf,
+        html_path: PathBuf,
     ) -> Self {
-        let known_causes = causes(&run).into_iter().filter_map(|cause| {
+        let known_causes = group_failures_by_cause(&run).into_iter().filter_map(|cause| {
             let RecognizedCause { title, advice, proof, nodes } = cause.known?;
             let specs = cause.members.iter().map(|spec| spec.name.to_owned()).collect();
             Some(KnownCause { title, proof, nodes: Vec::from_iter(nodes), advice, specs })
         });
-        let (causes, directory) = (known_causes.collect(), page.parent().unwrap_or(&page));
-        let by_cluster = with_shared_skips(run.cluster_breakdowns(), &run.summary, directory);
+        let (causes, directory) =
+            (known_causes.collect(), html_path.parent().unwrap_or(&html_path));
+        let by_cluster = with_skips_per_cluster(run.cluster_breakdowns(), &run.summary, directory);
         let failures = run.targets.into_iter().map(|target| target.reported.failures).collect();
-        Self { page: Some(page), causes, failures, omissions, by_cluster, certification }
+        Self { page: Some(html_path), causes, failures, omissions, by_cluster, certification }
     }
 
     /// Reads the findings from a run's files. An unreadable target report is treated as empty.
-    pub(super) fn read(results: &RunResults, page: Option<PathBuf>) -> Self {
+    pub(super) fn read(results: &RunResults, html_path: Option<PathBuf>) -> Self {
         let reports = results
             .summary
             .targets
@@ -95,35 +96,35 @@ impl HtmlReport {
             reports.iter().map(|report| &report.ran[..]),
         );
         let failures = reports.into_iter().map(|reported| reported.failures).collect();
-        let by_cluster = with_shared_skips(by_cluster, &results.summary, &results.directory);
-        let summary =
-            read(&results.directory.join(RUN_JSON), MAX_SUMMARY_BYTES as usize).unwrap_or_default();
-        let Causes { causes } = serde_json::from_slice(&summary).unwrap_or_default();
+        let by_cluster = with_skips_per_cluster(by_cluster, &results.summary, &results.directory);
+        let run_json = read_limited(&results.directory.join(RUN_JSON), MAX_SUMMARY_BYTES as usize)
+            .unwrap_or_default();
+        let Causes { causes } = serde_json::from_slice(&run_json).unwrap_or_default();
         let certification = read_certification_answers(&results.directory);
-        Self { page, causes, failures, omissions, by_cluster, certification }
+        Self { page: html_path, causes, failures, omissions, by_cluster, certification }
     }
 
     /// Inserts `causes` and `byCluster` as the first keys of the text of a `run.json`. The rest is unchanged.
     #[must_use]
-    pub fn with_causes(&self, summary: &str) -> String {
+    pub fn add_causes_to_run_json(&self, run_json: &str) -> String {
         let multi_cluster =
             Vec::from_iter(self.by_cluster.iter().filter(|target| target.has_several_clusters()));
         let mut rows = multi_cluster.iter().flat_map(|target| &target.clusters);
         let has_failures = rows.any(|row| !row.failures.is_empty());
-        let extend = || {
-            let mut object: JsonObject = serde_json::from_str(summary)?;
+        let add_keys = || {
+            let mut object: JsonObject = serde_json::from_str(run_json)?;
             let added_clusters = has_failures && object.prepend("byCluster", &multi_cluster)?;
             let added_causes = !self.causes.is_empty() && object.prepend("causes", &self.causes)?;
             (added_clusters || added_causes)
                 .then(|| serde_json::to_string_pretty(&object))
                 .transpose()
         };
-        let line_ending = &summary[summary.trim_end().len()..];
-        extend().ok().flatten().map_or_else(|| summary.to_owned(), |json| json + line_ending)
+        let line_ending = &run_json[run_json.trim_end().len()..];
+        add_keys().ok().flatten().map_or_else(|| run_json.to_owned(), |json| json + line_ending)
     }
 
-    /// The message of a failure for a summary. If no cause is known, a last line names the step in which the spec
-    /// failed.
+    /// Formats a failure's message for the run summary. If no cause is known, appends a line that names the step in
+    /// which the spec failed.
     #[doc(hidden)]
     #[must_use]
     pub fn failure_message(&self, failure: &Failure) -> String {
@@ -135,19 +136,25 @@ impl HtmlReport {
         }
     }
 
-    /// The failures of the target with this index, each with the text of its spec in run.json.
+    /// The failures of `target`, which has position `index` in the run. Each is paired with its spec's name as written
+    /// in `run.json`.
     pub fn failures<'a>(
         &'a self,
         index: usize,
         target: &'a TargetJson,
     ) -> Vec<(&'a str, &'a Failure)> {
-        // Versions of Ginkgo join texts with different white space.
-        let failed_specs =
-            target.failures.iter().map(|failed| (squeeze(&failed.spec), failed.spec.as_str()));
+        // Compare names with white space collapsed, because Ginkgo versions differ in how they join the parts of a
+        // spec's name.
+        let failed_specs = target
+            .failures
+            .iter()
+            .map(|failed| (collapse_white_space(&failed.spec), failed.spec.as_str()));
         let mut failed_specs: BTreeMap<String, &str> = failed_specs.collect();
         let failures = self.failures.get(index).into_iter().flatten();
         failures
-            .filter_map(|test| Some((failed_specs.remove(&squeeze(&test.name))?, test)))
+            .filter_map(|test| {
+                Some((failed_specs.remove(&collapse_white_space(&test.name))?, test))
+            })
             .collect()
     }
 }
@@ -162,15 +169,15 @@ mod tests {
     #[test]
     fn causes_come_first_in_a_summary_and_are_added_once() {
         let summary = "{\n  \"format\": 1\n}\n";
-        assert_eq!(HtmlReport::default().with_causes(summary), summary);
+        assert_eq!(HtmlReport::default().add_causes_to_run_json(summary), summary);
         let report = HtmlReport { causes: vec![KnownCause::default()], ..HtmlReport::default() };
-        let once = report.with_causes(summary);
+        let once = report.add_causes_to_run_json(summary);
         assert!(
             once.starts_with("{\n  \"causes\": [") && once.ends_with("],\n  \"format\": 1\n}\n"),
             "{once}"
         );
-        assert_eq!(report.with_causes(&once), once);
-        assert_eq!(report.with_causes(summary.trim_end()), once.trim_end());
+        assert_eq!(report.add_causes_to_run_json(&once), once);
+        assert_eq!(report.add_causes_to_run_json(summary.trim_end()), once.trim_end());
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use multibeam_conformance::input;
-use multibeam_images::release_of;
+use multibeam_images::upstream_release;
 use multibeam_report::foreign;
 use multibeam_report::input::{Run, Target};
 use multibeam_report::page::TargetDetails;
@@ -18,7 +18,10 @@ use crate::support::notice::Notices;
 ///
 /// # Errors
 /// When there are no results, or they cannot be read.
-pub(super) fn load(path: &Path, notices: &Notices) -> Result<(Run, TargetDetails), Error> {
+pub(super) fn load_report_data(
+    path: &Path,
+    notices: &Notices,
+) -> Result<(Run, TargetDetails), Error> {
     let foreign::ForeignResults { mut run, directories, warnings, omissions, .. } =
         foreign::read(path, now())?;
     send_reader_warnings(&warnings, notices);
@@ -43,7 +46,7 @@ pub(super) fn load(path: &Path, notices: &Notices) -> Result<(Run, TargetDetails
             .unzip();
         target.certificate = certificate;
         required_list_names.push(list_name.unwrap_or_default());
-        target.tag = target.version.as_deref().and_then(release_of);
+        target.tag = target.version.as_deref().and_then(upstream_release);
     }
     Ok((run, TargetDetails { omissions, required_test_lists: required_list_names }))
 }

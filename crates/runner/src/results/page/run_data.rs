@@ -5,28 +5,28 @@ use std::path::Path;
 
 use multibeam_conformance::VerificationReport;
 use multibeam_evidence::record::EVIDENCE_DIR;
-use multibeam_images::release_of;
+use multibeam_images::upstream_release;
 use multibeam_model::ClusterId;
 use multibeam_model::outcome::{SUITE_PROCESS, SpecState};
 use multibeam_model::status::{Failure, RunStatus};
-use multibeam_reader::comparable;
-use multibeam_reader::plugins::{of_target, records};
-use multibeam_reader::roster::{Omissions, Roster};
+use multibeam_reader::into_run_outcomes;
+use multibeam_reader::plugins::{read_plugin_records, read_tests_and_status};
+use multibeam_reader::roster::{OmittedSpecs, SpecRoster};
 use multibeam_report::clusters::ClusterBreakdown;
 use multibeam_report::foreign::add_tests;
 use multibeam_report::input::{Commands, Run, Target};
 use multibeam_report::omissions::find_omissions;
 use multibeam_report::page::{TargetDetails, render_report};
 use multibeam_report::reading::{ReportedResults, read_with_roster};
-use multibeam_results::layout::REPORT;
+use multibeam_results::layout::REPORT_JSON;
 use multibeam_results::summary::RunState;
 use multibeam_results::{RunJson, TargetJson};
 
 use super::certificate::certification_section;
-use super::evidence::collect_evidence;
+use super::evidence::read_failure_evidence;
 use crate::addons::shards::is_merged;
 use crate::addons::snapshot::SNAPSHOTS_DIR;
-use crate::addons::triage::stored;
+use crate::addons::triage::triage_file;
 use crate::results::runs::paste::{RunAt, format_command, rerun_args};
 use crate::results::runs::read::RunResults;
 use crate::results::runs::summarize::summarize_best_effort;
@@ -58,35 +58,42 @@ pub(super) fn load(
     for (target, without_plugins) in run_results.summary.targets.iter().zip(&suite_summary.targets)
     {
         let version = target.suite.as_ref().and_then(|suite_summary| suite_summary.version.clone());
-        // Failure evidence may be in either directory: an active run's results are fetched to one, while its workers
-        // write to the other.
+        // The cluster state captured for failed specs may be in one of two directories. For an active run,
+        // `run_results` was fetched into a separate directory, while the workers write to the run's directory in
+        // `results_dir`.
         let target_dirs =
             [run_results.directory.clone(), results_dir.join(&run_results.summary.run)]
                 .map(|run| run.join(&target.dir));
-        let location = target_dirs
+        let target_dir = target_dirs
             .iter()
-            .find(|location| location.join(EVIDENCE_DIR).is_dir())
+            .find(|dir| dir.join(EVIDENCE_DIR).is_dir())
             .unwrap_or(&target_dirs[0]);
         let (report, omissions) = read_target_report(&run_results, target)?;
         let (certificate, verification) =
             certification_section(&suite_summary, without_plugins, &run_results.directory)?.unzip();
         details.omissions.push(omissions);
         details.required_test_lists.push(
-            verification.as_ref().and_then(VerificationReport::describe_list).unwrap_or_default(),
+            verification
+                .as_ref()
+                .and_then(VerificationReport::describe_test_list)
+                .unwrap_or_default(),
         );
         verifications.push(verification);
         targets.push(Target {
-            evidence: collect_evidence(location),
+            evidence: read_failure_evidence(target_dir),
             reported: report,
             certificate,
-            tag: version.as_deref().and_then(release_of),
+            tag: version.as_deref().and_then(upstream_release),
             version,
         });
     }
     let has_failed = targets.iter().any(|target| !target.reported.failures.is_empty());
-    // Earlier runs are only context, so an unreadable target is treated as having no results.
-    let earlier_runs =
-        if has_failed { comparable(run_results.earlier(results_dir)) } else { Vec::new() };
+    // Earlier runs only provide context, so an unreadable target in an earlier run is treated as having no results.
+    let earlier_runs = if has_failed {
+        into_run_outcomes(run_results.read_earlier_runs(results_dir))
+    } else {
+        Vec::new()
+    };
     let run = &run_results.summary.run;
     let spec_command = |args: &[&str]| format_command(args, location) + " --spec";
     let commands = Commands {
@@ -109,7 +116,8 @@ pub(super) fn load(
 pub(super) fn render_html(report_data: &ReportData, directory: &Path, is_running: bool) -> String {
     let ReportData { run, details, .. } = report_data;
     let targets = run.summary.targets.iter();
-    let plugins = targets.map(|target| records(&directory.join(&target.dir)).unwrap_or_default());
+    let plugins =
+        targets.map(|target| read_plugin_records(&directory.join(&target.dir)).unwrap_or_default());
     let run_results = RunResults { directory: directory.to_owned(), summary: run.summary.clone() };
     let state = match (run_results.state(), RunState::from_run_json(&run.summary)) {
         (_, RunState::Unknown) if is_running => RunState::Running,
@@ -117,19 +125,20 @@ pub(super) fn render_html(report_data: &ReportData, directory: &Path, is_running
         (state, _) => state,
     };
     let summary = summarize_best_effort(&run_results, state, &RunStatus::default());
-    let by_cluster = with_shared_skips(run.cluster_breakdowns(), &run.summary, directory);
+    let by_cluster = with_skips_per_cluster(run.cluster_breakdowns(), &run.summary, directory);
     render_report(run, &plugins.collect::<Vec<_>>(), &summary, details, &by_cluster)
 }
 
-/// Counts each skipped spec for all clusters that tried it. In a merged run, a skip stays with the cluster that
-/// reported it, because the other jobs' clusters never tried the spec.
-pub(super) fn with_shared_skips(
+/// A spec that skips itself on one cluster is tried on the target's other clusters, but reported only once. This counts
+/// the skip for each cluster that tried the spec. A merged run is left unchanged, because the clusters of the other CI
+/// jobs never tried the spec.
+pub(super) fn with_skips_per_cluster(
     mut targets: Vec<ClusterBreakdown>,
     summary: &RunJson,
     directory: &Path,
 ) -> Vec<ClusterBreakdown> {
     if !targets.is_empty() && !is_merged(directory) {
-        let unchecked = stored::read_triage(directory).unwrap_or_default().skips_unchecked;
+        let unchecked = triage_file::read_triage(directory).unwrap_or_default().skips_unchecked;
         targets
             .iter_mut()
             .for_each(|rows| rows.count_skips_per_cluster(&unchecked, summary.mode.as_ref()));
@@ -141,16 +150,16 @@ pub(super) fn with_shared_skips(
 pub(super) fn read_target_report(
     run_results: &RunResults,
     target: &TargetJson,
-) -> Result<(ReportedResults, Omissions), Error> {
-    let (mut report, roster) = read_suite_report(run_results, target)?;
+) -> Result<(ReportedResults, OmittedSpecs), Error> {
+    let (mut report, all_specs) = read_suite_report(run_results, target)?;
     add_tests(
         &mut report,
-        of_target(&run_results.summary, &run_results.directory.join(&target.dir))?.0,
+        read_tests_and_status(&run_results.summary, &run_results.directory.join(&target.dir))?.0,
     );
-    Ok((report, find_omissions(&run_results.summary, target, &roster)))
+    Ok((report, find_omissions(&run_results.summary, target, &all_specs)))
 }
 
-/// The suite nodes that have not passed in a target; none if its report cannot be read.
+/// The failed suite-level Ginkgo nodes of a target, such as `BeforeSuite`. Empty if the target's report cannot be read.
 pub(crate) fn failed_suite_nodes(run_results: &RunResults, target: &TargetJson) -> Vec<Failure> {
     let report = read_suite_report(run_results, target).unwrap_or_default().0;
     let nodes = report
@@ -159,7 +168,7 @@ pub(crate) fn failed_suite_nodes(run_results: &RunResults, target: &TargetJson) 
         .filter(|failure| report.outcomes.suite_nodes.contains(&failure.name));
     let nodes = nodes.filter(|node| !node.name.ends_with(SUITE_PROCESS)).map(|node| Failure {
         attempt: None,
-        // Events name a node by its type.
+        // Keep only the node type, such as `BeforeSuite`, which is how a run's live events name a suite node.
         spec: node.name.trim_start_matches('[').split(']').next().unwrap_or_default().to_owned(),
         state: SpecState::from_word(&node.state).unwrap_or(SpecState::Failed),
         cluster: ClusterId(0),
@@ -169,11 +178,12 @@ pub(crate) fn failed_suite_nodes(run_results: &RunResults, target: &TargetJson) 
     nodes.collect()
 }
 
+/// Reads a target's Ginkgo report. Returns the results, and the list of specs from which omitted specs are determined.
 fn read_suite_report(
     run_results: &RunResults,
     target: &TargetJson,
-) -> Result<(ReportedResults, Roster), Error> {
-    let file = match run_results.file(target, REPORT) {
+) -> Result<(ReportedResults, SpecRoster), Error> {
+    let file = match run_results.open_target_file(target, REPORT_JSON) {
         Ok((file, _)) => file,
         // The target's suite never started, so it has no report.
         Err(_) if target.suite.is_none() => return Ok(Default::default()),
@@ -181,6 +191,6 @@ fn read_suite_report(
     };
     read_with_roster(BufReader::new(file)).map_err(|error| {
         let context = format!("in the report of target {}", target.name);
-        Error::from_source(ErrorKind::Input, error).within(context)
+        Error::from_source(ErrorKind::Input, error).with_context(context)
     })
 }

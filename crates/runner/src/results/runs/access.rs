@@ -4,13 +4,15 @@ use std::future::pending;
 use std::time::Duration;
 
 use multibeam_results::layout::RunDirectory;
-use multibeam_state::{Activity, Owner, Phase, Step, observe_phase, other_writing_host};
+use multibeam_state::{
+    Activity, FinishingStep, Phase, RunDirOwner, observe_phase, other_writing_host,
+};
 use multibeam_text::sanitize_line;
 use tokio::time::{Instant, sleep};
 
-use super::find::find;
+use super::control_socket;
+use super::find::find_run_directory;
 use super::paste::{RunAt, format_command};
-use super::process;
 use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind};
 use crate::support::files::read_error;
@@ -20,10 +22,10 @@ use crate::support::notice::Notices;
 /// How often to poll the phase or the lock of a run.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-/// How long a starting or dying process may hold the directory lock without listening on its socket.
+/// How long a starting or exiting process may hold the directory lock without listening on its socket.
 const SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long to wait for another command before telling the user.
+/// How long to wait for another command to release the directory lock before telling the user about the wait.
 const WAIT_NOTICE_DELAY: Duration = Duration::from_millis(500);
 
 /// How a run can currently be accessed.
@@ -31,13 +33,14 @@ const WAIT_NOTICE_DELAY: Duration = Duration::from_millis(500);
 pub enum RunAccess {
     /// The run is on a coordinator service.
     Service(Box<RunClient>),
-    /// The run's process has no coordinator yet. Any result files are from before a resume.
+    /// The run's process has not started its coordinator yet. If result files exist, they were written before the run
+    /// was resumed.
     Starting(RunDirectory),
     /// The coordinator in the run's process accepts requests.
     Running(RunDirectory, Box<RunClient>),
     /// The run's process has written the reports, and its coordinator has shut down.
-    Finishing(RunDirectory, Step),
-    /// No process is working on the run, so a command can lock it with [`claim_directory`].
+    Finishing(RunDirectory, FinishingStep),
+    /// No process is working on the run, so a command can lock it with [`lock_run_directory`].
     Idle(RunDirectory),
 }
 
@@ -55,7 +58,9 @@ impl RunAccess {
             Some(urls) => Ok(Self::Service(Box::new(
                 RunClient::connect(urls, &location.tls, run, false, notices).await?,
             ))),
-            None => Self::in_directory(find(location.results(), run)?, notices).await,
+            None => {
+                Self::in_directory(find_run_directory(location.results_dir(), run)?, notices).await
+            }
         }
     }
 
@@ -76,7 +81,7 @@ impl RunAccess {
                     return Ok(Self::Idle(directory));
                 }
             };
-            let channel = process::connect(&directory, notices).await?;
+            let channel = control_socket::connect(&directory, notices).await?;
             if channel.is_none()
                 && unreachable_since.get_or_insert_with(Instant::now).elapsed() < SOCKET_TIMEOUT
             {
@@ -85,9 +90,9 @@ impl RunAccess {
             }
             return Ok(match activity {
                 Activity::Starting | Activity::Resuming => Self::Starting(directory),
-                Activity::Running | Activity::Finishing(Step::Reports) => {
+                Activity::Running | Activity::Finishing(FinishingStep::Reports) => {
                     let channel = channel.ok_or_else(|| unreachable_error(&directory))?;
-                    let client = RunClient::over(channel.into(), directory.name());
+                    let client = RunClient::from_endpoints(channel.into(), directory.name());
                     Self::Running(directory, Box::new(client))
                 }
                 Activity::Finishing(step) => Self::Finishing(directory, step),
@@ -111,7 +116,7 @@ impl RunAccess {
     ///
     /// # Errors
     /// When `action` or [`Self::in_directory`] fails.
-    pub async fn with_retry<T, E: From<Error>, F>(
+    pub async fn retry_on_phase_change<T, E: From<Error>, F>(
         mut self,
         notices: &Notices,
         action: impl Fn(Self) -> F,
@@ -141,7 +146,7 @@ impl RunAccess {
     ) -> T {
         let watch = async {
             if let Some(directory) = self.directory() {
-                notices.note(process::wait_for_suspension(directory).await);
+                notices.note(control_socket::wait_for_suspension(directory).await);
             }
             pending().await
         };
@@ -153,20 +158,23 @@ impl RunAccess {
 ///
 /// # Errors
 /// When the run is in progress here, or may be in progress on another host.
-pub async fn claim_directory(directory: &RunDirectory, notices: &Notices) -> Result<Owner, Error> {
-    ensure_no_other_host_writes(directory)?;
-    claim_for_reading(directory, notices).await
-}
-
-/// Like [`claim_directory`], but only for reading, so it also accepts a run that may be in progress on another host.
-///
-/// # Errors
-/// When its run is in progress.
-pub(crate) async fn claim_for_reading(
+pub async fn lock_run_directory(
     directory: &RunDirectory,
     notices: &Notices,
-) -> Result<Owner, Error> {
-    wait_for_claim(directory, Owner::try_claim_to_read, notices).await
+) -> Result<RunDirOwner, Error> {
+    ensure_no_other_host_writes(directory)?;
+    lock_run_for_reading(directory, notices).await
+}
+
+/// Like [`lock_run_directory`], but only for reading, so it also accepts a run that may be in progress on another host.
+///
+/// # Errors
+/// When the run is in progress on this host.
+pub(crate) async fn lock_run_for_reading(
+    directory: &RunDirectory,
+    notices: &Notices,
+) -> Result<RunDirOwner, Error> {
+    wait_for_lock(directory, RunDirOwner::try_claim_to_read, notices).await
 }
 
 /// Checks that no other host may be writing to the directory of a run.
@@ -186,32 +194,32 @@ pub fn ensure_no_other_host_writes(directory: &RunDirectory) -> Result<(), Error
     )))
 }
 
-/// Like [`claim_directory`], but ignores other hosts.
-pub(crate) async fn take_over_directory(
+/// Like [`lock_run_directory`], but takes the lock even if the run may be in progress on another host.
+pub(crate) async fn take_over_run_directory(
     directory: &RunDirectory,
     notices: &Notices,
-) -> Result<Owner, Error> {
-    wait_for_claim(directory, Owner::try_take_over, notices).await
+) -> Result<RunDirOwner, Error> {
+    wait_for_lock(directory, RunDirOwner::try_take_over, notices).await
 }
 
-async fn wait_for_claim(
+async fn wait_for_lock(
     directory: &RunDirectory,
-    try_claim: fn(&RunDirectory) -> std::io::Result<Option<Owner>>,
+    try_lock: fn(&RunDirectory) -> std::io::Result<Option<RunDirOwner>>,
     notices: &Notices,
-) -> Result<Owner, Error> {
+) -> Result<RunDirOwner, Error> {
     let (path, run) = (directory.path(), directory.name());
     let mut notice_pending_since = Some(Instant::now());
     loop {
-        if let Some(owner) =
-            try_claim(directory).map_err(|error| read_error(ErrorKind::Input, path, error))?
+        if let Some(dir_lock) =
+            try_lock(directory).map_err(|error| read_error(ErrorKind::Input, path, error))?
         {
-            return Ok(owner);
+            return Ok(dir_lock);
         }
         let in_progress = || Error::input(format!("run {run} is in progress"));
         match RunAccess::in_directory(directory.clone(), notices).await {
             Ok(RunAccess::Idle(_)) => {}
             Ok(_) => return Err(in_progress().hint(format!("`multibeam attach {run}` follows it"))),
-            Err(error) => return Err(in_progress().and(error)),
+            Err(error) => return Err(in_progress().followed_by(error)),
         }
         if notice_pending_since.take_if(|since| since.elapsed() >= WAIT_NOTICE_DELAY).is_some() {
             notices.info(format_args!("waiting while another command uses {}", path.display()));

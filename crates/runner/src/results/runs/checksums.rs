@@ -13,7 +13,7 @@ use multibeam_results::expected::EXPECTED_JSON;
 use multibeam_results::layout::{MATRIX_JUNIT, RUN_JSON, TIMELINE};
 use multibeam_results::triage::TRIAGE_JSON;
 use multibeam_shards::{MERGED_JSON, SHARD_JSON};
-use multibeam_state::Owner;
+use multibeam_state::RunDirOwner;
 
 use crate::addons::snapshot::SNAPSHOTS_DIR;
 use crate::support::error::Error;
@@ -34,24 +34,29 @@ const CHECKSUMMED_FILES: [&str; 10] = [
     SNAPSHOTS_DIR,
 ];
 
-/// Files with these characters in their names get no checksum, because they are renamed for upload as CI artifacts.
+/// Files with these characters in their names get no checksum. Such files must be renamed before they can be uploaded
+/// as CI artifacts, and would then appear to be missing.
 const UNPORTABLE_CHARS: [char; 8] = ['"', ':', '<', '>', '|', '*', '?', '\\'];
 
-/// Whether the run in a directory has its checksums. Then its files must not change.
+/// Whether the run's final checksums have been written, after which its files must not change. Also true if the
+/// checksum file is unreadable.
 pub(crate) fn has_final_checksums(run_dir: &Path) -> bool {
     Checksums::read(run_dir).map_or(true, |checksums| checksums.files.contains_key(RUN_JSON))
 }
 
 /// Verifies the checksums of a run's plugin results, which cannot be regenerated from the ledger.
 pub(crate) fn verify_plugin_checksums(run_dir: &Path) -> Result<(), ReadError> {
-    // A damaged checksum file is regenerated with the other files.
+    // A damaged checksum file is not an error here, because it is rewritten when the results are regenerated.
     let Ok(checksums) = Checksums::read(run_dir) else { return Ok(()) };
     checksums.check(|name| name.contains('/') && is_essential_file(name))
 }
 
 /// Gives a checksum to each file of a run that has none.
-pub(crate) fn add_missing_checksums(owner: &Owner, results: &RunResults) -> io::Result<()> {
-    let run_dir = owner.path();
+pub(crate) fn add_missing_checksums(
+    dir_lock: &RunDirOwner,
+    results: &RunResults,
+) -> io::Result<()> {
+    let run_dir = dir_lock.path();
     let mut checksums = Checksums::read(run_dir).map_err(io::Error::other)?;
     let targets = results.summary.targets.iter().map(|target| target.dir.as_str());
     let mut pending =
@@ -79,8 +84,8 @@ fn is_portable(name: &str) -> bool {
 
 /// Removes the checksums of the files that are about to be regenerated from the ledger of run `id`. Plugin, job, and
 /// snapshot files are not in the ledger, so they keep their checksums, and damage stays detectable.
-pub(crate) fn remove_regenerated_checksums(owner: &Owner, id: &str) -> io::Result<()> {
-    let run_dir = owner.path();
+pub(crate) fn remove_regenerated_checksums(dir_lock: &RunDirOwner, id: &str) -> io::Result<()> {
+    let run_dir = dir_lock.path();
     match Checksums::read(run_dir) {
         Ok(mut checksums) if run_dir.ends_with(id) && !checksums.files.is_empty() => {
             let keeps_checksum = |name: &str| {
@@ -96,16 +101,21 @@ pub(crate) fn remove_regenerated_checksums(owner: &Owner, id: &str) -> io::Resul
     }
 }
 
-/// Prepares the directory of a run that resumes. Errors are ignored, because writing the results would then fail too.
-pub(crate) fn clear_checksums_and_error_marker(owner: &Owner) {
+/// Deletes the checksum file and the error marker before a run resumes. Errors are ignored: if the directory is not
+/// writable, writing the results reports that later.
+pub(crate) fn clear_checksums_and_error_marker(dir_lock: &RunDirOwner) {
     for name in [CHECKSUMS_FILE, ERROR_MARKER_FILE] {
-        let _ = fs::remove_file(owner.path().join(name));
+        let _ = fs::remove_file(dir_lock.path().join(name));
     }
 }
 
 /// Writes a file of a run. If the run already has checksums, the file's checksum is added to them.
-pub(crate) fn write_with_checksum(owner: &Owner, name: &str, bytes: &[u8]) -> Result<(), Error> {
-    let run_dir = owner.path();
+pub(crate) fn write_with_checksum(
+    dir_lock: &RunDirOwner,
+    name: &str,
+    bytes: &[u8],
+) -> Result<(), Error> {
+    let run_dir = dir_lock.path();
     let mut checksums = Checksums::read(run_dir)?;
     write_file(&run_dir.join(name), bytes)?;
     if checksums.files.is_empty() {

@@ -7,12 +7,12 @@ use multibeam_results::Conclusion;
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::problem::{Problem, ProblemKind};
 use multibeam_results::triage::Triage;
-use multibeam_state::{Owner, Phase, observe_phase};
+use multibeam_state::{Phase, RunDirOwner, observe_phase};
 
 use super::access::wait_while_phase;
-use super::fetch::{fetch_all, fetch_summary, fetch_unchecked_skips};
-use crate::addons::triage::examine::{may_mask_test_main_failure, triage_results};
-use crate::addons::triage::{repeat, stored};
+use super::fetch::{fetch_all_result_files, fetch_summary, fetch_unchecked_skips};
+use crate::addons::triage::classify::{may_mask_test_main_failure, triage_results};
+use crate::addons::triage::{repeat, triage_file};
 pub use crate::compat::runs_conclusion_names::*;
 use crate::run::request::RunRequest;
 use crate::run::service_retries::ServiceRetries;
@@ -25,19 +25,21 @@ use crate::support::notice::Notices;
 ///
 /// # Errors
 /// When its `triage.json` is damaged.
-pub fn conclude(results: &RunResults) -> Result<Conclusion, Error> {
-    let mut triage = stored::read_triage(&results.directory)?;
+pub fn read_conclusion(results: &RunResults) -> Result<Conclusion, Error> {
+    let mut triage = triage_file::read_triage(&results.directory)?;
     if results.directory.join(ERROR_MARKER_FILE).exists() {
         triage.problems.push(Problem::new(ProblemKind::JobError));
     }
     Ok(Conclusion::new(&results.summary, triage))
 }
 
-/// The conclusion of a run on a coordinator service.
+/// Computes the conclusion of a run on a coordinator service. The run's summary is usually enough. All result files are
+/// downloaded only if the triage needs them: for known failures, a rerun, retries, `--repeat`, or a possibly hidden
+/// `TestMain` failure.
 ///
 /// # Errors
 /// When its files cannot be fetched.
-pub async fn of_service(client: &RunClient) -> Result<Conclusion, Error> {
+pub async fn fetch_conclusion(client: &RunClient) -> Result<Conclusion, Error> {
     let request =
         RunRequest::fetch(client).await?.unwrap_or_else(|| RunRequest::new(Default::default()));
     let summary = fetch_summary(&client.results, &client.run).await?;
@@ -45,7 +47,7 @@ pub async fn of_service(client: &RunClient) -> Result<Conclusion, Error> {
     let may_mask_failure =
         summary.targets.iter().any(|target| may_mask_test_main_failure(&summary, target, false));
     if !may_mask_failure
-        && request.criteria.is_empty()
+        && request.triage_criteria.is_empty()
         && !request.options.confirm_failures
         && !summary.is_repeated()
     {
@@ -54,10 +56,10 @@ pub async fn of_service(client: &RunClient) -> Result<Conclusion, Error> {
     let scratch = private_temp_dir(&std::env::temp_dir())?;
     let directory = scratch.path().to_owned();
     let results = RunResults {
-        summary: fetch_all(&client.results, &client.run, &directory).await?,
+        summary: fetch_all_result_files(&client.results, &client.run, &directory).await?,
         directory,
     };
-    let mut triage = triage_results(&results, &request.criteria, &Notices::default())?;
+    let mut triage = triage_results(&results, &request.triage_criteria, &Notices::default())?;
     add_retry_results(&mut triage, client, &results, &request).await;
     Ok(Conclusion::new(&results.summary, Triage { skips_unchecked, ..triage }))
 }
@@ -68,51 +70,56 @@ pub async fn of_service(client: &RunClient) -> Result<Conclusion, Error> {
 /// # Errors
 /// When the reports cannot be read, or the file cannot be written.
 #[doc(hidden)]
-pub async fn add_triage(
-    owner: &Owner,
+pub async fn update_triage_file(
+    dir_lock: &RunDirOwner,
     results: &RunResults,
     service: Option<&RunClient>,
 ) -> Result<(), Error> {
-    let previous = stored::read_triage(&results.directory)?;
+    let previous = triage_file::read_triage(&results.directory)?;
     let request = match service {
         Some(client) if results.summary.ended.is_some() => RunRequest::fetch(client).await?,
         _ => None,
     };
-    let mut triage = match request.as_ref().filter(|_| previous.notes.is_none()) {
-        Some(request) => triage_results(results, &request.criteria, &Notices::default())?,
+    let mut triage = match request.as_ref().filter(|_| previous.known_failures.is_none()) {
+        Some(request) => triage_results(results, &request.triage_criteria, &Notices::default())?,
         None => Triage { repeated: repeat::failure_rates(results)?, ..previous.clone() },
     };
     if let Some((client, request)) = service.zip(request.as_ref()) {
-        super::expected::write_record(owner, request.expected_results())?;
+        super::expected_results::write_record(dir_lock, request.expected_results())?;
         triage.skips_unchecked = fetch_unchecked_skips(&client.results, &results.summary).await?;
-        triage.alone.clone_from(&previous.alone);
+        triage.isolated_retries.clone_from(&previous.isolated_retries);
         add_retry_results(&mut triage, client, results, request).await;
     }
-    if triage == previous { Ok(()) } else { stored::write_triage(owner, &results.summary, triage) }
+    if triage == previous {
+        Ok(())
+    } else {
+        triage_file::write_triage(dir_lock, &results.summary, triage)
+    }
 }
 
-/// Adds the results of the `--confirm-failures` retries. An error here does not change the conclusion.
+/// Adds the results of the `--confirm-failures` retries of the specs that failed in `original_run`. If they cannot be
+/// fetched, the error is only logged.
 async fn add_retry_results(
     triage: &mut Triage,
     client: &RunClient,
-    first_run: &RunResults,
+    original_run: &RunResults,
     request: &RunRequest,
 ) {
-    let retries = ServiceRetries { client, first_run, request };
-    match retries.findings(&Notices::default()).await {
+    let retries = ServiceRetries { client, first_run: original_run, request };
+    match retries.fetch_tallies(&Notices::default()).await {
         Ok(tallies) if tallies.is_empty() => {}
-        Ok(tallies) => triage.alone = tallies,
+        Ok(tallies) => triage.isolated_retries = tallies,
         Err(error) => tracing::warn!(%error, "cannot read the retries of failed specs"),
     }
 }
 
 /// Whether a process on this machine is still working on a run.
 #[must_use]
-pub fn is_under_way(directory: &RunDirectory) -> bool {
+pub fn is_run_active(directory: &RunDirectory) -> bool {
     observe_phase(directory).is_active()
 }
 
 /// Waits until a run's process has written all of its files.
-pub async fn wait_until_written(directory: &RunDirectory) {
+pub async fn wait_for_run_files(directory: &RunDirectory) {
     wait_while_phase(directory, Phase::is_active).await;
 }

@@ -1,4 +1,4 @@
-//! Writing results in the formats of other tools.
+//! Exports results in the formats of Sonobuoy and TestGrid.
 
 mod plugins;
 mod sonobuoy;
@@ -6,11 +6,12 @@ mod sonobuoy;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use multibeam_results::export::{Subject, testgrid};
+use multibeam_results::export::{ExportMetadata, testgrid};
 use multibeam_results::{ExportError, TargetJson};
 pub use sonobuoy::{sonobuoy_archive, write_sonobuoy_archive};
 
 use super::read::RunResults;
+pub use crate::compat::runs_export_names::*;
 use crate::support::error::Error;
 use crate::support::files::write_creating_dirs;
 use crate::support::notice::Notices;
@@ -19,27 +20,27 @@ use crate::support::notice::Notices;
 ///
 /// # Errors
 /// When its files cannot be read or written.
-pub fn testgrid_build(
+pub fn write_testgrid_build(
     results: &RunResults,
     target: &TargetJson,
-    metadata: &Subject,
+    metadata: &ExportMetadata,
     output_dir: &Path,
     notices: &Notices,
 ) -> Result<PathBuf, Error> {
-    let directory = output_dir.join(&target.dir).join(testgrid::build(metadata));
+    let directory = output_dir.join(&target.dir).join(testgrid::build_number(metadata));
     let write_bytes = |name: &str, bytes: Vec<u8>| {
         write_creating_dirs(&directory.join(name), |out| Ok(out.write_all(&bytes)?))
     };
-    write_bytes("started.json", testgrid::started(metadata)?)?;
-    for (file, destination) in testgrid::PLACES {
-        let (mut content, _) = results.file(target, file)?;
+    write_bytes("started.json", testgrid::started_json(metadata)?)?;
+    for (file, destination) in testgrid::BUILD_FILE_PATHS {
+        let (mut content, _) = results.open_target_file(target, file)?;
         write_creating_dirs(&directory.join(destination), |mut out| {
             io::copy(&mut content, &mut out)?;
             Ok(())
         })?;
     }
     // Written last: tools that import a build wait for this file.
-    match testgrid::finished(metadata) {
+    match testgrid::finished_json(metadata) {
         Ok(bytes) => write_bytes("finished.json", bytes)?,
         Err(ExportError::NotEnded) => {
             notices.note(format_args!(

@@ -5,7 +5,7 @@ use std::fs;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 
-use multibeam_aggregator::render::{CATALOG, UNCHECKED_SKIPS};
+use multibeam_aggregator::render::{CATALOG_FILE_NAME, UNCHECKED_SKIPS_FILE_NAME};
 use multibeam_files::{AtomicFile, read_at_most};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::SpecState;
@@ -16,14 +16,14 @@ use multibeam_results::layout::{MATRIX_JUNIT, REQUIRED_TESTS, RUN_JSON, SPEC_JSO
 use multibeam_results::run_json::{RunJson, RunJsonError};
 use multibeam_results::triage::UncheckedSkips;
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_state::{Activity, Owner, Phase};
+use multibeam_state::{Activity, Phase, RunDirOwner};
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::mpsc;
 use tonic::{Code, Status, Streaming};
 
 use super::checksums::remove_regenerated_checksums;
-use super::hidden_failures;
-use super::summary::{compose_run_summary, write_run_json};
+use super::masked_failures;
+use super::run_json::{compose_run_summary, write_run_json};
 pub use crate::compat::runs_fetch_names::*;
 use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -62,12 +62,15 @@ pub enum FetchError {
     },
 }
 
-/// For read-only commands: an unknown run, or a file in place of a directory, is an input error.
+/// Classifies the error. An unknown run, or a destination that is a file instead of a directory, counts as a mistake in
+/// the user's input.
 impl From<FetchError> for Error {
     fn from(error: FetchError) -> Self {
         let kind = match &error {
-            FetchError::Refused { status, .. } => ErrorKind::of_answer(status.code()),
-            FetchError::Write(WriteError { source, .. }) => ErrorKind::of_directory(source),
+            FetchError::Refused { status, .. } => ErrorKind::from_grpc_code(status.code()),
+            FetchError::Write(WriteError { source, .. }) => {
+                ErrorKind::from_create_dir_error(source)
+            }
             FetchError::Summary { .. } | FetchError::Spec { .. } => ErrorKind::Environment,
         };
         Self::from_source(kind, error)
@@ -79,32 +82,33 @@ impl From<FetchError> for Error {
 ///
 /// # Errors
 /// When a file cannot be fetched or written. The other files are still fetched.
-pub async fn fetch_all(
+pub async fn fetch_all_result_files(
     results: &ResultsClient<Endpoints>,
     run: &str,
     directory: &Path,
 ) -> Result<RunJson, FetchError> {
-    let (phase, owner) = (Phase::Active(Activity::Running), Owner::unlocked(directory));
+    let (phase, owner) = (Phase::Active(Activity::Running), RunDirOwner::unlocked(directory));
     Ok(fetch_into_run_dir(results, run, &phase, &owner).await?.full)
 }
 
-/// The summary of a run in two forms: for the suite alone, and complete.
+/// The summary of a run, before and after local information such as plugin results is added.
 pub(crate) struct RunSummaries {
     /// The ledger's summary, which covers only the suite.
-    pub(crate) suite: RunJson,
+    pub(crate) suite_only: RunJson,
     /// The full summary, as in `run.json`.
     pub(crate) full: RunJson,
 }
 
-/// Like [`fetch_all`], with an explicit phase, and for a locked directory that other processes may access.
+/// Like [`fetch_all_result_files`], but writes into the run directory that `dir_lock` holds. `phase` is the run's
+/// current phase, which the summary in `run.json` reflects.
 pub(crate) async fn fetch_into_run_dir(
     results: &ResultsClient<Endpoints>,
     run: &str,
     phase: &Phase,
-    owner: &Owner,
+    dir_lock: &RunDirOwner,
 ) -> Result<RunSummaries, FetchError> {
-    let (summary, directory) = (fetch_summary(results, run).await?, owner.path());
-    remove_regenerated_checksums(owner, run)
+    let (summary, directory) = (fetch_summary(results, run).await?, dir_lock.path());
+    remove_regenerated_checksums(dir_lock, run)
         .map_err(|source| WriteError { path: directory.to_owned(), source })?;
     let mut first_error = None;
     let mut record_error = |result: Result<(), FetchError>| {
@@ -130,14 +134,14 @@ pub(crate) async fn fetch_into_run_dir(
             fetch_to_path(results, run, None, MATRIX_JUNIT, &directory.join(MATRIX_JUNIT)).await,
         );
     }
-    let add_result = hidden_failures::add_to_reports(&summary, directory);
+    let add_result = masked_failures::add_to_reports(&summary, directory);
     record_error(
         add_result.map_err(|source| WriteError { path: directory.to_owned(), source }.into()),
     );
     // `run.json` is written last, so its presence means that the run's files are complete.
     let full = compose_run_summary(summary.clone(), phase, directory);
-    record_error(write_run_json(owner, &full).map_err(FetchError::from));
-    first_error.map_or(Ok(RunSummaries { suite: summary, full }), Err)
+    record_error(write_run_json(dir_lock, &full).map_err(FetchError::from));
+    first_error.map_or(Ok(RunSummaries { suite_only: summary, full }), Err)
 }
 
 /// The summary of a run.
@@ -148,7 +152,7 @@ pub async fn fetch_summary(
     results: &ResultsClient<Endpoints>,
     run: &str,
 ) -> Result<RunJson, FetchError> {
-    Ok(RunJson::read(&fetch_bytes(results, run, RUN_JSON).await?)?)
+    Ok(RunJson::read(&fetch_result_file_bytes(results, run, RUN_JSON).await?)?)
 }
 
 /// Fetches a run's specification as it was submitted.
@@ -156,7 +160,7 @@ pub(crate) async fn submitted_spec(
     results: &ResultsClient<Endpoints>,
     run: &str,
 ) -> Result<RunSpec, FetchError> {
-    Ok(serde_json::from_slice(&fetch_bytes(results, run, SPEC_JSON).await?)?)
+    Ok(serde_json::from_slice(&fetch_result_file_bytes(results, run, SPEC_JSON).await?)?)
 }
 
 /// Whether a target with several clusters has skipped specs.
@@ -167,8 +171,8 @@ pub(crate) fn has_multi_cluster_skips(run: &RunJson) -> bool {
         .any(|specs| specs.states.contains_key(&SpecState::Skipped))
 }
 
-/// Fetches the skipped specs that could not be rechecked on another cluster. Empty for an older aggregator, which does
-/// not recheck skips.
+/// Fetches the specs that skipped themselves on one cluster and could not be tried on another cluster of their target.
+/// Empty if the aggregator is too old to track them.
 pub(crate) async fn fetch_unchecked_skips(
     results: &ResultsClient<Endpoints>,
     run: &RunJson,
@@ -176,7 +180,7 @@ pub(crate) async fn fetch_unchecked_skips(
     if !has_multi_cluster_skips(run) {
         return Ok(Vec::new());
     }
-    match fetch_bytes(results, &run.run, UNCHECKED_SKIPS).await {
+    match fetch_result_file_bytes(results, &run.run, UNCHECKED_SKIPS_FILE_NAME).await {
         Err(FetchError::Refused { status, .. }) if status.code() == Code::InvalidArgument => {
             Ok(Vec::new())
         }
@@ -190,7 +194,7 @@ pub(crate) async fn fetch_catalog(
     target: u32,
 ) -> Result<Option<Catalog>, Error> {
     let read = |json| Catalog::from_json(&read_at_most(json, MAX_CATALOG_BYTES).ok()??).ok();
-    match parse(&client.results, &client.run, target, CATALOG, read).await {
+    match parse_target_file(&client.results, &client.run, target, CATALOG_FILE_NAME, read).await {
         Err(FetchError::Refused { status, .. })
             if is_absent(&status) || status.code() == Code::InvalidArgument =>
         {
@@ -204,7 +208,7 @@ pub(crate) async fn fetch_catalog(
 ///
 /// # Errors
 /// When it cannot be fetched.
-pub async fn parse<T: Send + 'static>(
+pub async fn parse_target_file<T: Send + 'static>(
     results: &ResultsClient<Endpoints>,
     run: &str,
     target: u32,
@@ -245,7 +249,7 @@ impl Read for DownloadReader {
     }
 }
 
-pub(crate) async fn fetch_bytes(
+pub(crate) async fn fetch_result_file_bytes(
     results: &ResultsClient<Endpoints>,
     run: &str,
     file: &str,
@@ -291,7 +295,7 @@ struct FileDownload<'a> {
 // === impl FileDownload ===
 
 impl<'a> FileDownload<'a> {
-    /// Requests a file and waits for the first part.
+    /// Requests a file and waits for its first chunk.
     async fn open(
         results: &ResultsClient<Endpoints>,
         run: &str,

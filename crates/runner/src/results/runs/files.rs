@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-use multibeam_coordinator::files::folder::TargetFolder;
+use multibeam_coordinator::files::folder::TargetFileWriter;
 use multibeam_model::attachment::{CLUSTER_JSON, LOST_FILES_JSON, OmittedFiles};
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::coordinator::v1::files_client::FilesClient;
@@ -16,15 +16,21 @@ use multibeam_results::context::{CONTEXT_JSON, ClusterFacts, SkipWithReason, Tar
 use tonic::{Code, Status, Streaming};
 
 use super::fetch::fetch_summary;
+pub use crate::compat::runs_files_names::*;
 use crate::run::request::RunRequest;
 use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{MAX_TEXT, read, write_error, write_json};
+use crate::support::files::{MAX_TEXT, read_limited, write_error, write_json};
 use crate::support::notice::Notices;
 
-/// Adds the files that the coordinator has to the directory of a run. Results are complete without them, so a failure
-/// is a warning.
-pub async fn fetch(client: &RunClient, summary: &RunJson, directory: &Path, notices: &Notices) {
+/// Downloads the files that workers uploaded to the coordinator into the run's directory. The test results do not
+/// depend on these files, so a failure is only a warning.
+pub async fn fetch_worker_files(
+    client: &RunClient,
+    summary: &RunJson,
+    directory: &Path,
+    notices: &Notices,
+) {
     let request = RunRequest::fetch(client).await.unwrap_or_else(|error| {
         notices.warn(format_args!("cannot get the reasons for skips: {error}"));
         None
@@ -36,22 +42,22 @@ pub async fn fetch(client: &RunClient, summary: &RunJson, directory: &Path, noti
             let mut files =
                 WorkerFileStream::open(client, index, target_skips(request.as_ref(), name)).await?;
             let _ = fs::remove_file(target_dir.join(LOST_FILES_JSON));
-            let mut writer = TargetFolder::at(target_dir.clone());
+            let mut writer = TargetFileWriter::open(target_dir.clone());
             while let Some(file) = files.next().await? {
                 writer.add(&file.path, &file.data).or_fail(ErrorKind::Environment)?;
             }
-            // Reruns and repeated runs are not part of the test history, and so need no context.
+            // Only comparisons between runs use the context, and they ignore reruns and `--repeat` runs.
             if summary.is_rerun_or_repeat() {
                 Ok(())
             } else {
-                write_context(&target_dir, &files.collector.context)
+                write_target_context(&target_dir, &files.collector.context)
             }
         };
         if let Err(error) = download.await {
             notices
                 .warn(format_args!("cannot get the files that workers sent for {name}: {error}"));
         }
-        if let Some(lost) = lost_files(&target_dir) {
+        if let Some(lost) = read_lost_worker_files(&target_dir) {
             notices.warn(format_args!("{name}: {}", describe_lost_files(&lost)));
         }
     }
@@ -68,7 +74,7 @@ pub(super) async fn fetch_target_contexts(
         let mut files =
             WorkerFileStream::open(client, index, target_skips(request.as_ref(), &target.name))
                 .await?;
-        // The facts come before the evidence, which can be large.
+        // Stop reading once each cluster's facts have arrived. The failure evidence that follows them can be large.
         while files.collector.cluster_names.len() < target.clusters.len()
             && files.next().await?.is_some()
         {}
@@ -78,7 +84,10 @@ pub(super) async fn fetch_target_contexts(
 }
 
 /// Writes the context of a target into its directory, unless it is empty.
-pub(crate) fn write_context(target_dir: &Path, context: &TargetContext) -> Result<(), Error> {
+pub(crate) fn write_target_context(
+    target_dir: &Path,
+    context: &TargetContext,
+) -> Result<(), Error> {
     if context.is_empty() {
         return Ok(());
     }
@@ -87,7 +96,7 @@ pub(crate) fn write_context(target_dir: &Path, context: &TargetContext) -> Resul
 }
 
 fn target_skips(request: Option<&RunRequest>, target: &str) -> Vec<SkipWithReason> {
-    request.and_then(|request| request.skips.get(target)).cloned().unwrap_or_default()
+    request.and_then(|request| request.skip_reasons.get(target)).cloned().unwrap_or_default()
 }
 
 /// Fetches one file, identified by its target's directory name and its path in that directory.
@@ -104,10 +113,12 @@ pub async fn fetch_worker_file(client: &RunClient, dir: &str, path: &str) -> Opt
     }
 }
 
-/// The files recorded as lost for a target; `None` if there are none, or an earlier fetch has saved all of them.
-pub(crate) fn lost_files(target_dir: &Path) -> Option<OmittedFiles> {
+/// Reads the list of a target's worker files that the coordinator could not deliver. Returns `None` if there is no
+/// list, or if all listed files are already on disk from an earlier fetch.
+pub(crate) fn read_lost_worker_files(target_dir: &Path) -> Option<OmittedFiles> {
     let lost: OmittedFiles =
-        serde_json::from_slice(&read(&target_dir.join(LOST_FILES_JSON), MAX_TEXT).ok()?).ok()?;
+        serde_json::from_slice(&read_limited(&target_dir.join(LOST_FILES_JSON), MAX_TEXT).ok()?)
+            .ok()?;
     let exists = |path: &&String| target_dir.join(path).exists();
     (lost.files > lost.paths.iter().filter(exists).count() as u64).then_some(lost)
 }
@@ -142,6 +153,7 @@ impl WorkerFileStream {
         Ok(Self { files, collector: FactsCollector::new(skips) })
     }
 
+    /// Returns the next file. Files with cluster facts go to `collector` instead of being returned.
     async fn next(&mut self) -> Result<Option<TargetFile>, Status> {
         let Some(files) = &mut self.files else { return Ok(None) };
         while let Some(file) = files.message().await? {
@@ -158,8 +170,8 @@ impl FactsCollector {
         Self { cluster_names: BTreeSet::new(), context: TargetContext::new(skips) }
     }
 
-    /// Records the cluster facts in `file`, and returns whether it is a facts file. Only a cluster's first facts count,
-    /// because later ones are from the middle of the run.
+    /// If `file` contains cluster facts, records them and returns true. Only the first upload for each cluster is kept,
+    /// because later uploads describe the cluster in the middle of the run.
     fn record(&mut self, file: &TargetFile) -> bool {
         // Match only the prefix, because files with the same name may be numbered: `cluster.2.json`.
         if !file.path.starts_with(CLUSTER_JSON.trim_end_matches("json")) {
@@ -193,7 +205,7 @@ mod tests {
             let file = TargetFile { path: path.to_owned(), data: json.into() };
             assert_eq!(collector.record(&file), is_facts_file, "{path}");
         }
-        let kernels: Vec<&String> = collector.context.cluster["kernel"].iter().collect();
+        let kernels: Vec<&String> = collector.context.cluster_facts["kernel"].iter().collect();
         assert_eq!(kernels, ["6.1", "6.4"]);
     }
 }

@@ -1,4 +1,4 @@
-//! Finding a run: by its id in a results directory, or on a coordinator service.
+//! Finds a run in a results directory, by its id or as the newest run.
 
 use std::path::Path;
 use std::{fs, io};
@@ -7,33 +7,35 @@ use multibeam_reader::own::NoResultsReason;
 use multibeam_reader::{ReadError, RunResults, own};
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
-use multibeam_state::{Owner, has_run_here, observe_phase};
+use multibeam_state::{RunDirOwner, observe_phase, was_executed_in};
 
 pub use super::compat::without_phase::{Found, look};
 use super::paste::{RunAt, format_command};
 use super::summarize::summarize_directory;
-use crate::services::directory;
+pub use crate::compat::runs_find_names::*;
+use crate::services::run_directory;
 use crate::support::error::Error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
 
 /// The summary of a run, if this version can read it.
 pub(crate) fn read_summary(run: &RunDirectory) -> Option<RunJson> {
-    RunResults::of(run.path()).map(|results| results.summary)
+    RunResults::try_in_directory(run.path()).map(|results| results.summary)
 }
 
 /// Finds a run by its id or an id prefix; without one, the newest run.
 ///
 /// # Errors
 /// When there is no such run, or the prefix is ambiguous.
-pub fn find(results_dir: &Path, run: Option<&str>) -> Result<RunDirectory, Error> {
-    Ok(own::find(results_dir, run)?)
+pub fn find_run_directory(results_dir: &Path, run: Option<&str>) -> Result<RunDirectory, Error> {
+    Ok(own::find_run_by_id_or_path(results_dir, run)?)
 }
 
-/// The newest unfinished run, or else the newest run if it ended for lack of a usable cluster.
+/// Chooses the run to resume: the newest unfinished run. If all runs have ended, chooses the newest run, provided that
+/// it ended because no cluster was usable.
 ///
 /// # Errors
-/// When there is none, or a newer run has superseded it.
+/// When no run qualifies, or a newer run has the same selection of targets and specs.
 pub(crate) fn newest_unfinished(results_dir: &Path) -> Result<RunDirectory, Error> {
     let mut newer = own::all_run_directories(results_dir);
     let is_unfinished = |run: &RunDirectory| {
@@ -67,9 +69,9 @@ pub(crate) fn newest_unfinished(results_dir: &Path) -> Result<RunDirectory, Erro
     }
 }
 
-/// Tells the user if the newest run did not start, for a command that falls back to an earlier run.
+/// Tells the user if the newest run failed to start. Commands call this when they use an earlier run instead.
 #[doc(hidden)]
-pub fn note_failed_start(results_dir: &Path, notices: &Notices) {
+pub fn notify_if_newest_not_started(results_dir: &Path, notices: &Notices) {
     if let Some(run) = own::all_run_directories(results_dir).last()
         && let Some(reason @ NoResultsReason::NotStarted(_)) = own::no_results_reason(run)
     {
@@ -81,8 +83,8 @@ pub fn note_failed_start(results_dir: &Path, notices: &Notices) {
 /// is kept.
 #[doc(hidden)]
 pub fn mark_not_started(directory: &RunDirectory) {
-    if let Ok(Some(owner)) = Owner::try_claim(directory) {
-        directory::record_failed_start(
+    if let Ok(Some(owner)) = RunDirOwner::try_claim(directory) {
+        run_directory::record_failed_start(
             &owner,
             &Error::environment("its process in the background has exited"),
         );
@@ -94,11 +96,13 @@ pub(crate) fn find_resumable_run(
     results_dir: &Path,
     run: Option<&str>,
 ) -> Result<RunDirectory, Error> {
-    let directory =
-        run.map_or_else(|| newest_unfinished(results_dir), |run| find(results_dir, Some(run)))?;
+    let directory = run.map_or_else(
+        || newest_unfinished(results_dir),
+        |run| find_run_directory(results_dir, Some(run)),
+    )?;
     if let Some(reason) = own::no_results_reason(&directory) {
         return Err(ReadError::NoResults { run: directory.name(), why: reason }.into());
-    } else if !has_run_here(&directory) {
+    } else if !was_executed_in(&directory) {
         require_ledger(&directory)?;
     }
     Ok(directory)
@@ -107,7 +111,7 @@ pub(crate) fn find_resumable_run(
 /// Checks that a run's directory contains its ledger, the database of its results.
 ///
 /// # Errors
-/// When it has none, or this user cannot read it.
+/// When the directory has no ledger, or this user cannot read the ledger.
 pub(crate) fn require_ledger(directory: &RunDirectory) -> Result<(), Error> {
     let path = directory.path().display();
     let hint = "`multibeam results` and `multibeam status` show what was written here";
@@ -135,9 +139,9 @@ pub(crate) fn require_ledger(directory: &RunDirectory) -> Result<(), Error> {
 #[must_use]
 pub fn has_results_without_ledger(location: &Location, run: Option<&str>) -> bool {
     let is_path = run.is_some_and(|run| Path::new(run).exists());
-    match find(location.results(), run) {
+    match find_run_directory(location.results_dir(), run) {
         _ if location.endpoint.is_some() => is_path,
-        Ok(directory) => directory.summary().is_file() && !directory.ledger().is_dir(),
+        Ok(directory) => directory.run_json_path().is_file() && !directory.ledger().is_dir(),
         Err(_) => is_path,
     }
 }
@@ -158,7 +162,7 @@ mod tests {
         for run in ["20260101-000000-aaaa", "20260101-000000-bbbb", "20260102-000000-cccc"] {
             std::fs::create_dir_all(results.path().join(run).join(".multibeam/ledger")).unwrap();
         }
-        let find = |run| find(results.path(), Some(run)).map(|run| run.name());
+        let find = |run| find_run_directory(results.path(), Some(run)).map(|run| run.name());
         assert_eq!(find("20260102").unwrap(), "20260102-000000-cccc");
         assert_eq!(find("20260101-000000-b").unwrap(), "20260101-000000-bbbb");
         for wrong in ["20260101", "2027", ""] {
@@ -189,6 +193,6 @@ mod tests {
         std::fs::create_dir_all(results.path().join("5/.multibeam/ledger")).unwrap();
         std::fs::write(results.path().join("5/.multibeam/starting"), "").unwrap();
         assert_eq!(newest().unwrap(), "2");
-        assert_eq!(find(results.path(), None).unwrap().name(), "3");
+        assert_eq!(find_run_directory(results.path(), None).unwrap().name(), "3");
     }
 }

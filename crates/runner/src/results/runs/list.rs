@@ -1,4 +1,4 @@
-//! Listing the runs of a results directory or of a coordinator service.
+//! Lists the runs of a results directory or of a coordinator service.
 
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
@@ -12,6 +12,7 @@ use multibeam_rt::endpoints::Endpoints;
 use serde::{Serialize, Serializer};
 
 use super::summarize::summarize_directory;
+pub use crate::compat::runs_list_names::*;
 use crate::services::connect;
 use crate::support::error::Error;
 use crate::support::location::Location;
@@ -19,7 +20,8 @@ use crate::support::notice::Notices;
 
 /// One run in the `--json` output of the run list.
 #[derive(Debug, Serialize)]
-pub struct Row {
+#[serde(rename = "Row")]
+pub struct RunListRow {
     /// The id of the run.
     pub run: String,
     /// The name of the run.
@@ -37,7 +39,7 @@ pub struct Row {
     pub status: Option<RunStatus>,
 }
 
-impl Row {
+impl RunListRow {
     /// Whether the run is queued or in progress.
     pub fn is_under_way(&self) -> bool {
         !matches!(self.state, "ended" | "left" | "unknown")
@@ -55,19 +57,19 @@ fn serialize_verdict<S: Serializer>(
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct RunListEntry {
-    /// The run's summary. For a run on services, it has only the state and the verdict.
+    /// The run's summary. For a run on a coordinator service, it has only the state and the verdict.
     pub summary: Summary<'static>,
     /// The run that this one is queued behind.
-    pub waits_for: Option<String>,
+    pub queued_behind: Option<String>,
 }
 
-impl From<RunListEntry> for Row {
-    fn from(RunListEntry { summary, waits_for }: RunListEntry) -> Self {
-        let (state, verdict) = (summary.listed_state(), summary.verdict);
+impl From<RunListEntry> for RunListRow {
+    fn from(RunListEntry { summary, queued_behind }: RunListEntry) -> Self {
+        let (state, verdict) = (summary.state_for_runs_json(), summary.verdict);
         let (run, name) = (summary.status.run.clone(), summary.status.name.clone());
         let has_ended = state == RunState::Ended.as_str() && !summary.targets.is_empty();
         let status = has_ended.then(|| summary.status.into_owned());
-        Self { run, name, state, verdict, waits_for, status }
+        Self { run, name, state, verdict, waits_for: queued_behind, status }
     }
 }
 
@@ -75,16 +77,16 @@ impl From<RunListEntry> for Row {
 ///
 /// # Errors
 /// When the request to the coordinator fails.
-pub async fn list(location: &Location, notices: &Notices) -> Result<Vec<Row>, Error> {
-    Ok(list_run_summaries(location, notices).await?.into_iter().map(Row::from).collect())
+pub async fn list(location: &Location, notices: &Notices) -> Result<Vec<RunListRow>, Error> {
+    Ok(list_run_summaries(location, notices).await?.into_iter().map(RunListRow::from).collect())
 }
 
 /// All runs of a coordinator, the oldest first.
 ///
 /// # Errors
 /// When the request to the coordinator fails.
-pub async fn list_served(channel: Endpoints) -> Result<Vec<Row>, Error> {
-    Ok(list_remote_run_summaries(channel).await?.into_iter().map(Row::from).collect())
+pub async fn list_remote_runs(channel: Endpoints) -> Result<Vec<RunListRow>, Error> {
+    Ok(list_remote_run_summaries(channel).await?.into_iter().map(RunListRow::from).collect())
 }
 
 /// Like [`list`], but with each run's summary.
@@ -97,12 +99,12 @@ pub async fn list_run_summaries(
     notices: &Notices,
 ) -> Result<Vec<RunListEntry>, Error> {
     let Some(endpoint) = &location.endpoint else {
-        return Ok(all_run_directories(location.results()).iter().map(local_entry).collect());
+        return Ok(all_run_directories(location.results_dir()).iter().map(local_entry).collect());
     };
     list_remote_run_summaries(connect::coordinators(endpoint, &location.tls, notices).await?).await
 }
 
-/// Like [`list_served`], but with each run's summary.
+/// Like [`list_remote_runs`], but with each run's summary.
 ///
 /// # Errors
 /// When the request to the coordinator fails.
@@ -125,11 +127,11 @@ fn remote_entry(run: RunRow) -> RunListEntry {
         Verdict::try_from(code).ok()
     });
     let status = RunStatus { run: run.run, name: run.name, verdict, ..RunStatus::default() };
-    RunListEntry { summary: Summary::without_results(state, status), waits_for: run.waits_for }
+    RunListEntry { summary: Summary::without_results(state, status), queued_behind: run.waits_for }
 }
 
 fn local_entry(directory: &RunDirectory) -> RunListEntry {
-    RunListEntry { summary: summarize_directory(directory), waits_for: None }
+    RunListEntry { summary: summarize_directory(directory), queued_behind: None }
 }
 
 #[cfg(test)]
@@ -141,11 +143,11 @@ mod tests {
         let results = tempfile::tempdir().unwrap();
         let directory = RunDirectory::new(results.path(), "20260101-000000-aaaa");
         std::fs::create_dir_all(directory.ledger()).unwrap();
-        std::fs::write(directory.title(), "nightly / cilium").unwrap();
-        let row = Row::from(local_entry(&directory));
+        std::fs::write(directory.name_file_path(), "nightly / cilium").unwrap();
+        let row = RunListRow::from(local_entry(&directory));
         assert_eq!((row.name.as_str(), row.state, row.verdict), ("nightly / cilium", "left", None));
         // The file may be missing.
-        std::fs::remove_file(directory.title()).unwrap();
-        assert_eq!(Row::from(local_entry(&directory)).name, "");
+        std::fs::remove_file(directory.name_file_path()).unwrap();
+        assert_eq!(RunListRow::from(local_entry(&directory)).name, "");
     }
 }

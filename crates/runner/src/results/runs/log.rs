@@ -4,17 +4,18 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use multibeam_aggregator::render::log_lines;
+use multibeam_aggregator::render::spec_log_lines;
 use multibeam_ginkgo::report::{SpecReport, SpecSummary};
 use multibeam_ginkgo::spec::match_text;
 use multibeam_model::SpecState;
 use multibeam_model::spec_id::{SpecId, SpecList};
-use multibeam_reader::own::is_foreign;
-use multibeam_reader::{Outcome, RunResults, TargetRun, Test, read_observed};
-use multibeam_results::layout::REPORT;
+use multibeam_reader::own::is_from_other_tool;
+use multibeam_reader::{Outcome, RunResults, TargetRun, Test, read_with_observer};
+use multibeam_results::layout::REPORT_JSON;
 use serde_json::value::RawValue;
 
 use super::read::read_named_run;
+pub use crate::compat::runs_log_names::*;
 use crate::support::clock::now;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
@@ -23,7 +24,7 @@ use crate::support::notice::Notices;
 pub const INDENT: &str = "  ";
 
 /// Parses the state from a spec's header line; `None` for other lines and other targets.
-pub fn state_of(line: &str, target: &str) -> Option<SpecState> {
+pub fn parse_header_state(line: &str, target: &str) -> Option<SpecState> {
     let after_target = line.strip_prefix('[')?.strip_prefix(target)?.strip_prefix("] ")?;
     SpecState::from_word(after_target.split(' ').next()?)
 }
@@ -39,12 +40,13 @@ pub struct SpecLogFilter<'a> {
 }
 
 /// Rebuilds the log of results that have no ledger. `emit` is called for each spec, with its target's name and its
-/// lines.
+/// lines. The lines come from the target's Ginkgo JSON report if it has one, or else from the tests parsed from its
+/// other result files.
 ///
 /// # Errors
 /// When the results cannot be read, or lack the target.
 #[doc(hidden)]
-pub fn rebuild_from_files(
+pub fn rebuild_log_from_files(
     results_dir: &Path,
     run: Option<&str>,
     filter: SpecLogFilter<'_>,
@@ -66,12 +68,13 @@ pub fn rebuild_from_files(
             for_each_report(results_dir, run, &targets, &mut |_, spec, _| {
                 specs.extend(spec.is_spec().then(|| spec.id()))
             })?;
-            let texts: BTreeSet<String> = specs.iter().map(|spec| spec.text().to_owned()).collect();
-            let tests = targets
+            let reported_names: BTreeSet<String> =
+                specs.iter().map(|spec| spec.text().to_owned()).collect();
+            let unreported_tests = targets
                 .iter()
                 .flat_map(|target| &target.tests)
-                .filter(|test| !texts.contains(&test.name));
-            specs.extend(tests.map(|test| SpecId::new(&test.name, &[])));
+                .filter(|test| !reported_names.contains(&test.name));
+            specs.extend(unreported_tests.map(|test| SpecId::new(&test.name, &[])));
             Some(specs.into_iter().collect::<SpecList>().find_by_name(name))
         }
         None => None,
@@ -88,7 +91,7 @@ pub fn rebuild_from_files(
             && selected.as_ref().is_none_or(|selected| selected.contains(&spec.id()))
         {
             match SpecReport::parse(raw.get().as_bytes()) {
-                Ok(report) => emit(&target.name, log_lines(&target.name, &text, &report)),
+                Ok(report) => emit(&target.name, spec_log_lines(&target.name, &text, &report)),
                 Err(error) => {
                     notices.warn(format_args!("cannot read the report of {text}: {error}"))
                 }
@@ -114,14 +117,14 @@ fn for_each_report(
     targets: &[TargetRun],
     visit: &mut dyn FnMut(&str, &SpecSummary, &RawValue),
 ) -> Result<(), Error> {
-    if let Some(path) = run.map(Path::new).filter(|path| is_foreign(results_dir, path)) {
-        read_observed(path, now(), Some(visit))?;
+    if let Some(path) = run.map(Path::new).filter(|path| is_from_other_tool(results_dir, path)) {
+        read_with_observer(path, now(), Some(visit))?;
     } else {
         let run_results = RunResults::open(results_dir, run)?;
         for directory in targets.iter().flat_map(|target| &target.directories) {
-            let report = run_results.directory.join(directory).join(REPORT);
+            let report = run_results.directory.join(directory).join(REPORT_JSON);
             if report.is_file() {
-                read_observed(
+                read_with_observer(
                     &report,
                     now(),
                     Some(&mut |_, spec, raw| visit(directory, spec, raw)),
@@ -132,7 +135,8 @@ fn for_each_report(
     Ok(())
 }
 
-/// The lines of a test without a Ginkgo report. Only the start of a failed test's output is available.
+/// Formats the log lines of a test that has no Ginkgo report. Only failed tests have output (`printed`), and only its
+/// beginning is available.
 fn test_lines(target: &str, test: &Test) -> Vec<String> {
     let (state, mut text) = match &test.outcome {
         Outcome::Failed { state, message } => (*state, message.clone()),

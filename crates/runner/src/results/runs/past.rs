@@ -2,35 +2,43 @@
 
 mod cache;
 mod grid_support;
+mod remote;
 mod report_links;
-mod served;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-pub(crate) use grid_support::read_notes_text;
-pub use grid_support::{check, link, notes, warn_of_unused};
+pub(crate) use grid_support::read_known_failures_text;
+pub use grid_support::{
+    ensure_filter_matches, read_known_failures, report_url_for_test, warn_about_unused_notes,
+};
 use multibeam_grid::Results;
 use multibeam_model::Timestamp;
-pub use report_links::Pages;
-pub use served::read_served;
+pub use remote::fetch_test_history;
+pub use report_links::ReportLinks;
 
 use super::read::send_reader_warnings;
+pub use crate::compat::runs_past_names::*;
 use crate::support::clock::now;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
-/// Reads everything in these directories. Results that were read before come from the cache directory, unless
-/// their files have changed.
+/// Reads all results under `paths`. Results that were read before come from the `cache` directory, unless their files
+/// have changed.
 ///
 /// # Errors
-/// When a path has no results, or only unreadable ones. Unreadable results among readable ones count as a broken run.
-pub fn read(paths: &[PathBuf], cache: &Path, notices: &Notices) -> Result<Results, Error> {
-    read_at(paths, cache, now(), notices)
+/// When a path has no results, or only unreadable ones. If a path also has readable results, each unreadable run is
+/// instead shown in the grid as broken.
+pub fn read_test_history(
+    paths: &[PathBuf],
+    cache: &Path,
+    notices: &Notices,
+) -> Result<Results, Error> {
+    read_test_history_at(paths, cache, now(), notices)
 }
 
-/// Does the work of [`read`], with `time` as the current time.
-fn read_at(
+/// Does the work of [`read_test_history`], with `time` as the current time.
+fn read_test_history_at(
     paths: &[PathBuf],
     cache_dir: &Path,
     time: Timestamp,
@@ -73,19 +81,25 @@ mod tests {
         let stored = cache_file(&paths, &cache);
         let inode = || fs::metadata(&stored).unwrap().ino();
         let later = Timestamp(now().0 + 3_600_000_000_000);
-        let first = read_at(&paths, &cache, later, &Default::default()).unwrap();
+        let first = read_test_history_at(&paths, &cache, later, &Default::default()).unwrap();
         let written = inode();
-        assert_eq!(read_at(&paths, &cache, later, &Default::default()).unwrap(), first);
+        assert_eq!(
+            read_test_history_at(&paths, &cache, later, &Default::default()).unwrap(),
+            first
+        );
         assert_eq!(inode(), written, "nothing was read again");
         write("2", &["b"]);
-        let second = read_at(&paths, &cache, later, &Default::default()).unwrap();
+        let second = read_test_history_at(&paths, &cache, later, &Default::default()).unwrap();
         assert_ne!(second, first);
         assert_ne!(inode(), written);
         // The cache does not change the results.
         fs::write(&stored, "damaged").unwrap();
-        assert_eq!(read_at(&paths, &cache, later, &Default::default()).unwrap(), second);
+        assert_eq!(
+            read_test_history_at(&paths, &cache, later, &Default::default()).unwrap(),
+            second
+        );
         fs::remove_dir_all(results.join("1")).unwrap();
-        let runs = read_at(&paths, &cache, later, &Default::default()).unwrap();
+        let runs = read_test_history_at(&paths, &cache, later, &Default::default()).unwrap();
         assert_eq!(runs.columns().map(|column| column.run.as_str()).collect::<Vec<_>>(), ["2"]);
     }
 }

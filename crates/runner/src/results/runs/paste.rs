@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_results::RunJson;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
-use multibeam_text::shell::{quote_word, with_value};
+use multibeam_text::shell::{flag_with_value, quote_word};
 
 pub use crate::compat::runs_paste_names::*;
 use crate::support::location::Location;
@@ -21,10 +21,10 @@ pub enum RunAt<'a> {
 impl<'a> RunAt<'a> {
     /// The coordinator of `location` if it has an endpoint, or else its results directory.
     #[must_use]
-    pub fn of(location: &'a Location) -> Self {
+    pub fn from_location(location: &'a Location) -> Self {
         match location.endpoint {
             Some(_) => Self::There(location),
-            None => Self::Here(location.results()),
+            None => Self::Here(location.results_dir()),
         }
     }
 }
@@ -47,7 +47,7 @@ pub fn format_command(args: &[&str], run_at: RunAt<'_>) -> String {
     };
     let flags = flags.iter().map(|(flag, value)| match value.as_str() {
         "" => format!(" {flag}"),
-        value => format!(" {}", with_value(flag, value)),
+        value => format!(" {}", flag_with_value(flag, value)),
     });
     shell_command(args) + &flags.collect::<String>()
 }
@@ -90,8 +90,10 @@ fn shell_command(args: &[&str]) -> String {
     let (mut text, mut args) = ("multibeam".to_owned(), args.iter());
     while let Some(arg) = args.next() {
         let value = NAME_FLAGS.contains(arg).then(|| args.next()).flatten();
-        text +=
-            &format!(" {}", value.map_or_else(|| quote_word(arg), |value| with_value(arg, value)));
+        text += &format!(
+            " {}",
+            value.map_or_else(|| quote_word(arg), |value| flag_with_value(arg, value))
+        );
     }
     text
 }

@@ -5,12 +5,12 @@ use std::path::Path;
 pub use multibeam_reader::RunResults;
 #[doc(hidden)]
 pub use multibeam_reader::checksums::Checksums;
-use multibeam_reader::own::is_foreign;
-use multibeam_reader::{End, Run, Warning};
+use multibeam_reader::own::is_from_other_tool;
+use multibeam_reader::{Run, TargetRunStatus, Warning};
 
 pub use crate::compat::runs_read_names::*;
 use crate::support::clock::now;
-use crate::support::error::{Error, with_causes};
+use crate::support::error::{Error, format_error_chain};
 use crate::support::notice::Notices;
 
 /// Warnings beyond this number are only counted.
@@ -25,18 +25,18 @@ pub fn read_named_run(
     run: Option<&str>,
     notices: &Notices,
 ) -> Result<Run, Error> {
-    let Some(path) = run.map(Path::new).filter(|path| is_foreign(results_dir, path)) else {
+    let Some(path) = run.map(Path::new).filter(|path| is_from_other_tool(results_dir, path)) else {
         return Ok(RunResults::open(results_dir, run)?.read().require_readable()?);
     };
     let run = multibeam_reader::read(path, now())?.require_readable()?;
     send_reader_warnings(&run.warnings, notices);
     for target in &run.targets {
         match &target.end {
-            End::Incomplete(reason) => {
+            TargetRunStatus::Incomplete(reason) => {
                 notices.warn(format_args!("{} is incomplete: {reason}", target.name))
             }
-            End::Running => notices.warn(format_args!("{} has not ended", target.name)),
-            End::Passed | End::NoFailure | End::Failed => {}
+            TargetRunStatus::Running => notices.warn(format_args!("{} has not ended", target.name)),
+            TargetRunStatus::Passed | TargetRunStatus::NoFailure | TargetRunStatus::Failed => {}
         }
     }
     Ok(run)
@@ -47,7 +47,7 @@ pub fn send_reader_warnings(warnings: &[Warning], notices: &Notices) {
     let mut sorted = Vec::from_iter(warnings);
     sorted.sort_by_key(|warning| !matches!(warning, Warning::Unreadable(_)));
     for warning in sorted.iter().take(MAX_WARNINGS) {
-        notices.warn(with_causes(*warning));
+        notices.warn(format_error_chain(*warning));
     }
     if warnings.len() > MAX_WARNINGS {
         notices.warn(format_args!("and {} more like these", warnings.len() - MAX_WARNINGS));

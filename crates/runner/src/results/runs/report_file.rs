@@ -6,10 +6,12 @@ use std::io::{self, BufReader, BufWriter, Write as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
-use multibeam_ginkgo::render::{Dialect, MatrixTarget, ReportSource, json, junit, matrix_junit};
+use multibeam_ginkgo::render::{
+    MatrixTarget, ReportDialect, ReportSource, json, junit, matrix_junit,
+};
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader, read_reports};
 use multibeam_ginkgo::version::Version;
-use multibeam_results::layout::{JUNIT, MATRIX_JUNIT, REPORT};
+use multibeam_results::layout::{JUNIT, MATRIX_JUNIT, REPORT_JSON};
 use multibeam_results::run_json::{RunJson, TargetJson};
 use serde_json::value::RawValue;
 
@@ -20,7 +22,7 @@ use crate::support::files::{read_error, write_atomically, write_file_with};
 #[derive(Debug)]
 pub struct ReportFile {
     /// The report format of the suite's Ginkgo version.
-    pub dialect: Dialect,
+    pub dialect: ReportDialect,
     /// The report without its spec reports.
     pub suite: SuiteHeader,
     /// Each spec report's summary, with the offset and length of the full report in `spool`.
@@ -33,10 +35,11 @@ impl ReportFile {
     ///
     /// # Errors
     /// When it cannot be read.
-    pub fn of(run_dir: &Path, target: &TargetJson) -> Result<Self, Error> {
+    pub fn for_target(run_dir: &Path, target: &TargetJson) -> Result<Self, Error> {
         let ginkgo = target.suite.as_ref().and_then(|suite| suite.ginkgo.split(' ').next());
-        let dialect = Dialect::new(ginkgo.and_then(Version::parse).unwrap_or(Version::NEWEST));
-        let path = run_dir.join(&target.dir).join(REPORT);
+        let dialect =
+            ReportDialect::new(ginkgo.and_then(Version::parse).unwrap_or(Version::NEWEST));
+        let path = run_dir.join(&target.dir).join(REPORT_JSON);
         Self::read(&path, dialect).map_err(|error| read_error(ErrorKind::Environment, &path, error))
     }
 
@@ -53,7 +56,7 @@ impl ReportFile {
         Ok(())
     }
 
-    fn read(path: &Path, dialect: Dialect) -> io::Result<Self> {
+    fn read(path: &Path, dialect: ReportDialect) -> io::Result<Self> {
         // The results directory may be read-only, so fall back to the system's temporary directory.
         let sibling = tempfile::tempfile_in(path.parent().unwrap_or(path));
         let mut spool = BufWriter::new(sibling.or_else(|_| tempfile::tempfile())?);
@@ -96,10 +99,10 @@ impl ReportSource for ReportFile {
 /// Writes the JSON and JUnit reports of a target into its directory.
 pub(crate) fn write_reports(
     source: &impl ReportSource<Error = io::Error>,
-    dialect: Dialect,
+    dialect: ReportDialect,
     target_dir: &Path,
 ) -> io::Result<()> {
-    write_atomically(&target_dir.join(REPORT), |out| {
+    write_atomically(&target_dir.join(REPORT_JSON), |out| {
         json::write(source, out).map_err(io::Error::other)
     })?;
     write_atomically(&target_dir.join(JUNIT), |out| {
@@ -110,8 +113,9 @@ pub(crate) fn write_reports(
 /// Writes the JUnit file with all targets of a run.
 pub(crate) fn write_matrix_junit(summary: &RunJson, run_dir: &Path) -> Result<(), Error> {
     let targets = || summary.targets.iter().filter(|target| target.suite.is_some());
-    let files =
-        targets().map(|target| ReportFile::of(run_dir, target)).collect::<Result<Vec<_>, _>>()?;
+    let files = targets()
+        .map(|target| ReportFile::for_target(run_dir, target))
+        .collect::<Result<Vec<_>, _>>()?;
     let matrix_targets = targets().zip(&files).map(|(target, source)| MatrixTarget {
         name: &target.name,
         source,

@@ -30,7 +30,7 @@ impl RunningSpecs {
     /// Asks the coordinator which specs run.
     ///
     /// # Errors
-    /// When it does not answer.
+    /// When the coordinator does not answer.
     pub async fn find(client: &RunClient, filter: SpecLogFilter<'_>) -> Result<Self, Error> {
         let status = fetch_current_status(client).await?;
         let sessions = status.sessions.values().filter(|session| {
@@ -41,7 +41,7 @@ impl RunningSpecs {
         }));
         if let Some(name) = filter.spec {
             let list = SpecList::from_iter(specs.iter().map(|(_, running)| running.spec.as_str()));
-            let matching = list.resolve(name, NameSource::Person);
+            let matching = list.resolve(name, NameSource::User);
             specs = matching.into_iter().map(|index| specs[index].clone()).collect();
         }
         Ok(Self { specs, status })
@@ -89,8 +89,9 @@ impl RunningSpecs {
             }
             Err(error) => body.push(format!("no step or output: {}", error.message())),
         }
-        let note = Some(self.status.note_of(spec.process)).filter(|note| !note.is_empty());
-        body.extend(note.map(|note| format!("waiting: {note}")));
+        let wait_reason = Some(self.status.wait_reason(spec.process))
+            .filter(|wait_reason| !wait_reason.is_empty());
+        body.extend(wait_reason.map(|wait_reason| format!("waiting: {wait_reason}")));
         let age = Duration::from_nanos(u64::try_from(wall_ns() - spec.since.0).unwrap_or_default());
         let target = self.status.target_name(session.target);
         let header = format!("[{target}] running {} [{}]", spec.spec, short_duration(age));
@@ -99,7 +100,8 @@ impl RunningSpecs {
     }
 }
 
-/// Formats a progress report. The spec's output comes first, so that the current step stays on the screen.
+/// Formats a Ginkgo progress report. The current step is printed after the spec's output, so that long output does not
+/// scroll it off the screen.
 fn progress_report_lines(report: &Report) -> Vec<String> {
     let Report { node, step, step_millis, location, details, output, is_output_cut } = report;
     let mut lines =

@@ -10,16 +10,18 @@ use multibeam_reader::own::{all_run_directories, determine_run_state};
 use multibeam_reader::{ReadError, RunResults};
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
-use multibeam_results::status::status_of;
+use multibeam_results::status::status_from_run_json;
 use multibeam_results::summary::{RunState, Summary};
-use multibeam_state::{Activity, Owner, Phase, Step, has_run_here, other_active_host};
+use multibeam_state::{
+    Activity, FinishingStep, Phase, RunDirOwner, other_active_host, was_executed_in,
+};
 use multibeam_text::sanitize_line;
 use tonic::Code;
 
-use super::access::{RunAccess, claim_for_reading};
-use super::conclusion::of_service;
-use super::fetch::{fetch_all, fetch_summary};
-use super::find::find;
+use super::access::{RunAccess, lock_run_for_reading};
+use super::conclusion::fetch_conclusion;
+use super::fetch::{fetch_all_result_files, fetch_summary};
+use super::find::find_run_directory;
 use super::stored::OfflineLedger;
 use super::summarize::{summarize_directory, summarize_results};
 pub use crate::compat::runs_status_names::*;
@@ -43,7 +45,7 @@ pub async fn fetch_current_status(client: &RunClient) -> Result<RunStatus, Error
             .or_fail(ErrorKind::Environment),
         Err(not_found) if not_found.code() == Code::NotFound => {
             let summary = fetch_summary(&client.results, &client.run).await;
-            Ok(status_of(&summary.map_err(|_| not_found)?))
+            Ok(status_from_run_json(&summary.map_err(|_| not_found)?))
         }
         Err(error) => Err(error.into()),
     }
@@ -52,19 +54,20 @@ pub async fn fetch_current_status(client: &RunClient) -> Result<RunStatus, Error
 /// Gets a run's summary from its coordinator. The conclusion (whether the CI job passes) is included only for a run on
 /// a coordinator service.
 async fn summary_from_coordinator(client: &RunClient) -> Result<Summary<'static>, Error> {
-    let mut summary = Summary::live(Cow::Owned(fetch_current_status(client).await?));
+    let mut summary = Summary::from_live_status(Cow::Owned(fetch_current_status(client).await?));
     if let Some(verdict) = summary.verdict {
         let is_certified =
             verdict == Verdict::Passed && is_certifiable(client).await.unwrap_or(false);
         summary.status.to_mut().certified = is_certified;
     }
     if client.is_service() && summary.verdict.is_some() {
-        return Ok(summary.with_conclusion(Some(of_service(client).await?)));
+        return Ok(summary.with_conclusion(Some(fetch_conclusion(client).await?)));
     }
     Ok(summary)
 }
 
-/// Whether a run's results can be certified. The coordinator knows only whether certification was requested.
+/// Whether a run's results can be certified. This may download and verify the result files, because the coordinator
+/// knows only whether certification was requested.
 async fn is_certifiable(client: &RunClient) -> Result<bool, Error> {
     if !certification::is_certification_candidate(
         &fetch_summary(&client.results, &client.run).await?,
@@ -73,10 +76,14 @@ async fn is_certifiable(client: &RunClient) -> Result<bool, Error> {
         return Ok(false);
     }
     let scratch = private_temp_dir(&std::env::temp_dir())?;
-    Ok(fetch_all(&client.results, &client.run, scratch.path()).await?.not_certifiable.is_empty())
+    Ok(fetch_all_result_files(&client.results, &client.run, scratch.path())
+        .await?
+        .not_certifiable
+        .is_empty())
 }
 
-/// The summary of a run in any phase, and its step if it is finishing.
+/// Returns the summary of a run in any phase. If the run is doing its final work after the suite, also returns the
+/// current step of that work.
 ///
 /// # Errors
 /// When its coordinator does not answer, or its files cannot be read.
@@ -84,7 +91,7 @@ async fn is_certifiable(client: &RunClient) -> Result<bool, Error> {
 pub async fn current_summary(
     access: RunAccess,
     notices: &Notices,
-) -> Result<(Summary<'static>, Option<Step>), Error> {
+) -> Result<(Summary<'static>, Option<FinishingStep>), Error> {
     let read = |access| async move {
         Ok(match access {
             RunAccess::Service(client) | RunAccess::Running(_, client) => {
@@ -92,16 +99,17 @@ pub async fn current_summary(
             }
             RunAccess::Starting(run) => (starting_summary(&run), None),
             RunAccess::Finishing(run, step) => (summary_from_files(&run)?, Some(step)),
-            RunAccess::Idle(run) if has_run_here(&run) => {
-                let summary = idle_summary(&claim_for_reading(&run, notices).await?, notices).await;
+            RunAccess::Idle(run) if was_executed_in(&run) => {
+                let summary =
+                    idle_summary(&lock_run_for_reading(&run, notices).await?, notices).await;
                 match other_active_host(&run) {
                     Some(host) => {
                         notices.note(format_args!(
                             "the run was started on the host {}",
                             sanitize_line(&host.name)
                         ));
-                        // The run's ledger may not exist yet, or may have changed while it was copied. Fall back to the
-                        // result files.
+                        // The other host may not have created the ledger yet, or may have changed it while this process
+                        // copied it for reading. In that case, fall back to the result files.
                         (summary.unwrap_or_else(|_| summarize_directory(&run)), None)
                     }
                     None => (summary?, None),
@@ -110,11 +118,11 @@ pub async fn current_summary(
             RunAccess::Idle(run) => (summary_from_files(&run)?, None),
         })
     };
-    access.with_retry(notices, read).await
+    access.retry_on_phase_change(notices, read).await
 }
 
-/// The results and the summary of a CI job's run, in any phase. `run` defaults to the newest run, even if that did not
-/// start.
+/// The results and the summary of a CI job's run, in any phase. `run` defaults to the newest run, even a run that
+/// failed to start.
 ///
 /// # Errors
 /// When there is no such run, or its files are damaged.
@@ -132,7 +140,7 @@ pub async fn job_summary(
     let run_results = match RunResults::open(results_dir, run) {
         Ok(run_results) => run_results.with_plugins(),
         Err(ReadError::NoResults { .. } | ReadError::NoSummary { .. }) => {
-            let directory = find(results_dir, run)?;
+            let directory = find_run_directory(results_dir, run)?;
             let summary = RunJson::new(directory.name(), Default::default());
             RunResults { directory: directory.path().to_owned(), summary }
         }
@@ -144,7 +152,7 @@ pub async fn job_summary(
         RunState::Running | RunState::Died => {
             current_summary(RunAccess::in_directory(directory, notices).await?, notices).await?.0
         }
-        state if directory.summary().exists() => {
+        state if directory.run_json_path().exists() => {
             summarize_results(&run_results, state, &RunStatus::default())?
         }
         _ => summarize_directory(&directory),
@@ -153,9 +161,12 @@ pub async fn job_summary(
 }
 
 /// The summary of a run that no process is working on.
-async fn idle_summary(owner: &Owner, notices: &Notices) -> Result<Summary<'static>, Error> {
-    let run = owner.directory();
-    match owner.phase() {
+async fn idle_summary(
+    dir_lock: &RunDirOwner,
+    notices: &Notices,
+) -> Result<Summary<'static>, Error> {
+    let run = dir_lock.directory();
+    match dir_lock.phase() {
         Phase::Prepared => return Ok(summarize_directory(run)),
         Phase::Died(Activity::Starting) => {
             return Err(Error::input(format!("run {} did not start", run.name())));
@@ -163,7 +174,7 @@ async fn idle_summary(owner: &Owner, notices: &Notices) -> Result<Summary<'stati
         _ if !run.ledger().is_dir() => return summary_from_files(run),
         _ => {}
     }
-    let ledger = OfflineLedger::open_with_owner(owner, notices).await?;
+    let ledger = OfflineLedger::open_with_lock(dir_lock, notices).await?;
     let summary = ledger.summary().await;
     ledger.close().await;
     let summary = summary.or_fail(ErrorKind::Environment)?;
@@ -175,7 +186,7 @@ fn summary_from_files(run: &RunDirectory) -> Result<Summary<'static>, Error> {
     let mut run_results = RunResults::in_directory(run.path().to_owned())?;
     // Decide certification again: an earlier release may have written `run.json`, or a better list of required tests
     // may be available now.
-    certification::record_answers(&mut run_results.summary, run.path());
+    certification::record_certification_answers(&mut run_results.summary, run.path());
     let run_results = run_results.with_plugins();
     summarize_results(&run_results, run_results.state(), &RunStatus::default())
 }

@@ -4,9 +4,9 @@ use multibeam_proto::control::{CancelRequest, Empty};
 use multibeam_results::layout::RunDirectory;
 
 use super::access::{RunAccess, ensure_no_other_host_writes};
-use super::compat::old_process;
-use super::process::call_control_service;
-use crate::services::limits::ServiceLimitation;
+use super::compat::legacy_process;
+use super::control_socket::call_control_service;
+use crate::services::limitations::ServiceLimitation;
 use crate::support::error::Error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
@@ -26,20 +26,19 @@ pub async fn stop(
             RunAccess::Starting(run)
             | RunAccess::Running(run, _)
             | RunAccess::Finishing(run, _) => {
-                if !call_control_service(
-                    &run,
-                    |mut process| async move { process.stop(Empty {}).await },
-                )
+                if !call_control_service(&run, |mut control_client| async move {
+                    control_client.stop(Empty {}).await
+                })
                 .await?
                 {
-                    old_process::stop(&run).await?;
+                    legacy_process::stop(&run).await?;
                 }
                 Ok(run.name())
             }
             RunAccess::Idle(run) => Err(not_running_error(&run)),
         }
     };
-    RunAccess::find(location, run, notices).await?.with_retry(notices, stop).await
+    RunAccess::find(location, run, notices).await?.retry_on_phase_change(notices, stop).await
 }
 
 /// The result of a cancel request.
@@ -57,7 +56,7 @@ pub struct CancelOutcome {
 /// # Errors
 /// When the run is not running, or cannot be reached.
 #[doc(hidden)]
-pub async fn cancel(
+pub async fn cancel_run(
     access: RunAccess,
     requester: &str,
     force: bool,
@@ -70,22 +69,21 @@ pub async fn cancel(
             | RunAccess::Running(run, _)
             | RunAccess::Finishing(run, _) => {
                 let request = CancelRequest { by: requester.to_owned(), force };
-                if call_control_service(
-                    run,
-                    |mut process| async move { process.cancel(request).await },
-                )
+                if call_control_service(run, |mut control_client| async move {
+                    control_client.cancel(request).await
+                })
                 .await?
                 {
                     return Ok(CancelOutcome { run: run.name(), has_ended: false });
                 }
-                old_process::coordinator(access)?
+                legacy_process::coordinator_for_cancel(access)?
             }
             RunAccess::Idle(run) => return Err(not_running_error(run)),
         };
         let has_ended = client.cancel_as(requester.to_owned(), force).await?.has_ended;
         Ok(CancelOutcome { run: client.run, has_ended })
     };
-    access.with_retry(notices, cancel).await
+    access.retry_on_phase_change(notices, cancel).await
 }
 
 fn not_running_error(run: &RunDirectory) -> Error {

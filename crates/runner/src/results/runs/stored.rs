@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_aggregator::Handle;
+use multibeam_aggregator::LedgerHandle;
 use multibeam_aggregator::services::results_server;
 use multibeam_model::RunId;
 use multibeam_model::record::RunRecord;
@@ -19,18 +19,18 @@ use multibeam_results::plugins::PLUGINS;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::memory;
 use multibeam_rt::tasks::TaskGroup;
-use multibeam_state::Owner;
+use multibeam_state::RunDirOwner;
 use nix::unistd::{AccessFlags, access};
 use tempfile::TempDir;
 
-use super::access::claim_for_reading;
+use super::access::lock_run_for_reading;
 use super::checksums::{remove_regenerated_checksums, verify_plugin_checksums};
 use super::fetch::{self, FetchError, fetch_into_run_dir};
 use super::find::require_ledger;
-use super::summary::compose_run_summary;
+use super::run_json::compose_run_summary;
 use crate::addons::triage;
 pub use crate::compat::runs_stored_names::*;
-use crate::services::disk::DiskWatch;
+use crate::services::disk::DiskStallMonitor;
 use crate::services::roles;
 use crate::support::error::Error;
 use crate::support::files::WriteError;
@@ -43,54 +43,55 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub struct OfflineLedger {
     tasks: TaskGroup,
-    ledger: Handle,
+    ledger: LedgerHandle,
     /// The run's record.
     pub record: Arc<RunRecord>,
     /// A client for the result files that are generated from the ledger.
     pub results: ResultsClient<Endpoints>,
-    owner: Owner,
-    /// The temporary copy that was opened instead, if the ledger itself must not be written.
+    dir_lock: RunDirOwner,
+    /// A temporary copy of the ledger, which is opened in place of the original if the original must not be modified.
     _copy: Option<TempDir>,
-    _disk: DiskWatch,
+    _disk: DiskStallMonitor,
 }
 
 impl OfflineLedger {
     /// Opens the ledger of a run.
     ///
     /// # Errors
-    /// When it is in use, damaged, or lacks the run.
+    /// When the ledger is in use, is damaged, or does not contain the run.
     pub async fn open(directory: &RunDirectory) -> Result<Self, Error> {
         let notices = Notices::default();
-        let owner =
-            tokio::time::timeout(OPEN_TIMEOUT, claim_for_reading(directory, &notices)).await;
+        let dir_lock =
+            tokio::time::timeout(OPEN_TIMEOUT, lock_run_for_reading(directory, &notices)).await;
         let in_use =
             |_| Error::environment(format!("another command uses {}", directory.path().display()));
-        Self::open_with_owner(&owner.map_err(in_use)??, &notices).await
+        Self::open_with_lock(&dir_lock.map_err(in_use)??, &notices).await
     }
 
     /// Like [`Self::open`], but waits for as long as another command uses the run.
     ///
     /// # Errors
-    /// When the run is in progress, or its ledger is damaged or lacks it.
+    /// When the run is in progress, or the ledger is damaged or does not contain the run.
     #[doc(hidden)]
     pub async fn wait_and_open(directory: &RunDirectory, notices: &Notices) -> Result<Self, Error> {
-        Self::open_with_owner(&claim_for_reading(directory, notices).await?, notices).await
+        Self::open_with_lock(&lock_run_for_reading(directory, notices).await?, notices).await
     }
 
-    /// Opens the ledger of a run that the caller owns.
+    /// Opens the ledger of a run whose directory the caller has already locked.
     ///
     /// # Errors
-    /// When it is damaged, or lacks the run.
+    /// When the ledger is damaged, or does not contain the run.
     #[doc(hidden)]
-    pub async fn open_with_owner(owner: &Owner, notices: &Notices) -> Result<Self, Error> {
-        let directory = owner.directory();
+    pub async fn open_with_lock(dir_lock: &RunDirOwner, notices: &Notices) -> Result<Self, Error> {
+        let directory = dir_lock.directory();
         require_ledger(directory)?;
-        let (path, disk) = (directory.ledger(), DiskWatch::start(directory.path(), notices));
+        let (path, disk) = (directory.ledger(), DiskStallMonitor::start(directory.path(), notices));
         // The storage engine writes even when only reading, so use a copy if the ledger must not be written.
-        let copy =
-            (!owner.has_lock() || !is_writable(&path)).then(|| copy_ledger(&path)).transpose()?;
+        let copy = (!dir_lock.has_lock() || !is_writable(&path))
+            .then(|| copy_ledger(&path))
+            .transpose()?;
         let ledger = disk.open_ledger(copy.as_ref().map_or(&*path, TempDir::path)).await?;
-        let Some(record) = ledger.record(&RunId(directory.name())) else {
+        let Some(record) = ledger.run_record(&RunId(directory.name())) else {
             close_ledger(ledger).await;
             let directory = directory.path().display();
             return Err(Error::input(format!(
@@ -102,13 +103,21 @@ impl OfflineLedger {
         let (connector, incoming) = memory::duplex();
         let router =
             memory::server().layer(roles::aggregator()).add_service(results_server(ledger.clone()));
-        let drain = tasks.spawner().drain();
+        let drain = tasks.spawner().drain_signal();
         tasks.spawner().spawn("ledger", async move {
             let _ = router.serve_with_incoming_shutdown(incoming, drain.requested()).await;
         });
         let results = ResultsClient::new(connector.channel().into())
             .max_decoding_message_size(multibeam_proto::MAX_MESSAGE_BYTES);
-        Ok(Self { tasks, ledger, record, results, owner: owner.clone(), _copy: copy, _disk: disk })
+        Ok(Self {
+            tasks,
+            ledger,
+            record,
+            results,
+            dir_lock: dir_lock.clone(),
+            _copy: copy,
+            _disk: disk,
+        })
     }
 
     /// The summary of the run.
@@ -117,7 +126,7 @@ impl OfflineLedger {
     /// When it cannot be generated.
     pub async fn summary(&self) -> Result<RunJson, FetchError> {
         let summary = fetch::fetch_summary(&self.results, &self.record.run.0).await?;
-        Ok(compose_run_summary(summary, &self.owner.phase(), self.owner.path()))
+        Ok(compose_run_summary(summary, &self.dir_lock.phase(), self.dir_lock.path()))
     }
 
     /// Writes all files of the run into a directory, and returns its summary.
@@ -125,17 +134,25 @@ impl OfflineLedger {
     /// # Errors
     /// When a file cannot be generated or written.
     pub async fn write_to(&self, directory: &Path) -> Result<RunJson, FetchError> {
-        self.write(&Owner::unlocked(directory)).await
+        self.write_result_files(&RunDirOwner::unlocked(directory)).await
     }
 
-    pub(crate) async fn write(&self, destination: &Owner) -> Result<RunJson, FetchError> {
-        if destination.path().canonicalize().ok() != self.owner.path().canonicalize().ok() {
-            copy_non_ledger_files(self.owner.path(), &self.summary().await?, destination)
+    pub(crate) async fn write_result_files(
+        &self,
+        destination: &RunDirOwner,
+    ) -> Result<RunJson, FetchError> {
+        if destination.path().canonicalize().ok() != self.dir_lock.path().canonicalize().ok() {
+            copy_non_ledger_files(self.dir_lock.path(), &self.summary().await?, destination)
                 .map_err(|source| WriteError { path: destination.path().to_owned(), source })?;
         }
-        Ok(fetch_into_run_dir(&self.results, &self.record.run.0, &self.owner.phase(), destination)
-            .await?
-            .full)
+        Ok(fetch_into_run_dir(
+            &self.results,
+            &self.record.run.0,
+            &self.dir_lock.phase(),
+            destination,
+        )
+        .await?
+        .full)
     }
 
     /// Closes the ledger.
@@ -163,14 +180,19 @@ pub fn is_writable(path: &Path) -> bool {
 
 /// Copies the files that are not in the ledger: plugin results, the classification of failures, and the files that say
 /// how the CI job ended.
-fn copy_non_ledger_files(run_dir: &Path, summary: &RunJson, owner: &Owner) -> io::Result<()> {
-    let to = owner.path();
+fn copy_non_ledger_files(
+    run_dir: &Path,
+    summary: &RunJson,
+    dir_lock: &RunDirOwner,
+) -> io::Result<()> {
+    let to = dir_lock.path();
     fs::create_dir_all(to)?;
-    remove_regenerated_checksums(owner, &summary.run)?;
-    let copy_result = match triage::stored::read_triage(run_dir) {
-        Ok(original) => triage::stored::write_triage(owner, summary, original),
-        // The reports can still be generated, but the job must not count as passed.
-        Err(_) => triage::stored::reset_triage(owner, true),
+    remove_regenerated_checksums(dir_lock, &summary.run)?;
+    let copy_result = match triage::triage_file::read_triage(run_dir) {
+        Ok(original) => triage::triage_file::write_triage(dir_lock, summary, original),
+        // The failure classification is unreadable. The reports can still be generated, but mark the classification as
+        // unfinished so that the CI job does not count as passed.
+        Err(_) => triage::triage_file::reset_triage(dir_lock, true),
     };
     copy_result.map_err(io::Error::other)?;
     // Verify the originals first, because the copies get new checksums.
@@ -195,8 +217,8 @@ fn copy_non_ledger_files(run_dir: &Path, summary: &RunJson, owner: &Owner) -> io
 /// Copies directories and regular files, without their modes.
 fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
     let mut entries = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
-    // Copy files before directories: the data of a ledger in use must be copied after the file that records its last
-    // write.
+    // Copy files before subdirectories. A ledger has a top-level file that records its last write, and keeps its data
+    // in subdirectories. If the ledger is in use, this order ensures that the copied data includes that write.
     entries.sort_by_key(|entry| entry.path().is_dir());
     for entry in entries {
         let (kind, to) = (entry.file_type()?, to.join(entry.file_name()));
@@ -212,7 +234,7 @@ fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Closes the ledger. This must happen before the Tokio runtime shuts down, even after an error. Otherwise the ledger
 /// panics.
-async fn close_ledger(ledger: Handle) {
+async fn close_ledger(ledger: LedgerHandle) {
     if let Err(error) = ledger.shutdown().await {
         tracing::warn!(%error, "the ledger was not closed cleanly");
     }

@@ -6,15 +6,16 @@ use multibeam_reader::own::{determine_run_state, no_results_reason, read_expecte
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::problem::ProblemKind;
 use multibeam_results::summary::{Interruption, RunState, Summary};
-use multibeam_state::{has_run_here, other_writing_host};
+use multibeam_state::{other_writing_host, was_executed_in};
 
-use super::conclusion::conclude;
+use super::conclusion::read_conclusion;
 use super::paste::{RunAt, format_command};
 use crate::addons::shards::is_merged;
 use crate::results::page::failed_suite_nodes;
 use crate::support::error::Error;
 
-/// Summarizes a run. `results` must include its plugins, and `live_status` is the status built from its events.
+/// Summarizes a run. `results` must already include the plugin results. `live_status` is the status built from the
+/// run's events.
 ///
 /// # Errors
 /// When the run's conclusion (whether its CI job passes) cannot be read.
@@ -23,13 +24,16 @@ pub fn summarize_results(
     state: RunState,
     live_status: &RunStatus,
 ) -> Result<Summary<'static>, Error> {
-    let (conclusion, directory) = (conclude(results)?, RunDirectory::at(&results.directory));
+    let (conclusion, directory) = (read_conclusion(results)?, RunDirectory::at(&results.directory));
     // `run.json` is written before triage classifies the failures. A run that looks ended may have been interrupted
     // between these two steps.
-    let is_triage_pending =
-        conclusion.triage().problems.iter().any(|problem| problem.kind == ProblemKind::Unexamined);
+    let is_triage_pending = conclusion
+        .triage()
+        .problems
+        .iter()
+        .any(|problem| problem.kind == ProblemKind::TriageUnfinished);
     let state = match state {
-        RunState::Ended if is_triage_pending && has_run_here(&directory) => RunState::Stopped,
+        RunState::Ended if is_triage_pending && was_executed_in(&directory) => RunState::Stopped,
         RunState::Ended if is_triage_pending && !is_merged(&results.directory) => RunState::Unknown,
         state => state,
     };
@@ -38,8 +42,9 @@ pub fn summarize_results(
     Ok(with_resume_command(summary.with_conclusion(Some(conclusion)), &directory))
 }
 
-/// Adds the failed suite nodes, such as `BeforeSuite`, from the Ginkgo reports. After a stop or a cancel, some nodes
-/// were only interrupted, and the count in `run.json` does not separate them from real failures.
+/// Returns `live_status` with the failed suite-level nodes, such as `BeforeSuite`, read from the Ginkgo reports. This
+/// is needed only after a stop or a cancel, because the count in `run.json` then mixes interrupted nodes with real
+/// failures.
 fn with_suite_nodes(results: &RunResults, live_status: &RunStatus) -> RunStatus {
     let (run, mut live_status) = (&results.summary, live_status.clone());
     live_status.targets.resize_with(run.targets.len(), Default::default);
@@ -47,7 +52,8 @@ fn with_suite_nodes(results: &RunResults, live_status: &RunStatus) -> RunStatus 
         let has_failed_nodes =
             target.specs.as_ref().is_some_and(|specs| specs.failed_suite_nodes > 0);
         if has_failed_nodes
-            && (run.is_cut_short() || Interruption::from_run_json(run, target).may_have_occurred())
+            && (run.is_cancelled_or_unfinished()
+                || Interruption::from_run_json(run, target).may_have_occurred())
         {
             target_status.failures.retain(|failure| failure.attempt.is_some());
             target_status.failures.extend(failed_suite_nodes(results, target));
@@ -72,22 +78,26 @@ pub fn summarize_best_effort(
 /// resume.
 #[must_use]
 pub fn summarize_directory(directory: &RunDirectory) -> Summary<'static> {
-    if let Some(results) = RunResults::of(directory.path()).map(RunResults::with_plugins) {
+    if let Some(results) =
+        RunResults::try_in_directory(directory.path()).map(RunResults::with_plugins)
+    {
         return summarize_best_effort(&results, results.state(), &RunStatus::default());
     }
     let (run, state) = (directory.name(), determine_run_state(directory, None));
-    let record = read_expected_results(directory.path()).ok().flatten();
-    if let (Some(record), Some(reason), RunState::NotStarted) =
-        (&record, no_results_reason(directory), state)
+    let expected_results = read_expected_results(directory.path()).ok().flatten();
+    if let (Some(expected_results), Some(reason), RunState::NotStarted) =
+        (&expected_results, no_results_reason(directory), state)
     {
-        let run = record.placeholder_summary(run, &format!("it {reason}"));
+        let run = expected_results.placeholder_summary(run, &format!("it {reason}"));
         return Summary::from_run_json(&run, state, &RunStatus::default());
     }
-    let name = std::fs::read_to_string(directory.title()).ok().or_else(|| record?.name);
+    let name =
+        std::fs::read_to_string(directory.name_file_path()).ok().or_else(|| expected_results?.name);
     let status = RunStatus { run, name: name.unwrap_or_default(), ..RunStatus::default() };
     with_resume_command(Summary::without_results(state, status), directory)
 }
 
+/// Adds the `multibeam run --resume` command to the summary, if the run can be resumed from this directory.
 fn with_resume_command(
     mut summary: Summary<'static>,
     directory: &RunDirectory,
@@ -95,7 +105,7 @@ fn with_resume_command(
     if (summary.state.is_resumable()
         || summary.state == RunState::Unknown
         || summary.has_lost_cluster())
-        && has_run_here(directory)
+        && was_executed_in(directory)
     {
         let force = other_writing_host(directory).map(|_| "--force");
         let name = directory.name();

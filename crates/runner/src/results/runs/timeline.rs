@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use multibeam_model::timeline::Timeline;
 use multibeam_proto::coordinator::v1::ReadTimelineRequest;
-pub use multibeam_reader::own::timeline as read;
+pub use multibeam_reader::own::read_timeline as read;
 use multibeam_results::layout::TIMELINE;
 
 use crate::services::served::RunClient;

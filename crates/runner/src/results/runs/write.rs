@@ -7,22 +7,22 @@ use std::path::{Path, PathBuf};
 use multibeam_proto::control::Empty;
 use multibeam_reader::RunResults;
 use multibeam_reader::checksums::CHECKSUMS_FILE;
-use multibeam_reader::own::{determine_run_state, is_foreign};
-use multibeam_results::layout::{PAGE, RunDirectory};
+use multibeam_reader::own::{determine_run_state, is_from_other_tool};
+use multibeam_results::layout::{HTML_REPORT, RunDirectory};
 use multibeam_results::summary::RunState;
 use multibeam_rt::walk::files_below;
-use multibeam_state::{Activity, Owner, Phase};
+use multibeam_state::{Activity, Phase, RunDirOwner};
 
-use super::access::{RunAccess, claim_directory, claim_for_reading, still_starting_error};
+use super::access::{RunAccess, lock_run_directory, lock_run_for_reading, still_starting_error};
 use super::checksums::clear_checksums_and_error_marker;
-use super::compat::old_process;
-use super::conclusion::add_triage;
+use super::compat::legacy_process;
+use super::conclusion::update_triage_file;
+use super::control_socket::call_control_service;
 use super::fetch::{self, fetch_into_run_dir};
 use super::paste::RunAt;
-use super::process::call_control_service;
 use super::stored::{OfflineLedger, is_writable};
 use super::{files, timeline};
-use crate::addons::coverage::collect::collect;
+use crate::addons::coverage::collect::collect_api_coverage;
 use crate::results::page::{self, HtmlReport};
 use crate::services::served::RunClient;
 use crate::support::error::Error;
@@ -44,7 +44,7 @@ pub struct ResultFiles {
 /// Writes result files, the classification of failures, API coverage, and the HTML report.
 #[derive(Clone, Copy, Debug)]
 pub struct ResultsWriter<'a> {
-    /// Where commands find the run.
+    /// Where the run is stored: in a results directory, or on a coordinator service.
     pub location: &'a Location,
     /// Receives warnings.
     pub notices: &'a Notices,
@@ -73,10 +73,10 @@ impl ResultsWriter<'_> {
                 | (RunAccess::Running(_, client), destination @ Some(_)) => {
                     // Check that the run exists before creating its directory.
                     fetch::fetch_summary(&client.results, &client.run).await?;
-                    let default_dir = location.results().join(&client.run);
+                    let default_dir = location.results_dir().join(&client.run);
                     self.fetch_result_files(
                         &client,
-                        &claim_output_dir(destination.unwrap_or(&default_dir), notices).await?,
+                        &lock_output_dir(destination.unwrap_or(&default_dir), notices).await?,
                     )
                     .await
                 }
@@ -84,24 +84,25 @@ impl ResultsWriter<'_> {
                     if self.request_write(&run).await? {
                         read_result_files(&run)
                     } else {
-                        self.fetch_result_files(&client, &old_process::unlocked_owner(&run)?).await
+                        self.fetch_result_files(&client, &legacy_process::unlocked_owner(&run)?)
+                            .await
                     }
                 }
                 (RunAccess::Finishing(run, _), None) => {
                     self.request_write(&run).await.and_then(|_| read_result_files(&run))
                 }
                 (RunAccess::Finishing(run, _), Some(destination)) => {
-                    self.copy(&run, &claim_output_dir(destination, notices).await?).await
+                    self.copy(&run, &lock_output_dir(destination, notices).await?).await
                 }
                 (RunAccess::Idle(run), None) => {
-                    self.regenerate(&claim_directory(&run, notices).await?, None).await
+                    self.regenerate(&lock_run_directory(&run, notices).await?, None).await
                 }
                 (RunAccess::Idle(run), destination) => {
-                    self.regenerate(&claim_for_reading(&run, notices).await?, destination).await
+                    self.regenerate(&lock_run_for_reading(&run, notices).await?, destination).await
                 }
             }
         };
-        access.with_retry(notices, write).await
+        access.retry_on_phase_change(notices, write).await
     }
 
     /// Writes only the HTML report, respecting the lock on the run's directory. Returns the report's path.
@@ -113,9 +114,9 @@ impl ResultsWriter<'_> {
         run: Option<&str>,
         output: Option<&Path>,
     ) -> Result<PathBuf, Error> {
-        let (results, notices) = (self.location.results(), self.notices);
-        if output.is_some() || run.is_some_and(|run| is_foreign(results, Path::new(run))) {
-            return page::write(results, run, output, notices);
+        let (results, notices) = (self.location.results_dir(), self.notices);
+        if output.is_some() || run.is_some_and(|run| is_from_other_tool(results, Path::new(run))) {
+            return page::write_html_report(results, run, output, notices);
         }
         let run = &RunDirectory::at(&RunResults::open(results, run)?.directory);
         let write = |access| async move {
@@ -127,29 +128,34 @@ impl ResultsWriter<'_> {
                     Ok(())
                 }
                 RunAccess::Running(..) | RunAccess::Finishing(..) => {
-                    page::rewrite_html_report(&old_process::unlocked_owner(run)?)
+                    page::rewrite_html_report(&legacy_process::unlocked_owner(run)?)
                 }
                 RunAccess::Service(_) | RunAccess::Idle(_) => {
-                    page::rewrite_html_report(&claim_directory(run, notices).await?)
+                    page::rewrite_html_report(&lock_run_directory(run, notices).await?)
                 }
             }
         };
-        RunAccess::in_directory(run.clone(), notices).await?.with_retry(notices, write).await?;
-        Ok(run.path().join(PAGE))
+        RunAccess::in_directory(run.clone(), notices)
+            .await?
+            .retry_on_phase_change(notices, write)
+            .await?;
+        Ok(run.path().join(HTML_REPORT))
     }
 
-    /// Asks the run's process to write its files. Returns `false` if it has no control service.
+    /// Asks the run's process to write its files. Returns `false` if that process is from an older release that does
+    /// not accept such requests.
     async fn request_write(self, run: &RunDirectory) -> Result<bool, Error> {
-        let response =
-            call_control_service(run, |mut process| async move { process.write(Empty {}).await });
-        Ok(self.notices.while_waiting("waiting for the run to write its files", response).await?)
+        let response = call_control_service(run, |mut control_client| async move {
+            control_client.write(Empty {}).await
+        });
+        Ok(self.notices.with_progress("waiting for the run to write its files", response).await?)
     }
 
     /// Gets the files from a coordinator.
     pub(crate) async fn fetch_result_files(
         self,
         client: &RunClient,
-        destination: &Owner,
+        destination: &RunDirOwner,
     ) -> Result<ResultFiles, Error> {
         timeline::fetch(client, destination.path()).await;
         let summary = fetch_into_run_dir(
@@ -160,7 +166,7 @@ impl ResultsWriter<'_> {
         )
         .await?
         .full;
-        files::fetch(client, &summary, destination.path(), self.notices).await;
+        files::fetch_worker_files(client, &summary, destination.path(), self.notices).await;
         Ok(self
             .add_derived_files(
                 RunResults { directory: destination.path().to_owned(), summary },
@@ -170,42 +176,46 @@ impl ResultsWriter<'_> {
             .await)
     }
 
-    /// Regenerates the files from a run's ledger (its database). Without a ledger, the existing files are kept. A
-    /// read-only run is only summarized.
+    /// Regenerates the files from a run's ledger (its database). Without a ledger, the existing files are kept. If the
+    /// run's directory is read-only and there is no `destination`, only the summary is read from the ledger.
     async fn regenerate(
         self,
-        run_owner: &Owner,
+        source_lock: &RunDirOwner,
         destination: Option<&Path>,
     ) -> Result<ResultFiles, Error> {
-        if destination.is_none() && !run_owner.directory().ledger().is_dir() {
+        if destination.is_none() && !source_lock.directory().ledger().is_dir() {
             return Ok(self
                 .add_derived_files(
-                    RunResults::in_directory(run_owner.path().to_owned())?,
+                    RunResults::in_directory(source_lock.path().to_owned())?,
                     None,
-                    run_owner,
+                    source_lock,
                 )
                 .await);
         }
-        let ledger = OfflineLedger::open_with_owner(run_owner, self.notices).await?;
+        let ledger = OfflineLedger::open_with_lock(source_lock, self.notices).await?;
         let write_outcome = async {
-            let owner = match destination {
-                Some(destination) => claim_output_dir(destination, self.notices).await?,
-                None if is_writable(run_owner.path()) => run_owner.clone(),
-                None => return Ok((ledger.summary().await?, run_owner.clone())),
+            let destination_lock = match destination {
+                Some(destination) => lock_output_dir(destination, self.notices).await?,
+                None if is_writable(source_lock.path()) => source_lock.clone(),
+                None => return Ok((ledger.summary().await?, source_lock.clone())),
             };
-            Ok::<_, Error>((ledger.write(&owner).await?, owner))
+            Ok::<_, Error>((ledger.write_result_files(&destination_lock).await?, destination_lock))
         };
         let write_outcome = write_outcome.await;
         ledger.close().await;
         let (summary, destination) = write_outcome?;
-        let state = determine_run_state(run_owner.directory(), Some(&summary));
+        let state = determine_run_state(source_lock.directory(), Some(&summary));
         let results = RunResults { directory: destination.path().to_owned(), summary };
         Ok(ResultFiles { state, ..self.add_derived_files(results, None, &destination).await })
     }
 
-    /// Copies the files of a run whose process has the ledger open. The summary is read first, so it is never newer
-    /// than the other files.
-    async fn copy(self, run: &RunDirectory, destination: &Owner) -> Result<ResultFiles, Error> {
+    /// Copies the existing files of a run that is finishing. They cannot be regenerated, because the run's process has
+    /// the ledger open. The summary is read first, so that it is never newer than the other files.
+    async fn copy(
+        self,
+        run: &RunDirectory,
+        destination: &RunDirOwner,
+    ) -> Result<ResultFiles, Error> {
         let summary = RunResults::in_directory(run.path().to_owned())?.summary;
         clear_checksums_and_error_marker(destination);
         let is_visible =
@@ -215,7 +225,7 @@ impl ResultsWriter<'_> {
                 copy_file(&run.path().join(&name), &destination.path().join(&name))?;
             }
         }
-        super::summary::write_run_json(destination, &summary)?;
+        super::run_json::write_run_json(destination, &summary)?;
         Ok(self
             .add_derived_files(
                 RunResults { directory: destination.path().to_owned(), summary },
@@ -225,30 +235,34 @@ impl ResultsWriter<'_> {
             .await)
     }
 
+    /// Adds the outputs that are computed from the reports: the failure classification, API coverage, HTML report, and
+    /// checksums.
     async fn add_derived_files(
         self,
         results: RunResults,
         client: Option<&RunClient>,
-        owner: &Owner,
+        dir_lock: &RunDirOwner,
     ) -> ResultFiles {
         let Self { location, notices } = self;
         if let Err(error) =
-            add_triage(owner, &results, client.filter(|client| client.is_service())).await
+            update_triage_file(dir_lock, &results, client.filter(|client| client.is_service()))
+                .await
         {
             notices.warn(error);
         }
         let is_running = client.is_some() && results.summary.ended.is_none();
-        // API coverage assigns each request to a spec only once, so it must wait until all specs have finished.
+        // An audit event is attributed to a spec when it is first imported, and never again. So collect API coverage
+        // only after all specs have finished.
         if !is_running {
-            collect(owner.path(), notices);
+            collect_api_coverage(dir_lock.path(), notices);
         }
         ResultFiles {
             state: if is_running { RunState::Running } else { results.state() },
             results,
             report: page::write_report_and_checksums(
-                owner,
-                location.results(),
-                RunAt::of(location),
+                dir_lock,
+                location.results_dir(),
+                RunAt::from_location(location),
                 notices,
             ),
         }
@@ -256,10 +270,10 @@ impl ResultsWriter<'_> {
 }
 
 /// Creates and locks a directory for the files of a run whose ledger is elsewhere.
-pub(crate) async fn claim_output_dir(path: &Path, notices: &Notices) -> Result<Owner, Error> {
+pub(crate) async fn lock_output_dir(path: &Path, notices: &Notices) -> Result<RunDirOwner, Error> {
     // An error here is reported later, when the files are written.
     let _ = fs::create_dir_all(path);
-    claim_directory(&RunDirectory::at(path), notices).await
+    lock_run_directory(&RunDirectory::at(path), notices).await
 }
 
 fn read_result_files(run: &RunDirectory) -> Result<ResultFiles, Error> {

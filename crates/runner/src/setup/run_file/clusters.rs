@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::error::Error as StdError;
 use std::path::{Path, PathBuf};
 
-use multibeam_kubernetes::kubeconfig::{Entry, look_up};
-use multibeam_kubernetes::{Access, Cluster, ClusterError, Timeouts};
+use multibeam_kubernetes::kubeconfig::{ResolvedContext, resolve_context};
+use multibeam_kubernetes::{Cluster, ClusterAccess, ClusterError, Timeouts};
 use multibeam_model::run::ClusterSpec;
-use multibeam_runfile::MAX_PLAIN_NAME;
+use multibeam_runfile::MAX_RUN_OR_CLUSTER_NAME;
 
 use super::load::LoadedRunFile;
 pub use crate::compat::run_file_clusters_names::*;
@@ -28,7 +28,8 @@ pub struct ClusterSelection {
 pub struct ChosenCluster {
     /// The name of the cluster, unique among the chosen ones.
     pub name: String,
-    /// The absolute path of the kubeconfig. `None` if the context is spread over the files of $KUBECONFIG.
+    /// The absolute path of the kubeconfig. `None` if the context's definition is split across several files in
+    /// `$KUBECONFIG`.
     pub kubeconfig: Option<PathBuf>,
     /// The context in the kubeconfig.
     pub context: String,
@@ -36,8 +37,8 @@ pub struct ChosenCluster {
 
 impl ChosenCluster {
     /// The settings for connecting to the cluster.
-    pub fn access(&self) -> Access {
-        Access {
+    pub fn connection_settings(&self) -> ClusterAccess {
+        ClusterAccess {
             cluster: self.name.clone(),
             kubeconfig: self.kubeconfig.clone(),
             context: Some(self.context.clone()),
@@ -51,20 +52,23 @@ type KubeconfigAndContext<'a> = (Option<&'a Path>, Option<&'a str>);
 /// The connection settings for the clusters in the run file, or else for those in the flags.
 ///
 /// # Errors
-/// As [`resolve_cluster_flags`].
+/// As `resolve_cluster_flags`.
 pub fn connection_settings(
     run_file: Option<&LoadedRunFile>,
     args: &ClusterSelection,
-) -> Result<Vec<Access>, Error> {
+) -> Result<Vec<ClusterAccess>, Error> {
     let Some(run_file) = run_file else {
-        return Ok(resolve_cluster_flags(args)?.iter().map(ChosenCluster::access).collect());
+        return Ok(resolve_cluster_flags(args)?
+            .iter()
+            .map(ChosenCluster::connection_settings)
+            .collect());
     };
-    Ok(run_file.run.clusters.iter().map(Access::from).collect())
+    Ok(run_file.run.clusters.iter().map(ClusterAccess::from).collect())
 }
 
 /// Connects to a cluster with the default timeouts, which allow for an interactive login.
 pub(crate) async fn open_cluster(cluster: &ClusterSpec) -> Result<Cluster, ClusterError> {
-    Cluster::open(&Access::from(cluster), Timeouts::default()).await
+    Cluster::open(&ClusterAccess::from(cluster), Timeouts::default()).await
 }
 
 /// Formats an error without its cluster name prefix, for output that already shows the name.
@@ -79,8 +83,10 @@ pub fn strip_cluster_prefix(error: &dyn StdError, cluster: &str) -> String {
 /// # Errors
 /// If a kubeconfig cannot be used, or two of them lead to the same cluster.
 pub(crate) fn resolve_cluster_flags(args: &ClusterSelection) -> Result<Vec<ChosenCluster>, Error> {
-    let entries =
-        pair_flags(args)?.into_iter().map(find_entry).collect::<Result<Vec<Entry>, _>>()?;
+    let entries = pair_flags(args)?
+        .into_iter()
+        .map(look_up_context)
+        .collect::<Result<Vec<ResolvedContext>, _>>()?;
     for (index, entry) in entries.iter().enumerate() {
         if let Some(other) = entries[..index].iter().find(|other| other.server == entry.server) {
             return Err(Error::input(format!(
@@ -90,10 +96,10 @@ pub(crate) fn resolve_cluster_flags(args: &ClusterSelection) -> Result<Vec<Chose
         }
     }
     let named = unique_names(&entries).into_iter().zip(entries);
-    let chosen = named.map(|(name, Entry { files, context, server, .. })| {
+    let chosen = named.map(|(name, ResolvedContext { files, context, server, .. })| {
         // `$KUBECONFIG` may list several files. Look for a single file that defines the whole context.
         let kubeconfig = files.into_iter().find(|file| {
-            let entry_in_file = find_entry((Some(file), Some(&context)));
+            let entry_in_file = look_up_context((Some(file), Some(&context)));
             entry_in_file.is_ok_and(|entry_in_file| entry_in_file.server == server)
         });
         ChosenCluster { name, kubeconfig, context }
@@ -124,22 +130,24 @@ fn pair_flags(args: &ClusterSelection) -> Result<Vec<KubeconfigAndContext<'_>>, 
     })
 }
 
-fn find_entry((kubeconfig, context): KubeconfigAndContext<'_>) -> Result<Entry, Error> {
-    let access = Access {
+fn look_up_context(
+    (kubeconfig, context): KubeconfigAndContext<'_>,
+) -> Result<ResolvedContext, Error> {
+    let access = ClusterAccess {
         // The cluster gets its name later.
         cluster: String::new(),
         kubeconfig: kubeconfig.map(Path::to_owned),
         context: context.map(str::to_owned),
     };
-    look_up(&access).map_err(|error| Error::input(strip_cluster_prefix(&error, "")))
+    resolve_context(&access).map_err(|error| Error::input(strip_cluster_prefix(&error, "")))
 }
 
 /// Picks a unique name for each cluster. Tries the cluster names in the kubeconfigs, then the file names, then the
 /// context names. Cluster names often collide, because kubeadm calls every cluster `kubernetes`.
-fn unique_names(entries: &[Entry]) -> Vec<String> {
+fn unique_names(entries: &[ResolvedContext]) -> Vec<String> {
     let by_cluster: Vec<String> =
         entries.iter().map(|entry| sanitize_name(&entry.cluster)).collect();
-    let file_name = |entry: &Entry| {
+    let file_name = |entry: &ResolvedContext| {
         let stem = entry.files.first().and_then(|file| file.file_stem());
         sanitize_name(&stem.map(|stem| stem.to_string_lossy()).unwrap_or_default())
     };
@@ -157,7 +165,7 @@ fn number_duplicates(names: Vec<String>) -> Vec<String> {
     let make_unique = |name: String| {
         let numbered_names = (2_u32..).map(|number| {
             let suffix = format!("-{number}");
-            format!("{}{suffix}", &name[..name.len().min(MAX_PLAIN_NAME - suffix.len())])
+            format!("{}{suffix}", &name[..name.len().min(MAX_RUN_OR_CLUSTER_NAME - suffix.len())])
         });
         let mut candidates = std::iter::once(name.clone()).chain(numbered_names);
         candidates.find(|name| taken.insert(name.clone())).unwrap_or(name)
@@ -173,7 +181,7 @@ fn sanitize_name(text: &str) -> String {
     let name: String = last_segment.chars().map(|c| if is_allowed(c) { c } else { '-' }).collect();
     let is_punctuation = |c: char| !c.is_ascii_alphanumeric();
     let name = name.trim_matches(is_punctuation);
-    let name = name[..name.len().min(MAX_PLAIN_NAME)].trim_end_matches(is_punctuation);
+    let name = name[..name.len().min(MAX_RUN_OR_CLUSTER_NAME)].trim_end_matches(is_punctuation);
     if name.is_empty() { "cluster".to_owned() } else { name.to_owned() }
 }
 

@@ -1,18 +1,20 @@
-//! Checking the files and directories that a run file names, without starting anything.
+//! Checks the files and directories that a run file names, without starting anything.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use multibeam_runfile::{Code, Diagnostic, Mention, MentionedResource, Place, Severity};
+use multibeam_runfile::{
+    Code, Diagnostic, MentionedResource, ResourceMention, Severity, SourcePosition,
+};
 use multibeam_worker::agent::{Server, check_binary, check_kubeconfig};
 use multibeam_worker::discover::inspect_blocking;
 
-use super::findings::finding;
+use super::findings::diagnostic_from_text;
 use super::paths::resolve_path;
 pub use crate::compat::run_file_disk_names::*;
 use crate::support::error::Error;
-use crate::support::files::{MAX_TEXT, read};
+use crate::support::files::{MAX_TEXT, read_limited};
 
 /// Which of the paths in a run file to check on this host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,22 +50,28 @@ impl PathChecks {
 }
 
 /// Checks the paths that a run file mentions. Relative paths are resolved against `directory`.
-pub fn check(mentions: &[Mention], directory: &Path, path_checks: PathChecks) -> Vec<Diagnostic> {
+pub fn check_paths(
+    mentions: &[ResourceMention],
+    directory: &Path,
+    path_checks: PathChecks,
+) -> Vec<Diagnostic> {
     let mut servers = SeenApiServers::default();
     let selected = mentions.iter().filter(|mention| path_checks.covers(&mention.what));
     let errors = selected.filter_map(|mention| {
         let (position, code, error) = check_mention(mention, directory, &mut servers).err()?;
-        Some(finding(position, Severity::Error, code, &error.to_string()))
+        Some(diagnostic_from_text(position, Severity::Error, code, &error.to_string()))
     });
     errors.collect()
 }
 
+/// Checks one path that the run file refers to. An error comes with the position to report it at, and a diagnostic
+/// code.
 fn check_mention<'a>(
-    mention: &'a Mention,
+    mention: &'a ResourceMention,
     directory: &Path,
     servers: &mut SeenApiServers,
-) -> Result<(), (&'a Place, Code, Error)> {
-    let Mention { what: kind, place: position, context: context_position } = mention;
+) -> Result<(), (&'a SourcePosition, Code, Error)> {
+    let ResourceMention { what: kind, place: position, context: context_position } = mention;
     let with_code = |code| move |error| (position, code, error);
     match kind {
         MentionedResource::Binary { path, .. } => check_binary(&resolve_path(directory, path))
@@ -119,11 +127,13 @@ fn check_work_dir(path: &Path) -> Result<(), Error> {
     }
 }
 
-/// The suite creates a Secret from this file in every namespace. The API server rejects one without `auths`.
+/// Checks that the file has an `auths` object. The suite creates a pull Secret from the file in every namespace, and
+/// the API server rejects such a Secret without `auths`.
 fn check_docker_config(path: &Path) -> Result<(), Error> {
     let expected =
         || format!("expected a Docker config file with registry credentials at {}", path.display());
-    let text = read(path, MAX_TEXT).map_err(|error| Error::input(expected()).caused_by(error))?;
+    let text =
+        read_limited(path, MAX_TEXT).map_err(|error| Error::input(expected()).caused_by(error))?;
     match serde_json::from_slice::<serde_json::Value>(&text) {
         Ok(config) if config["auths"].is_object() => Ok(()),
         _ => Err(Error::input(expected() + ", but it has no \"auths\"")),
@@ -143,13 +153,15 @@ fn check_results(path: &Path) -> Result<(), Error> {
     }
 }
 
-/// The API servers of the kubeconfigs so far, each with the name and line of its first cluster.
+/// The API servers of the clusters checked so far. Each maps to the name and the run file line of the first cluster
+/// that uses it.
 #[derive(Debug, Default)]
 struct SeenApiServers(BTreeMap<Server, (String, usize)>);
 
 impl SeenApiServers {
-    /// Rejects a cluster that has two names, because the suite would run on it twice at once. Two addresses of the same
-    /// cluster are detected only later, when workers read its identity.
+    /// Adds a cluster's API server. Fails if another cluster has the same server, because the suite would then run on
+    /// it twice at once. One cluster with two different addresses is detected only later, when workers read its
+    /// identity.
     fn add(&mut self, server: Server, cluster: &str, line: usize) -> Result<(), Error> {
         let Some((first, first_line)) = self.0.get(&server) else {
             self.0.insert(server, (cluster.to_owned(), line));
@@ -202,7 +214,7 @@ users:
         );
         let file = multibeam_runfile::examine("run.yaml", text.as_bytes(), None);
         assert!(file.run.is_some(), "{}", file.found);
-        let findings = check(&file.mentions, scratch.path(), path_checks).into_iter();
+        let findings = check_paths(&file.mentions, scratch.path(), path_checks).into_iter();
         let directory = scratch.path().to_string_lossy().into_owned();
         let rows = findings.map(|finding| {
             let text = format!(

@@ -1,7 +1,6 @@
-//! Builds and reports diagnostics (also called findings) for run files, and for the `PRODUCT.yaml` of conformance
-//! submissions.
+//! Builds and reports diagnostics for run files, and for the `PRODUCT.yaml` of conformance submissions.
 
-use multibeam_runfile::{Code, Diagnostic, Diagnostics, Place, Severity};
+use multibeam_runfile::{Code, Diagnostic, Diagnostics, Severity, SourcePosition};
 use multibeam_text::sanitize_line;
 
 pub use crate::compat::run_file_findings_names::*;
@@ -20,19 +19,24 @@ pub fn require_valid<T>(
     require_valid_with_findings(content, diagnostics.into(), notices)
 }
 
-/// Like [`require_valid`], but also accepts diagnostics that have no position in a file.
+/// Like [`require_valid`], but takes [`Findings`], which can also hold diagnostics without a position in a file.
 pub(crate) fn require_valid_with_findings<T>(
     content: Option<T>,
-    diagnostics: Findings,
+    findings: Findings,
     notices: &Notices,
 ) -> Result<T, Error> {
-    let Some(content) = content else { return Err(diagnostics.into()) };
-    notices.send(Notice::Findings(&diagnostics));
+    let Some(content) = content else { return Err(findings.into()) };
+    notices.send(Notice::Findings(&findings));
     Ok(content)
 }
 
 /// Builds a diagnostic from a text. The first line may end with a hint; the other lines are output of another process.
-pub fn finding(position: &Place, severity: Severity, code: Code, text: &str) -> Diagnostic {
+pub fn diagnostic_from_text(
+    position: &SourcePosition,
+    severity: Severity,
+    code: Code,
+    text: &str,
+) -> Diagnostic {
     let mut lines = text.lines();
     let first_line = lines.next().unwrap_or_default();
     let hint = first_line.strip_suffix(')').and_then(|line| line.split_once(" (hint: "));
@@ -47,9 +51,9 @@ mod tests {
 
     #[test]
     fn a_text_is_split_into_message_hint_and_detail() {
-        let position = Place { line: 3, column: 5, length: 1, source: "    x".to_owned() };
+        let position = SourcePosition { line: 3, column: 5, length: 1, source: "    x".to_owned() };
         let split = |text| {
-            let diagnostic = finding(&position, Severity::Error, Code::BadSuite, text);
+            let diagnostic = diagnostic_from_text(&position, Severity::Error, Code::BadSuite, text);
             (diagnostic.message, diagnostic.hint, diagnostic.detail)
         };
         let hint = Some("chmod +x it".to_owned());

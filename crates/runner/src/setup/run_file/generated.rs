@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use multibeam_runfile::{
-    AUTO_PROCESSES, Code, Diagnostics, HumanDuration, MAX_PLAIN_NAME, Mode, is_target_name,
+    AUTO_PROCESSES, Code, Diagnostics, HumanDuration, MAX_RUN_OR_CLUSTER_NAME, Mode, is_target_name,
 };
-use multibeam_text::shell::with_value;
+use multibeam_text::shell::flag_with_value;
 use multibeam_text::version::ClusterVersion;
 
 use crate::support::error::Findings;
@@ -16,7 +16,7 @@ use crate::support::error::Findings;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RunFromFlags {
     /// The suite; `None` to use the suite of each cluster's release.
-    pub(crate) suite: Option<Suite>,
+    pub(crate) suite: Option<SuiteChoice>,
     /// The registry, archive, or directory with the images.
     pub(crate) registry: Option<String>,
     /// Whether `registry` is an archive or a directory. It then supplies only the suite, not the images that specs
@@ -26,7 +26,7 @@ pub(crate) struct RunFromFlags {
     pub(crate) mode: Option<Mode>,
     /// Go regular expressions for the specs to run.
     pub(crate) focus: Vec<String>,
-    /// Whether the user has given the focus.
+    /// Whether `focus` comes from `--focus`, rather than from a default.
     pub(crate) has_explicit_focus: bool,
     /// Go regular expressions for the specs to skip.
     pub(crate) skip: Vec<String>,
@@ -61,7 +61,7 @@ pub(crate) struct VerbatimSettings {
 
 /// A suite that the user names.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Suite {
+pub(crate) enum SuiteChoice {
     /// The path of a test binary.
     Binary(String),
     /// The conformance suite of a release.
@@ -97,13 +97,13 @@ struct Line {
 
 impl RunFromFlags {
     /// Groups the clusters into targets. Clusters with the same version share a target.
-    pub(crate) fn targets(&self) -> BTreeMap<String, Vec<&ClusterEntry>> {
+    pub(crate) fn clusters_by_target(&self) -> BTreeMap<String, Vec<&ClusterEntry>> {
         let mut targets: BTreeMap<String, Vec<&ClusterEntry>> = BTreeMap::new();
         for cluster in &self.clusters {
             let name = match (&cluster.version, &self.suite) {
                 (Some(version), _) => version.to_string(),
-                (None, Some(Suite::Release(name))) => name.clone(),
-                (None, Some(Suite::Binary(path))) => target_name_for_binary(path),
+                (None, Some(SuiteChoice::Release(name))) => name.clone(),
+                (None, Some(SuiteChoice::Binary(path))) => target_name_for_binary(path),
                 (None, None) => cluster.name.clone(),
             };
             targets.entry(name).or_default().push(cluster);
@@ -116,8 +116,8 @@ impl RunFromFlags {
         }
     }
 
-    /// A note for clusters whose versions differ only in the vendor's build. It explains why each runs all specs, and
-    /// how to make them share the specs.
+    /// A note for the user if two clusters have versions that differ only in the vendor's build. It explains why each
+    /// cluster runs all specs, and how to divide the specs between them instead.
     pub(crate) fn note_on_differing_builds(&self) -> Option<String> {
         let versions = || {
             self.clusters
@@ -142,16 +142,19 @@ impl RunFromFlags {
     /// The flags that select the specs, as the user has given them.
     pub(crate) fn filter_flags(&self) -> Vec<String> {
         let focus = self.focus.iter().filter(|_| self.has_explicit_focus);
-        let filters = (focus.map(|pattern| with_value("--focus", pattern)))
-            .chain(self.skip.iter().map(|pattern| with_value("--skip", pattern)))
+        let filters = (focus.map(|pattern| flag_with_value("--focus", pattern)))
+            .chain(self.skip.iter().map(|pattern| flag_with_value("--skip", pattern)))
             .chain(
-                self.settings.label_filter.iter().map(|text| with_value("--label-filter", text)),
+                self.settings
+                    .label_filter
+                    .iter()
+                    .map(|text| flag_with_value("--label-filter", text)),
             );
         filters.collect()
     }
 
     /// Generates the run file.
-    pub(crate) fn generate(&self) -> GeneratedFile {
+    pub(crate) fn generate_run_file(&self) -> GeneratedFile {
         let mut file = GeneratedFile::default();
         file.add("", "apiVersion: multibeam.dev/v1");
         file.add("", "kind: Run");
@@ -187,7 +190,7 @@ impl RunFromFlags {
             timeout.inspect(|limit| file.add("--plugin-timeout", format!("    timeout: {limit}")));
         }
         file.add("", "targets:");
-        for (target, clusters) in self.targets() {
+        for (target, clusters) in self.clusters_by_target() {
             let flag = if name.as_ref() == Some(&target) { "--name" } else { "" };
             file.add(flag, format!("  - name: {}", yaml_scalar(&target)));
             if let (None, Some(release), false) =
@@ -217,10 +220,10 @@ impl RunFromFlags {
     fn suite_keys(&self) -> GeneratedFile {
         let mut file = GeneratedFile::default();
         match &self.suite {
-            Some(Suite::Binary(path)) => {
+            Some(SuiteChoice::Binary(path)) => {
                 file.add("--suite", format!("  binary: {}", yaml_scalar(path)))
             }
-            Some(Suite::Release(tag)) => {
+            Some(SuiteChoice::Release(tag)) => {
                 file.add("--suite", format!("  release: {}", yaml_scalar(tag)))
             }
             None => {}
@@ -238,16 +241,16 @@ impl RunFromFlags {
                 file.add("", format!("  {key}:"));
             }
             for value in values {
-                // Record the flag only for filters. A suite argument may contain a secret, and diagnostics already name
-                // the argument.
+                // Record the flag with its value only for filters. The value of a suite argument may be a secret, and
+                // diagnostics already say which argument they are about.
                 let is_filter = key != "args";
-                let flag = is_filter.then(|| with_value(&format!("--{key}"), value));
+                let flag = is_filter.then(|| flag_with_value(&format!("--{key}"), value));
                 file.add(flag.unwrap_or_default(), format!("    - {}", yaml_scalar(value)));
             }
         }
         if let Some(text) = label_filter {
             file.add(
-                with_value("--label-filter", text),
+                flag_with_value("--label-filter", text),
                 format!("  labelFilter: {}", yaml_scalar(text)),
             );
         }
@@ -280,7 +283,8 @@ impl GeneratedFile {
         self.lines.iter().flat_map(|line| [&line.text, "\n"]).collect()
     }
 
-    /// Turns findings about generated lines, which the user has never seen, into findings about the flags.
+    /// Rewrites diagnostics about the generated file, which the user has never seen, so that they name the responsible
+    /// flags. The results have no file position (they are `unplaced`).
     pub(crate) fn attribute_to_flags(&self, diagnostics: &Diagnostics) -> Findings {
         let mut messages = Vec::from_iter(diagnostics.items.iter().map(|item| {
             let line = self.lines.get(item.line - 1).filter(|line| !line.flag.is_empty());
@@ -313,7 +317,7 @@ fn target_name_for_binary(path: &str) -> String {
     let stem = file.strip_suffix(".test").unwrap_or(file);
     let sanitize =
         |c: char| if c.is_ascii_alphanumeric() || c == '-' || c == '_' { c } else { '-' };
-    let name: String = stem.chars().map(sanitize).take(MAX_PLAIN_NAME).collect();
+    let name: String = stem.chars().map(sanitize).take(MAX_RUN_OR_CLUSTER_NAME).collect();
     match name.trim_matches(['-', '_']) {
         "" => "suite".to_owned(),
         name if is_target_name(name) => name.to_owned(),
@@ -359,8 +363,8 @@ mod tests {
     }
 
     fn read(flags: &RunFromFlags, mode: Option<Mode>) -> multibeam_runfile::RunFile {
-        let text = flags.generate().text();
-        multibeam_runfile::parse_as("flags", &text, mode)
+        let text = flags.generate_run_file().text();
+        multibeam_runfile::parse_with_mode("flags", &text, mode)
             .unwrap_or_else(|diagnostics| panic!("{diagnostics}\n{text}"))
             .run
     }
@@ -393,7 +397,7 @@ mod tests {
         for mode in Mode::ALL {
             let flags = RunFromFlags {
                 mode: Some(mode),
-                suite: Some(Suite::Release("v1.36.2".to_owned())),
+                suite: Some(SuiteChoice::Release("v1.36.2".to_owned())),
                 clusters: vec![cluster("a", None)],
                 ..RunFromFlags::default()
             };
@@ -424,7 +428,7 @@ mod tests {
             let mut one = cluster("a", None);
             one.context = Some(text.clone());
             let described = RunFromFlags {
-                suite: Some(Suite::Binary(text.clone())),
+                suite: Some(SuiteChoice::Binary(text.clone())),
                 clusters: vec![one],
                 ..RunFromFlags::default()
             };

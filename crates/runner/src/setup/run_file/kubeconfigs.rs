@@ -7,8 +7,8 @@ use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_runfile::Code;
 use multibeam_worker::agent::check_kubeconfig;
 
-use super::origin::Origin;
-use crate::services::limits::ServiceLimitation;
+use super::origin::RunOrigin;
+use crate::services::limitations::ServiceLimitation;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
@@ -23,15 +23,15 @@ pub(crate) fn check(spec: &RunSpec) -> Result<(), Error> {
         result.err().map(|problem| problem.message)
     };
     let errors = spec.clusters.iter().filter_map(|cluster| Some((None, problem(cluster)?)));
-    Origin::EarlierRun.fail_if_any(Code::BadKubeconfig, errors)
+    RunOrigin::EarlierRun.fail_if_any(Code::BadKubeconfig, errors)
 }
 
 /// Removes the kubeconfigs from a run for a coordinator service, and warns that they have no effect. This is
 /// not an error, because the same run file may also be used for runs on this host.
-pub(crate) fn remove_for_services(spec: &mut RunSpec, origin: Origin<'_>, notices: &Notices) {
+pub(crate) fn remove_for_services(spec: &mut RunSpec, origin: RunOrigin<'_>, notices: &Notices) {
     let unused = spec.clusters.iter().filter(|cluster| cluster.kubeconfig.is_some());
     let unused = unused.map(|cluster| {
-        (origin.kubeconfig(&cluster.name), ServiceLimitation::Kubeconfig.into_warning())
+        (origin.kubeconfig_position(&cluster.name), ServiceLimitation::Kubeconfig.into_warning())
     });
     origin.warn(Code::Unused, unused, notices);
     for cluster in &mut spec.clusters {

@@ -7,17 +7,17 @@ use multibeam_model::run::RunSpec;
 use multibeam_results::context::SkipWithReason;
 use multibeam_runfile::bounds::MAX_FILE_BYTES;
 use multibeam_runfile::{
-    Code, Coverage, Diagnostic, Diagnostics, Mention, Mode, PluginList, RunFile, RunFileContents,
-    Severity,
+    Code, Coverage, Diagnostic, Diagnostics, Mode, PluginList, ResourceMention, RunFile,
+    RunFileContents, Severity,
 };
 
-use super::cell::MatrixCell;
 use super::disk::{self, PathChecks};
 use super::findings::require_valid;
 use super::paths::resolve_path;
+use super::single_target::SingleTarget;
 use super::spec::run_spec;
 pub use crate::compat::run_file_load_names::*;
-use crate::run::options::Options;
+use crate::run::options::RunOptions;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::read_start;
 use crate::support::location::Location;
@@ -26,7 +26,7 @@ use crate::support::notice::{Notice, Notices};
 /// A run file that has been read.
 #[derive(Clone, Debug)]
 pub struct LoadedRunFile {
-    /// The run that it describes. Paths are absolute.
+    /// The run that the file describes. Paths are absolute.
     pub run: RunSpec,
     /// The targets that use the suite of a Kubernetes release, which must be fetched before the run can start.
     pub releases: Vec<TargetRelease>,
@@ -38,19 +38,18 @@ pub struct LoadedRunFile {
     pub plugins: PluginList,
     /// `results.dir` of the run file, absolute.
     results_dir: PathBuf,
-    /// The name of the file, for findings about it.
+    /// The name of the file, as shown in diagnostics.
     pub name: String,
-    /// The files and directories that it names, with their positions.
-    pub(crate) mentions: Vec<Mention>,
-    pub(crate) options: Options,
+    /// The paths that the run file refers to, each with its position in the file.
+    pub(crate) mentioned_paths: Vec<ResourceMention>,
+    pub(crate) options: RunOptions,
     /// The names of all targets in the file, including those that `--target` excludes.
     pub(crate) all_targets: BTreeSet<String>,
-    /// Whether a suite has `release` or `registry`.
-    pub(crate) names_release: bool,
-    /// The skips with reasons, by the name of their target.
-    pub(crate) skips: BTreeMap<String, Vec<SkipWithReason>>,
+    pub(crate) has_release_or_registry: bool,
+    /// The skip patterns for which the file gives a reason, by target name.
+    pub(crate) skip_reasons: BTreeMap<String, Vec<SkipWithReason>>,
     /// The names of the targets whose suites were fetched from Kubernetes' own registry.
-    pub(crate) official_suites: BTreeSet<String>,
+    pub(crate) official_suite_targets: BTreeSet<String>,
     /// The flags that select the specs, if the file was generated from flags.
     pub(crate) filter_flags: Vec<String>,
     /// The warning that a certified run selects all specs. It is deferred until the specs are counted.
@@ -72,12 +71,12 @@ pub struct TargetRelease {
 
 impl LoadedRunFile {
     /// The results directory from `location` if it sets one, or else from the run file.
-    pub fn results_at<'a>(&'a self, location: &'a Location) -> &'a Path {
+    pub fn results_dir_for<'a>(&'a self, location: &'a Location) -> &'a Path {
         location.results.as_deref().unwrap_or(&self.results_dir)
     }
 
     /// Sends the warning that [`require_valid_run_file`] deferred, with `counts` appended.
-    pub(crate) fn warn_of_whole_suite(&self, counts: &str, notices: &Notices) {
+    pub(crate) fn warn_if_all_specs_selected(&self, counts: &str, notices: &Notices) {
         if let Some(mut warning) = self.whole_suite_warning.clone() {
             warning.message += counts;
             notices.send(Notice::Findings(&Diagnostics::new(&self.name, vec![warning]).into()));
@@ -87,8 +86,8 @@ impl LoadedRunFile {
 
 /// The content of a file that may be a run file, or the `PRODUCT.yaml` of a conformance submission.
 #[derive(Debug)]
-pub struct Source {
-    /// The name of the file, for findings about it.
+pub struct SourceFile {
+    /// The name of the file, as shown in diagnostics.
     pub name: String,
     /// The content.
     pub bytes: Vec<u8>,
@@ -96,17 +95,18 @@ pub struct Source {
     pub(super) directory: PathBuf,
 }
 
-/// Reads and checks a run file, and sends its warnings. A mode may select the specs.
+/// Reads and checks a run file, and sends its warnings to `notices`. If `mode` (from `--mode`) is given, it selects the
+/// specs.
 ///
 /// # Errors
 /// When the file is unreadable or invalid.
-pub fn load(
+pub fn load_run_file(
     path: &Path,
     mode: Option<Mode>,
     path_checks: PathChecks,
     notices: &Notices,
 ) -> Result<LoadedRunFile, Error> {
-    load_source(Source::read(path)?, mode, path_checks, notices)
+    load_source(SourceFile::read(path)?, mode, path_checks, notices)
 }
 
 /// Checks a run file that was already read, and sends its warnings.
@@ -114,28 +114,28 @@ pub fn load(
 /// # Errors
 /// When the file is invalid.
 pub fn load_source(
-    source: Source,
+    source: SourceFile,
     mode: Option<Mode>,
     path_checks: PathChecks,
     notices: &Notices,
 ) -> Result<LoadedRunFile, Error> {
-    let (run_file, diagnostics) = examine(source, mode, path_checks);
+    let (run_file, diagnostics) = validate_run_file(source, mode, path_checks);
     require_valid(run_file, diagnostics, notices)
 }
 
-/// Like [`load`], but the run has only one of the file's targets.
+/// Like [`load_run_file`], but the run has only one of the file's targets.
 pub(crate) fn load_single_target(
     path: &Path,
-    cell: &MatrixCell,
+    single_target: &SingleTarget,
     mode: Option<Mode>,
     path_checks: PathChecks,
     notices: &Notices,
 ) -> Result<LoadedRunFile, Error> {
-    let Source { name, bytes, directory } = Source::read(path)?;
+    let SourceFile { name, bytes, directory } = SourceFile::read(path)?;
     let mut contents = parse_contents(&name, &bytes, mode, path_checks);
     let all_targets = contents.analysis.run.iter().flat_map(target_names).collect();
-    cell.retain_only_target(&mut contents)?;
-    let (run_file, diagnostics) = examine_contents(contents, name, &directory, path_checks);
+    single_target.retain_only_target(&mut contents)?;
+    let (run_file, diagnostics) = validate_contents(contents, name, &directory, path_checks);
     Ok(LoadedRunFile {
         all_targets,
         ..require_valid_run_file(run_file, diagnostics, path_checks, notices)?
@@ -163,14 +163,14 @@ fn target_names(file: &RunFile) -> BTreeSet<String> {
     file.targets.iter().map(|target| target.name.clone()).collect()
 }
 
-/// Checks a run file, and returns the findings instead of sending them.
-pub fn examine(
-    source: Source,
+/// Checks a run file. Returns the loaded file if it is valid, and all diagnostics.
+pub fn validate_run_file(
+    source: SourceFile,
     mode: Option<Mode>,
     path_checks: PathChecks,
 ) -> (Option<LoadedRunFile>, Diagnostics) {
-    let Source { name, bytes, directory } = source;
-    examine_contents(
+    let SourceFile { name, bytes, directory } = source;
+    validate_contents(
         parse_contents(&name, &bytes, mode, path_checks),
         name,
         &directory,
@@ -191,13 +191,15 @@ fn parse_contents(
     }
 }
 
-fn examine_contents(
+/// Checks the option values and the paths of a parsed run file, and adds the resulting diagnostics to the parser's own
+/// (`analysis.found`). Builds the [`LoadedRunFile`] if there is no error.
+fn validate_contents(
     contents: RunFileContents,
     name: String,
     directory: &Path,
     path_checks: PathChecks,
 ) -> (Option<LoadedRunFile>, Diagnostics) {
-    let RunFileContents { analysis, mut plugins, skips, scalars } = contents;
+    let RunFileContents { analysis, mut plugins, skips, top_level_scalars: scalars } = contents;
     let to_skips = |skips: Vec<[String; 2]>| {
         skips.into_iter().map(|[pattern, reason]| SkipWithReason { pattern, reason }).collect()
     };
@@ -211,7 +213,7 @@ fn examine_contents(
     // The run file parser checks only the types of option values.
     let invalid_options =
         scalars.iter().filter(|_| analysis.run.is_some()).filter_map(|(key, value, position)| {
-            let error = Options::from_entries([(key.clone(), value.clone())]).err()?;
+            let error = RunOptions::from_entries([(key.clone(), value.clone())]).err()?;
             Some(position.finding(
                 Severity::Error,
                 Code::BadValue,
@@ -219,33 +221,33 @@ fn examine_contents(
                 None,
             ))
         });
-    let diagnostics = analysis
-        .found
-        .and(invalid_options.chain(disk::check(&mentions, directory, path_checks)).collect());
-    let options = Options::from_entries(scalars.into_iter().map(|(key, value, _)| (key, value)));
+    let diagnostics = analysis.found.merged_with(
+        invalid_options.chain(disk::check_paths(&mentions, directory, path_checks)).collect(),
+    );
+    let options = RunOptions::from_entries(scalars.into_iter().map(|(key, value, _)| (key, value)));
     let valid = analysis.run.filter(|_| !diagnostics.has_errors());
     let run_file = valid.map(|file| LoadedRunFile {
         run: run_spec(&file, directory),
-        releases: releases(&file, directory),
-        names_release: (file.targets.iter())
+        releases: target_releases(&file, directory),
+        has_release_or_registry: (file.targets.iter())
             .any(|target| target.suite.release.is_some() || target.suite.registry.is_some()),
         mirror: file.images.mirror.clone(),
-        coverage: coverage(&file, directory),
+        coverage: resolve_coverage(&file, directory),
         plugins,
         results_dir: resolve_path(directory, &file.results.dir),
         name,
-        mentions,
+        mentioned_paths: mentions,
         all_targets: target_names(&file),
-        official_suites: BTreeSet::new(),
+        official_suite_targets: BTreeSet::new(),
         filter_flags: Vec::new(),
         whole_suite_warning: None,
         options: options.unwrap_or_default().resolve_paths(directory),
-        skips: skips.into_iter().map(|(target, skips)| (target, to_skips(skips))).collect(),
+        skip_reasons: skips.into_iter().map(|(target, skips)| (target, to_skips(skips))).collect(),
     });
     (run_file, diagnostics)
 }
 
-fn coverage(file: &RunFile, directory: &Path) -> Option<Coverage> {
+fn resolve_coverage(file: &RunFile, directory: &Path) -> Option<Coverage> {
     let mut coverage = file.coverage.clone()?;
     if coverage.listen.is_none() {
         coverage.path = resolve_path(directory, &coverage.path).to_string_lossy().into_owned();
@@ -253,7 +255,7 @@ fn coverage(file: &RunFile, directory: &Path) -> Option<Coverage> {
     Some(coverage)
 }
 
-fn releases(file: &RunFile, directory: &Path) -> Vec<TargetRelease> {
+fn target_releases(file: &RunFile, directory: &Path) -> Vec<TargetRelease> {
     let targets = file.targets.iter().enumerate();
     let target_releases = targets.filter_map(|(index, target)| {
         // A mirror also has the conformance image.
@@ -268,9 +270,9 @@ fn releases(file: &RunFile, directory: &Path) -> Vec<TargetRelease> {
     target_releases.collect()
 }
 
-// === impl Source ===
+// === impl SourceFile ===
 
-impl Source {
+impl SourceFile {
     /// Wraps a generated run file. Its relative paths are resolved as if it were stored at `name`.
     ///
     /// # Errors

@@ -1,16 +1,19 @@
 //! Attaches run file positions to findings (errors and warnings) about suites and kubeconfigs, if the run comes from a
 //! run file.
 
-use multibeam_runfile::{Code, Diagnostic, Diagnostics, MentionedResource, Place, Severity};
+use multibeam_runfile::{
+    Code, Diagnostic, Diagnostics, MentionedResource, Severity, SourcePosition,
+};
 
-use super::findings::finding;
+use super::findings::diagnostic_from_text;
 use super::load::LoadedRunFile;
+pub use crate::compat::run_file_origin_names::*;
 use crate::support::error::{Error, Findings};
 use crate::support::notice::{Notice, Notices};
 
 /// Where a run comes from.
 #[derive(Clone, Copy, Debug)]
-pub enum Origin<'a> {
+pub enum RunOrigin<'a> {
     /// A run file that was just read.
     RunFile(&'a LoadedRunFile),
     /// An earlier run, whose run file may no longer exist, or a specification built in code.
@@ -18,20 +21,20 @@ pub enum Origin<'a> {
 }
 
 /// A finding, and its position in the run file if there is one.
-type Finding<'a> = (Option<&'a Place>, String);
+type Finding<'a> = (Option<&'a SourcePosition>, String);
 
-// === impl Origin ===
+// === impl RunOrigin ===
 
-impl<'a> Origin<'a> {
+impl<'a> RunOrigin<'a> {
     /// The position of a cluster's kubeconfig.
-    pub fn kubeconfig(self, name: &str) -> Option<&'a Place> {
+    pub fn kubeconfig_position(self, name: &str) -> Option<&'a SourcePosition> {
         self.find_position(
             |kind| matches!(kind, MentionedResource::Kubeconfig { cluster, .. } if cluster == name),
         )
     }
 
     /// The position of a target's suite.
-    pub fn binary(self, name: &str) -> Option<&'a Place> {
+    pub fn suite_position(self, name: &str) -> Option<&'a SourcePosition> {
         self.find_position(|kind| match kind {
             MentionedResource::Binary { target, .. }
             | MentionedResource::Release { target, .. } => target == name,
@@ -39,9 +42,12 @@ impl<'a> Origin<'a> {
         })
     }
 
-    fn find_position(self, predicate: impl Fn(&MentionedResource) -> bool) -> Option<&'a Place> {
+    fn find_position(
+        self,
+        predicate: impl Fn(&MentionedResource) -> bool,
+    ) -> Option<&'a SourcePosition> {
         let Self::RunFile(run_file) = self else { return None };
-        let mention = run_file.mentions.iter().find(|mention| predicate(&mention.what));
+        let mention = run_file.mentioned_paths.iter().find(|mention| predicate(&mention.what));
         mention.map(|mention| &mention.place)
     }
 
@@ -58,7 +64,7 @@ impl<'a> Origin<'a> {
         if errors.is_empty() {
             return Ok(());
         }
-        Err(self.findings(Severity::Error, code, errors).into())
+        Err(self.collect_findings(Severity::Error, code, errors).into())
     }
 
     /// Sends warnings.
@@ -68,11 +74,12 @@ impl<'a> Origin<'a> {
         warnings: impl IntoIterator<Item = Finding<'a>>,
         notices: &Notices,
     ) {
-        notices.send(Notice::Findings(&self.findings(Severity::Warning, code, warnings)));
+        notices.send(Notice::Findings(&self.collect_findings(Severity::Warning, code, warnings)));
     }
 
-    /// Equal findings about the same position count once.
-    fn findings(
+    /// Sorts findings into those with a position in the run file and those without (`unplaced`), and removes
+    /// duplicates.
+    fn collect_findings(
         self,
         severity: Severity,
         code: Code,
@@ -82,7 +89,9 @@ impl<'a> Origin<'a> {
             Default::default();
         for (position, text) in findings {
             match position {
-                Some(position) => with_position.push(finding(position, severity, code, &text)),
+                Some(position) => {
+                    with_position.push(diagnostic_from_text(position, severity, code, &text))
+                }
                 None if without_position.iter().any(|(_, existing)| *existing == text) => {}
                 None => without_position.push((severity, text)),
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use multibeam_images::repo_list;
+use multibeam_images::repo_list_for_mirror;
 use multibeam_model::run::{
     ClusterSpec, Concurrency, ImageSource, Limits, PodSpec, RunMode, RunSpec, SpecTimeout,
     SuiteSpec, TagLimit, TargetSpec,
@@ -16,7 +16,7 @@ use super::paths::resolve_path;
 /// The path of the suite in the official conformance image.
 pub(crate) const IMAGE_SUITE_PATH: &str = "/usr/local/bin/e2e.test";
 
-/// The spec timeout for rules that say `off`. `RunSpec` always needs a limit, so this is one that no spec reaches.
+/// The spec timeout for a timeout rule that is set to `off`. `RunSpec` requires a duration, so this uses 100 years.
 const NO_LIMIT: Duration = Duration::from_secs(100 * 365 * 86_400);
 
 /// The run that a run file describes. Relative paths are resolved against `directory`, which is absolute.
@@ -73,7 +73,7 @@ fn suite_spec(suite: &Suite, images: &Images, directory: &Path) -> SuiteSpec {
         // The run file has no key for this. The flag can be given in `suite.args`.
         flake_attempts: 1,
         images: ImageSource {
-            repo_list: images.mirror.as_deref().map(repo_list),
+            repo_list: images.mirror.as_deref().map(repo_list_for_mirror),
             docker_config: images
                 .docker_config
                 .as_ref()
@@ -82,6 +82,8 @@ fn suite_spec(suite: &Suite, images: &Images, directory: &Path) -> SuiteSpec {
     }
 }
 
+/// Fills in the defaults for worker pods. `program` is the `multibeam` binary to copy into them, and `patience` is how
+/// long the pods wait for the run to be resumed before they delete themselves.
 fn pod_spec(pods: &Pods, directory: &Path) -> PodSpec {
     let default = PodSpec::default();
     let or_default = |value: &Option<String>, default| value.clone().unwrap_or(default);
@@ -131,8 +133,8 @@ fn duration(human: HumanDuration) -> Duration {
     human.0
 }
 
-/// The table of clusters: each name once, in the order of the file. (The reader of run files makes sure that
-/// a name always means the same cluster.)
+/// The run's clusters, deduplicated by name, in the order of the file. The run file parser ensures that equal names
+/// refer to the same cluster.
 #[derive(Default)]
 struct ClusterTable {
     table: Vec<ClusterSpec>,

@@ -79,7 +79,8 @@ fn create_unique_dir(temp_root: &Path, user: Uid) -> PathBuf {
         let created = DirBuilder::new().mode(0o700).create(&directory);
         (directory, created)
     });
-    // If no directory can be created, nothing is cached.
+    // Any error other than `AlreadyExists` also ends the search. The returned directory then does not exist, and
+    // nothing gets cached.
     let first_free = attempts.find(|(_, created)| !is_taken(created));
     first_free.map(|(directory, _)| directory).unwrap_or_default()
 }
@@ -90,8 +91,8 @@ fn ensure_writable(directory: &Path) -> io::Result<()> {
     access(directory, AccessFlags::W_OK | AccessFlags::X_OK).map_err(io::Error::from)
 }
 
-/// Creates a directory that only this user can write to. An existing one is checked, because another user may have
-/// created it in a shared parent.
+/// Creates a directory that only this user can write to. If it already exists, checks its owner and permissions,
+/// because another user may have created it in a shared parent such as `/tmp`.
 pub(crate) fn ensure_private_dir(directory: &Path, user: Uid) -> io::Result<()> {
     match DirBuilder::new().mode(0o700).create(directory) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),

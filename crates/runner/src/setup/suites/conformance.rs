@@ -5,6 +5,7 @@ use std::path::Path;
 use multibeam_text::sanitize_line;
 
 use super::images::list_suite_images;
+pub use crate::compat::suites_conformance_names::*;
 use crate::support::error::Error;
 
 /// The short names of the conformance images: `registry.k8s.io/e2e-test-images/agnhost:2.66.1` is `agnhost`.
@@ -31,7 +32,7 @@ const CONFORMANCE_IMAGE_NAMES: [&str; 14] = [
 /// If the suite prints no list of images.
 pub(crate) async fn conformance_images(suite: &Path) -> Result<Vec<String>, Error> {
     let mut images = list_suite_images(suite).await?.images;
-    images.retain(|image| is_of_conformance(image));
+    images.retain(|image| is_conformance_image(image));
     if images.is_empty() {
         let suite = sanitize_line(&suite.to_string_lossy());
         let message = format!("{suite} lists no images of conformance specs");
@@ -41,14 +42,14 @@ pub(crate) async fn conformance_images(suite: &Path) -> Result<Vec<String>, Erro
 }
 
 /// Whether conformance specs use an image.
-pub fn is_of_conformance(image: &str) -> bool {
+pub fn is_conformance_image(image: &str) -> bool {
     let name = image.rsplit('/').next().unwrap_or_default();
     CONFORMANCE_IMAGE_NAMES.contains(&name.split([':', '@']).next().unwrap_or_default())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::is_of_conformance;
+    use super::is_conformance_image;
 
     #[test]
     fn images_are_known_by_their_names() {
@@ -57,8 +58,8 @@ mod tests {
             "registry.k8s.io/e2e-test-images/agnhost:2.66.1",
             "registry.k8s.io/pause:3.10.2",
         ] {
-            assert!(is_of_conformance(image), "{image}");
+            assert!(is_conformance_image(image), "{image}");
         }
-        assert!(!is_of_conformance("registry.k8s.io/e2e-test-images/volume/iscsi:2.6"));
+        assert!(!is_conformance_image("registry.k8s.io/e2e-test-images/volume/iscsi:2.6"));
     }
 }

@@ -14,15 +14,15 @@ use multibeam_worker::suite::process::GuardProgram;
 
 use super::cache;
 pub use crate::compat::suites_discovery_names::*;
-use crate::setup::run_file::origin::Origin;
+use crate::setup::run_file::origin::RunOrigin;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::notice::Notices;
 use crate::support::shown_path::shown_path;
 
-/// The seed for `list` and `plan` if the user gives none. A run gets a random one.
-pub const SEED: i64 = 1;
+/// The default seed of `multibeam list` and `multibeam plan`. Runs default to a random seed instead.
+pub const FIXED_SEED: i64 = 1;
 
-/// How many targets are named in a message.
+/// The maximum number of targets that a message lists by name.
 const MAX_NAMED_TARGETS: usize = 5;
 
 /// A suite, and the indices of the targets that use it.
@@ -52,10 +52,10 @@ pub async fn discover_all(
     run: &RunSpec,
     suites: &[SuiteWithTargets<'_>],
     seed: i64,
-    origin: Origin<'_>,
+    origin: RunOrigin<'_>,
     notices: &Notices,
 ) -> Result<Vec<Discovery>, Error> {
-    let guard = GuardProgram::this_program().or_fail(ErrorKind::Environment)?;
+    let guard = GuardProgram::current_exe().or_fail(ErrorKind::Environment)?;
     let cache = cache::directory(notices);
     let discover = |suite| {
         let (guard, cache) = (&guard, &cache);
@@ -79,9 +79,9 @@ pub async fn discover_all(
         many => format!("reading the specs of {} suites", many.len()),
     };
     let results: Vec<Result<Discovery, UnusableSuite>> =
-        notices.while_waiting(&activity, work).await;
+        notices.with_progress(&activity, work).await;
     let (mut discoveries, mut errors) = (Vec::new(), Vec::new());
-    let file = if let Origin::RunFile(file) = origin { Some(file) } else { None };
+    let file = if let RunOrigin::RunFile(file) = origin { Some(file) } else { None };
     let filter_flags = file.map_or(&[][..], |file| &file.filter_flags);
     for (result, (_, targets)) in results.into_iter().zip(suites) {
         match result {
@@ -92,7 +92,7 @@ pub async fn discover_all(
             Err(UnusableSuite { message: error, .. }) => {
                 let names: Vec<&str> =
                     targets.iter().map(|index| run.targets[*index].name.as_str()).collect();
-                let position = names.first().and_then(|first| origin.binary(first));
+                let position = names.first().and_then(|first| origin.suite_position(first));
                 let hint = match run.pods {
                     Some(_) => {
                         "; this command does not use pods, so it needs suite.release or suite.binary"
@@ -105,7 +105,10 @@ pub async fn discover_all(
     }
     origin.fail_if_any(Code::BadSuite, errors)?;
     if let Some(file) = file.filter(|_| run.certified) {
-        file.warn_of_whole_suite(&non_conformance_counts(run, suites, &discoveries), notices);
+        file.warn_if_all_specs_selected(
+            &non_conformance_counts(run, suites, &discoveries),
+            notices,
+        );
     }
     Ok(discoveries)
 }
@@ -125,7 +128,7 @@ fn non_conformance_counts(
         let non_conformance_count =
             selected.filter(|spec| !spec.match_text().contains("[Conformance]")).count();
         let names = Vec::from_iter(targets.iter().map(|index| run.targets[*index].name.as_str()));
-        let total = count(catalog.selected_specs(), "spec");
+        let total = count(catalog.selected_spec_count(), "spec");
         let are_not =
             plural(non_conformance_count, "is not a conformance test", "are not conformance tests");
         format!(
@@ -143,7 +146,7 @@ fn non_conformance_counts(
 pub async fn discover_catalogs(
     run: &RunSpec,
     seed: i64,
-    origin: Origin<'_>,
+    origin: RunOrigin<'_>,
     notices: &Notices,
 ) -> Result<Vec<(Vec<usize>, Catalog)>, Error> {
     let all_targets: Vec<usize> = (0..run.targets.len()).collect();
@@ -153,9 +156,9 @@ pub async fn discover_catalogs(
     Ok(targets.zip(discovered.into_iter().map(|discovered| discovered.catalog)).collect())
 }
 
-/// Whether a suite cannot be run only because it has no specs, or none that its filters select.
+/// Whether a suite works but has no spec to run: it has no specs at all, or its filters select none.
 pub async fn has_nothing_to_run(suite: &SuiteSpec, notices: &Notices) -> bool {
-    let Ok(guard) = GuardProgram::this_program() else { return false };
+    let Ok(guard) = GuardProgram::current_exe() else { return false };
     has_no_specs(&guard, suite, &cache::directory(notices)).await
 }
 
@@ -177,7 +180,8 @@ fn describe_targets(targets: &[&str]) -> String {
 
 /// A line about a finished discovery.
 fn discovery_message(suite: &str, discovery: &Discovery, elapsed: Duration) -> String {
-    let (selected, total) = (discovery.catalog.selected_specs(), discovery.catalog.specs.len());
+    let (selected, total) =
+        (discovery.catalog.selected_spec_count(), discovery.catalog.specs.len());
     let timing = if discovery.cached {
         "from the cache".to_owned()
     } else {

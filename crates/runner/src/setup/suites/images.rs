@@ -3,15 +3,17 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use multibeam_conformance::Minor;
+use multibeam_conformance::MinorRelease;
 use multibeam_images::internal::{
-    OFFICIAL_REGISTRY, binaries_dir, conformance_image_name, suite_image, suite_tag,
+    OFFICIAL_REGISTRY, binaries_dir, conformance_image_name, conformance_image_tag,
+    suite_image_name,
 };
 use multibeam_images::{
-    ImageError, Progress, SuiteFiles, SuiteSource, must_not_be_mirrored, release_of, suite,
+    ImageError, SuiteFetchProgress, SuiteFiles, SuiteSource, fetch_suite_files,
+    must_not_be_mirrored, upstream_release,
 };
+use multibeam_text::format_byte_size;
 use multibeam_text::sanitize_line;
-use multibeam_text::size;
 
 use super::query::query_suite;
 use super::{cache, required};
@@ -28,23 +30,23 @@ pub struct SuiteImageList {
 }
 
 /// The suite source in `MULTIBEAM_REGISTRY`. A flag or a run file takes precedence.
-pub(super) fn registry_variable() -> Option<String> {
+pub(super) fn registry_from_env() -> Option<String> {
     std::env::var("MULTIBEAM_REGISTRY").ok().filter(|registry| !registry.is_empty())
 }
 
 /// The source of suites: `registry`, or else `MULTIBEAM_REGISTRY`, or else the official registry.
 ///
 /// # Errors
-/// When that is neither a registry nor a path.
+/// When the chosen value is neither a registry nor a path.
 pub fn suite_source(registry: Option<&str>) -> Result<SuiteSource, ImageError> {
-    SuiteSource::parse(registry.or(registry_variable().as_deref()).unwrap_or(OFFICIAL_REGISTRY))
+    SuiteSource::parse(registry.or(registry_from_env().as_deref()).unwrap_or(OFFICIAL_REGISTRY))
 }
 
 /// Downloads the suite of a release, and reports progress.
 ///
 /// # Errors
 /// When the suite cannot be downloaded or unpacked.
-pub async fn download(
+pub async fn download_suite(
     source: &SuiteSource,
     release: &str,
     notices: &Notices,
@@ -52,7 +54,7 @@ pub async fn download(
     fetch_suite(source, release, notices).await.map_err(with_hint)
 }
 
-/// Gets the suite of a release. Unlike [`download`], its errors have no advice about `--registry`.
+/// Gets the suite of a release. Unlike [`download_suite`], its errors have no advice about `--registry`.
 ///
 /// # Errors
 /// When the suite cannot be downloaded or unpacked.
@@ -63,24 +65,29 @@ pub async fn fetch_suite(
 ) -> Result<SuiteFiles, ImageError> {
     let on_progress = |step| {
         notices.send(Notice::Progress(&match step {
-            Progress::Looking => format!("looking for the suite of {release}"),
-            Progress::Downloading { done, total } => {
-                format!("downloading the suite of {release}: {} of {}", size(done), size(total))
+            SuiteFetchProgress::Looking => format!("looking for the suite of {release}"),
+            SuiteFetchProgress::Downloading { done, total } => {
+                format!(
+                    "downloading the suite of {release}: {} of {}",
+                    format_byte_size(done),
+                    format_byte_size(total)
+                )
             }
-            Progress::Unpacking => format!("unpacking the suite of {release}"),
+            SuiteFetchProgress::Unpacking => format!("unpacking the suite of {release}"),
         }));
     };
-    let files = suite(source, release, &cache::directory(notices), on_progress).await;
+    let files = fetch_suite_files(source, release, &cache::directory(notices), on_progress).await;
     notices.send(Notice::ProgressEnded);
     let files = files?;
     if !files.cached {
         notices
             .info(format_args!("got the suite of {release} from {}", sanitize_line(&files.image)));
     }
-    if suite_tag(&files.image).is_none_or(|tag| tag == release) {
-        // Binaries in a user's directory can change at any time.
+    if conformance_image_tag(&files.image).is_none_or(|tag| tag == release) {
+        // A cache hit means that the suite is unchanged, unless the source is a directory of binaries, which the user
+        // can modify at any time.
         let is_unchanged = files.cached && binaries_dir(source).is_none();
-        required::cache_list(
+        required::cache_required_tests(
             &files.e2e_test,
             release,
             is_official_suite(&files, release),
@@ -120,11 +127,11 @@ impl SuiteWithOrigin {
         Ok(Self { binary: binary.to_owned(), origin })
     }
 
-    /// Fetches the suite of release `tag`. If the archive or directory `from` contains that suite, it is used instead
-    /// of the official registry.
+    /// Fetches the suite of release `tag` from `registry`. If `registry` is the official registry, the local archive or
+    /// directory `from` is tried first.
     ///
     /// # Errors
-    /// When it cannot be fetched, or is of another release.
+    /// When the suite cannot be fetched, or belongs to a different minor release.
     pub async fn fetch(
         tag: &str,
         registry: &str,
@@ -145,19 +152,21 @@ impl SuiteWithOrigin {
             local_suite
         } else {
             let source = SuiteSource::parse(registry)?;
-            let files = download(&source, tag, notices).await?;
+            let files = download_suite(&source, tag, notices).await?;
             (source, files)
         };
-        // Verify the release: a tag can be wrong, and a directory of binaries or a single untagged image is accepted
-        // for any release.
+        // Ask the binary for its release. An image's tag can be wrong, and the fetch cannot check the release of a
+        // directory of binaries or an untagged image.
         let actual = query_suite_release(&files.e2e_test).await?;
-        if let Some(actual) = actual.filter(|actual| Minor::parse(actual) != Minor::parse(tag)) {
+        if let Some(actual) =
+            actual.filter(|actual| MinorRelease::parse(actual) != MinorRelease::parse(tag))
+        {
             let image = sanitize_line(&files.image);
             return Err(Error::input(format!(
                 "expected the suite of {tag}, but {image} has that of {actual}"
             )));
         }
-        let tag = suite_tag(&files.image).unwrap_or(tag).to_owned();
+        let tag = conformance_image_tag(&files.image).unwrap_or(tag).to_owned();
         Ok(Self { binary: files.e2e_test, origin: Some((source, tag)) })
     }
 
@@ -166,7 +175,7 @@ impl SuiteWithOrigin {
     /// # Errors
     /// When the source is an archive or a directory that lacks the image.
     pub fn image(&self, cache: &Path) -> Result<Option<String>, ImageError> {
-        self.origin.as_ref().map(|(source, tag)| suite_image(source, tag, cache)).transpose()
+        self.origin.as_ref().map(|(source, tag)| suite_image_name(source, tag, cache)).transpose()
     }
 }
 
@@ -190,7 +199,7 @@ fn with_hint(error: ImageError) -> Error {
 /// When the suite does not list any.
 pub async fn list_suite_images(suite: &Path) -> Result<SuiteImageList, Error> {
     let output = query_suite(suite, "--list-images").await?;
-    let text = String::from_utf8_lossy(&output.bytes);
+    let text = String::from_utf8_lossy(&output.stdout);
     let is_image = |line: &&str| line.contains('/') && !line.contains(char::is_whitespace);
     let mut images: Vec<String> = text.lines().filter(is_image).map(str::to_owned).collect();
     if images.is_empty() || !output.is_success {
@@ -212,7 +221,7 @@ pub async fn query_suite_release(suite: &Path) -> Result<Option<String>, Error> 
         return Ok(None);
     }
     let output = query_suite(suite, "--version").await?;
-    Ok(String::from_utf8_lossy(&output.bytes).lines().find_map(release_of))
+    Ok(String::from_utf8_lossy(&output.stdout).lines().find_map(upstream_release))
 }
 
 #[cfg(test)]

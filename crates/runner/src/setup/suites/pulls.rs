@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use multibeam_images::{MirrorTarget, SuiteSource, plan, release_of};
+use multibeam_images::{MirrorTarget, SuiteSource, plan_copies, upstream_release};
 use multibeam_kubernetes::PullSecret;
 use multibeam_text::version::ClusterVersion;
 
 use super::conformance::conformance_images;
-use super::for_cluster::choose_suite_release;
-use super::images::{download, suite_source};
-use super::releases::fetch;
+use super::images::{download_suite, suite_source};
+use super::release_choice::choose_suite_release;
+use super::releases::fetch_release_suites;
 pub use crate::compat::suites_pulls_names::*;
 use crate::setup::run_file::load::LoadedRunFile;
 use crate::support::error::Error;
@@ -62,18 +62,19 @@ pub async fn images_by_cluster(
     notices: &Notices,
 ) -> Result<Vec<Vec<String>>, Error> {
     if let Some(run_file) = &mut run_file {
-        fetch(run_file, notices).await?;
+        fetch_release_suites(run_file, notices).await?;
     }
-    // Only a release with a patch number has an image.
-    let explicit = release.filter(|release| release.split('.').count() > 2);
+    // Use the given release only if it includes a patch number, because conformance images are tagged with full
+    // versions.
+    let explicit_release = release.filter(|release| release.split('.').count() > 2);
     let mut images = Vec::new();
     for (index, version) in (0..).zip(versions) {
         images.push(match (*version, &run_file) {
             (None, _) => Vec::new(),
             (Some(_), Some(run_file)) => run_file_images(run_file, index).await?,
             (Some(version), None) => {
-                let release = match explicit {
-                    Some(explicit) => release_of(explicit),
+                let release = match explicit_release {
+                    Some(explicit_release) => upstream_release(explicit_release),
                     None => {
                         choose_suite_release(
                             &ClusterVersion::parse(version),
@@ -84,7 +85,7 @@ pub async fn images_by_cluster(
                     }
                 };
                 release_images(
-                    release.as_deref().or(explicit).unwrap_or(version),
+                    release.as_deref().or(explicit_release).unwrap_or(version),
                     registry,
                     notices,
                 )
@@ -106,7 +107,7 @@ async fn run_file_images(run_file: &LoadedRunFile, cluster: u32) -> Result<Vec<S
     for suite in suites {
         images.extend(conformance_images(Path::new(suite)).await?);
     }
-    mirrored(images.into_iter().collect(), run_file.mirror.as_deref())
+    names_in_mirror(images.into_iter().collect(), run_file.mirror.as_deref())
 }
 
 /// The images for a Kubernetes release. `registry` supplies the suite and, unless it is a local path, also mirrors the
@@ -120,15 +121,15 @@ async fn release_images(
     notices: &Notices,
 ) -> Result<Vec<String>, Error> {
     let source = suite_source(registry)?;
-    let files = download(&source, release, notices).await?;
+    let files = download_suite(&source, release, notices).await?;
     let mirror = registry.filter(|_| matches!(source, SuiteSource::Registry(_)));
-    mirrored(conformance_images(&files.e2e_test).await?, mirror)
+    names_in_mirror(conformance_images(&files.e2e_test).await?, mirror)
 }
 
-/// The names that specs use for images if there is a mirror.
-fn mirrored(images: Vec<String>, mirror: Option<&str>) -> Result<Vec<String>, Error> {
+/// Rewrites image names to their names in `mirror`, if a mirror is set.
+fn names_in_mirror(images: Vec<String>, mirror: Option<&str>) -> Result<Vec<String>, Error> {
     let Some(mirror) = mirror else { return Ok(images) };
-    let planned = plan(&images, &MirrorTarget::parse(mirror)?)?;
+    let planned = plan_copies(&images, &MirrorTarget::parse(mirror)?)?;
     Ok(planned.into_iter().map(|image| image.to).collect())
 }
 
@@ -136,17 +137,19 @@ fn mirrored(images: Vec<String>, mirror: Option<&str>) -> Result<Vec<String>, Er
 ///
 /// # Errors
 /// When their file cannot be used.
-pub fn secret_of(run_file: Option<&LoadedRunFile>) -> Result<Option<PullSecret>, Error> {
+pub fn pull_secret_of_run_file(
+    run_file: Option<&LoadedRunFile>,
+) -> Result<Option<PullSecret>, Error> {
     let mut targets = run_file.iter().flat_map(|run_file| &run_file.run.targets);
     let config = targets.find_map(|target| target.suite.images.docker_config.as_deref());
-    config.map(secret).transpose()
+    config.map(read_pull_secret).transpose()
 }
 
 /// Reads the file of `images.dockerConfig`.
 ///
 /// # Errors
 /// When the file cannot be read, or has no credentials.
-pub fn secret(path: &str) -> Result<PullSecret, Error> {
+pub fn read_pull_secret(path: &str) -> Result<PullSecret, Error> {
     PullSecret::parse(&read_text(Path::new(path))?).ok_or_else(|| {
         Error::input(format!("expected JSON with `auths` in {path}"))
             .hint("`docker login` writes such a file if it has no credential store")

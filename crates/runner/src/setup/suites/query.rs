@@ -20,7 +20,7 @@ const MAX_OUTPUT_BYTES: u64 = 4 << 20;
 
 /// The stdout and the exit status of a suite.
 pub(super) struct QueryOutput {
-    pub(super) bytes: Vec<u8>,
+    pub(super) stdout: Vec<u8>,
     pub(super) is_success: bool,
     /// Whether the suite exited with status 2, as Go binaries do for an unknown flag.
     is_usage_error: bool,
@@ -40,9 +40,10 @@ pub(super) async fn query_suite_with_env(
     let name = sanitize_line(&suite.to_string_lossy());
     let output = tokio::time::timeout(QUERY_TIMEOUT, capture_output(suite, &[flag], env)).await;
     if !matches!(&output, Ok(Ok(Some(output))) if output.is_success)
-        && let Some(Finding { what: problem, todo, .. }) = SuiteHostCheck::of(suite).unloadable()
+        && let Some(Finding { what: problem, todo: hint, .. }) =
+            SuiteHostCheck::for_binary(suite).check_loadable()
     {
-        return Err(Error::input(sanitize_line(&problem)).hint(todo));
+        return Err(Error::input(sanitize_line(&problem)).hint(hint));
     }
     let failure = match output {
         Ok(Ok(Some(output))) => return Ok(output),
@@ -53,7 +54,8 @@ pub(super) async fn query_suite_with_env(
     Err(Error::input(failure))
 }
 
-/// Whether a suite accepts a flag. A Go binary exits successfully at `-h`, unless it has rejected an earlier flag.
+/// Whether a suite accepts the flag `name`. The suite is run with that flag followed by `-h`: a Go test binary then
+/// exits successfully, unless it has already rejected the first flag.
 pub(crate) async fn suite_accepts_flag(suite: &Path, name: &'static str) -> bool {
     let output = async |final_flag: &str| {
         let flag = format!("--{name}=");
@@ -65,7 +67,8 @@ pub(crate) async fn suite_accepts_flag(suite: &Path, name: &'static str) -> bool
     if tolerates_unknown_flags(suite).await {
         return output("-h").await.is_some_and(|output| output.is_success);
     }
-    // This suite must not exit early, so list no tests instead of passing `-h`. Its `TestMain` then runs to completion.
+    // `-h` would exit in the middle of this suite's `TestMain`, which may need to clean up. Pass `-test.list` with a
+    // pattern that matches no test instead, so that `TestMain` runs to completion.
     file_contains_strings(suite, [name]).await == [true]
         && output("-test.list=^$").await.is_some_and(|output| !output.is_usage_error)
 }
@@ -76,9 +79,10 @@ async fn capture_output(
     flags: &[&str],
     env: &[(&str, &str)],
 ) -> io::Result<Option<QueryOutput>> {
-    // A plain name would be looked for in PATH.
+    // Use an absolute path, because a bare file name would be looked up in PATH.
     let mut command = Command::new(std::path::absolute(suite)?);
-    // In case the suite ignores the flag and runs, this invalid total makes Ginkgo exit before any spec or hook.
+    // A safeguard in case the suite ignores `flags` and starts running: the invalid `parallel.total` makes Ginkgo exit
+    // before any spec or hook.
     command.args(flags).arg("--ginkgo.parallel.total=0").kill_on_drop(true);
     // With a mirror in the environment, the suite would print the mirrored image names.
     command.env_remove("KUBE_TEST_REPO_LIST").env_remove("KUBE_TEST_REPO");
@@ -94,7 +98,7 @@ async fn capture_output(
     }
     let status = child.wait().await?;
     Ok(Some(QueryOutput {
-        bytes,
+        stdout: bytes,
         is_success: status.success(),
         is_usage_error: status.code() == Some(2),
     }))

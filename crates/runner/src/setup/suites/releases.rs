@@ -8,7 +8,7 @@ use multibeam_images::{SuiteFiles, SuiteSource};
 use multibeam_model::run::{PodSpec, RunSpec, SuiteSpec};
 
 use super::images::{
-    download, is_official_suite, query_suite_release, registry_variable, suite_source,
+    download_suite, is_official_suite, query_suite_release, registry_from_env, suite_source,
 };
 pub use crate::compat::of_suites;
 pub use crate::compat::suites_releases_names::*;
@@ -22,8 +22,11 @@ const KUBECTL_PATH_FLAG: &str = "--kubectl-path";
 /// Fetches the suites of releases that a run needs, and puts their paths into its targets.
 ///
 /// # Errors
-/// When a suite cannot be fetched.
-pub async fn fetch(run_file: &mut LoadedRunFile, notices: &Notices) -> Result<(), Error> {
+/// When a suite cannot be fetched, or the run file has only plugins (`is_alone`).
+pub async fn fetch_release_suites(
+    run_file: &mut LoadedRunFile,
+    notices: &Notices,
+) -> Result<(), Error> {
     if run_file.plugins.is_alone {
         return Err(Error::input(format!("{} has only plugins, and no suite", run_file.name)));
     }
@@ -36,7 +39,7 @@ pub async fn fetch(run_file: &mut LoadedRunFile, notices: &Notices) -> Result<()
         let files = match fetched.iter().find(is_same) {
             Some((_, files)) => files.clone(),
             None => {
-                let files = download(
+                let files = download_suite(
                     &suite_source(request.registry.as_deref())?,
                     &request.release,
                     notices,
@@ -48,7 +51,7 @@ pub async fn fetch(run_file: &mut LoadedRunFile, notices: &Notices) -> Result<()
         };
         let target = &mut run_file.run.targets[request.target];
         if is_official_suite(&files, &request.release) {
-            run_file.official_suites.insert(target.name.clone());
+            run_file.official_suite_targets.insert(target.name.clone());
         }
         set_suite_paths(&mut target.suite, files);
     }
@@ -76,7 +79,8 @@ pub(crate) async fn target_releases(run: &RunSpec) -> Vec<Option<String>> {
     binaries().map(|binary| by_binary[binary].clone()).collect()
 }
 
-/// The release of the first suite that runs on a cluster. `releases` are those of the targets.
+/// The release of the first suite that runs on a cluster. `releases` has each target's release, as returned by
+/// `target_releases`.
 pub fn suite_release_for_cluster(
     run: &RunSpec,
     releases: &[Option<String>],
@@ -110,7 +114,7 @@ pub(crate) fn use_pod_images(
         }
     }
     let registry =
-        requests.first().and_then(|first| first.registry.clone().or_else(registry_variable));
+        requests.first().and_then(|first| first.registry.clone().or_else(registry_from_env));
     if let Some(registry) =
         registry.filter(|_| !has_explicit_image && pods.image == PodSpec::default().image)
     {

@@ -4,20 +4,21 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use multibeam_images::{PlannedCopy, in_repo_list};
+use multibeam_images::{PlannedCopy, apply_repo_list};
 use multibeam_model::run::RunSpec;
 use multibeam_text::count;
 
 use super::query::query_suite_with_env;
+pub use crate::compat::suites_repo_list_names::*;
 use crate::support::error::Error;
 use crate::support::files::read_text;
 use crate::support::notice::Notices;
 
 /// The environment variable with the path of the registry list.
-pub const LIST: &str = "KUBE_TEST_REPO_LIST";
+pub const REPO_LIST_ENV: &str = "KUBE_TEST_REPO_LIST";
 
 /// The environment variable with the single repository for all images.
-pub const REPO: &str = "KUBE_TEST_REPO";
+pub const REPO_ENV: &str = "KUBE_TEST_REPO";
 
 /// With a single repository, the suite puts up to this many characters of an image's name into its tag.
 const TAG_NAME_LENGTH: usize = 95;
@@ -38,9 +39,9 @@ impl Registries {
     /// The registries that the environment names.
     ///
     /// # Errors
-    /// Unless exactly one of the variables is set, and can be used.
+    /// When both variables are set, neither is set, or the value is invalid.
     pub fn of_environment() -> Result<Self, Error> {
-        match (non_empty_env(LIST), non_empty_env(REPO)) {
+        match (non_empty_env(REPO_LIST_ENV), non_empty_env(REPO_ENV)) {
             (Some(file), None) => {
                 let list = serde_saphyr::from_str(&read_text(Path::new(&file))?);
                 list.map(Self::List).map_err(|_| {
@@ -51,9 +52,12 @@ impl Registries {
             (None, Some(repository)) => {
                 check_repository(&repository).map(|()| Self::Repository(repository))
             }
-            (Some(_), Some(_)) => Err(Error::input(format!("expected {LIST} or {REPO}, not both"))),
-            (None, None) => Err(Error::input("expected a destination for the images")
-                .hint(format!("name a registry, a directory, or an archive, or set {LIST}"))),
+            (Some(_), Some(_)) => {
+                Err(Error::input(format!("expected {REPO_LIST_ENV} or {REPO_ENV}, not both")))
+            }
+            (None, None) => Err(Error::input("expected a destination for the images").hint(
+                format!("name a registry, a directory, or an archive, or set {REPO_LIST_ENV}"),
+            )),
         }
     }
 
@@ -61,22 +65,24 @@ impl Registries {
     ///
     /// # Errors
     /// With a single repository, when the suite is missing or cannot be queried for the new names.
-    pub async fn plan(
+    pub async fn plan_copies(
         &self,
         images: &[String],
         suite: Option<&Path>,
         notices: &Notices,
     ) -> Result<Vec<PlannedCopy>, Error> {
         let names: Vec<String> = match self {
-            Self::List(list) => images.iter().map(|image| in_repo_list(image, list)).collect(),
+            Self::List(list) => images.iter().map(|image| apply_repo_list(image, list)).collect(),
             Self::Repository(repository) => {
-                // The tags have numbers that only the suite knows.
+                // Ask the suite for the new names, because each tag contains an image number that is internal to the
+                // suite.
                 let suite = suite.ok_or_else(|| {
-                    Error::input(format!("{REPO} needs the suite")).hint("use --release or --suite")
+                    Error::input(format!("{REPO_ENV} needs the suite"))
+                        .hint("use --release or --suite")
                 })?;
                 let output =
-                    query_suite_with_env(suite, "--list-images", &[(REPO, repository)]).await?;
-                let listed = String::from_utf8_lossy(&output.bytes);
+                    query_suite_with_env(suite, "--list-images", &[(REPO_ENV, repository)]).await?;
+                let listed = String::from_utf8_lossy(&output.stdout);
                 images.iter().map(|image| name_in_repository(image, &listed).to_owned()).collect()
             }
         };
@@ -98,31 +104,35 @@ pub(crate) fn apply_environment(run: &mut RunSpec, notices: &Notices) -> Result<
     for suite in run.targets.iter_mut().map(|target| &mut target.suite) {
         // A mirror in the run file takes precedence over the environment.
         let has_mirror = suite.images.repo_list.is_some();
-        for name in [LIST, REPO].into_iter().filter(|name| *name == REPO || !has_mirror) {
+        for name in
+            [REPO_LIST_ENV, REPO_ENV].into_iter().filter(|name| *name == REPO_ENV || !has_mirror)
+        {
             if let Some(value) = non_empty_env(name) {
                 suite.env.entry(name.to_owned()).or_insert(value);
             }
         }
-        if let Some(repository) = suite.env.get(REPO).filter(|value| !value.is_empty()) {
+        if let Some(repository) = suite.env.get(REPO_ENV).filter(|value| !value.is_empty()) {
             check_repository(repository)?;
         }
-        // The suite downloads a URL itself.
-        let file =
-            suite.env.get_mut(LIST).filter(|value| !value.is_empty() && !value.contains("://"));
+        // If the variable holds a URL, leave it alone: the suite downloads the list itself.
+        let file = suite
+            .env
+            .get_mut(REPO_LIST_ENV)
+            .filter(|value| !value.is_empty() && !value.contains("://"));
         let Some(file) = file else { continue };
         match read_text(Path::new(file)) {
             Ok(list) => suite.images.repo_list = Some(list),
             // The path may exist only in the pods' image, or be relative to the suite's working directory.
             Err(error) => {
                 notices.warn(format_args!(
-                    "{LIST} is passed to the suite unchecked: {}",
+                    "{REPO_LIST_ENV} is passed to the suite unchecked: {}",
                     error.message()
                 ));
                 continue;
             }
         }
         if run.pods.is_some() {
-            suite.env.remove(LIST);
+            suite.env.remove(REPO_LIST_ENV);
         } else if let Ok(path) = std::path::absolute(&*file) {
             *file = path.to_string_lossy().into_owned();
         }
@@ -130,17 +140,17 @@ pub(crate) fn apply_environment(run: &mut RunSpec, notices: &Notices) -> Result<
     Ok(())
 }
 
-/// The busybox image that the suite of a minor release uses, and that a mirror therefore has. `list` is the text of a
-/// registry list.
+/// The busybox image that the suite of a minor release uses. Using exactly this image ensures that a mirror of the
+/// suite's images has it. `list` is the text of a registry list.
 pub(crate) fn busybox_image(minor: Option<(u32, u32)>, list: Option<&str>) -> String {
     let tag = if minor.is_some_and(|minor| minor < (1, 34)) { "1.36.1-1" } else { "1.37.0-1" };
     let list = list.and_then(|list| serde_saphyr::from_str(list).ok()).unwrap_or_default();
-    in_repo_list(&format!("registry.k8s.io/e2e-test-images/busybox:{tag}"), &list)
+    apply_repo_list(&format!("registry.k8s.io/e2e-test-images/busybox:{tag}"), &list)
 }
 
 /// Whether the environment names registries.
 pub(crate) fn is_set_in_environment() -> bool {
-    non_empty_env(LIST).or_else(|| non_empty_env(REPO)).is_some()
+    non_empty_env(REPO_LIST_ENV).or_else(|| non_empty_env(REPO_ENV)).is_some()
 }
 
 fn non_empty_env(name: &str) -> Option<String> {
@@ -150,7 +160,7 @@ fn non_empty_env(name: &str) -> Option<String> {
 /// Rejects a repository without a path, which would make the suite panic.
 fn check_repository(repository: &str) -> Result<(), Error> {
     repository.contains('/').then_some(()).ok_or_else(|| {
-        Error::input(format!("expected a repository in {REPO}, got {repository:?}"))
+        Error::input(format!("expected a repository in {REPO_ENV}, got {repository:?}"))
             .hint(format!("add a path, such as {repository}/e2e"))
     })
 }

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::path::Path;
 
-use multibeam_conformance::catalog::{Catalog, Lists, Origin};
-use multibeam_conformance::text::lossy;
-use multibeam_conformance::{Minor, qualifying_with};
+use multibeam_conformance::catalog::{Catalog, CatalogOrigin, KnownCatalogs};
+use multibeam_conformance::text::decode_lossy;
+use multibeam_conformance::{MinorRelease, certifiable_releases};
 use multibeam_kubernetes::{Finding, Severity};
 use multibeam_text::count;
 
@@ -18,17 +18,17 @@ use crate::support::files::write_creating_dirs;
 use crate::support::notice::Notices;
 
 /// The built-in and cached lists of required tests.
-pub fn required_test_lists() -> Lists {
-    cache::directory_for_reading().map(|cache| Lists::in_cache(&cache)).unwrap_or_default()
+pub fn required_test_lists() -> KnownCatalogs {
+    cache::directory_for_reading().map(|cache| KnownCatalogs::in_cache(&cache)).unwrap_or_default()
 }
 
-/// Caches the list that a fetched suite prints, if the suite reports exactly `release`. Failures are ignored here, and
-/// reported where the list is needed.
+/// Asks a fetched suite for its list of conformance tests, and caches the list if the suite reports exactly `release`.
+/// Returns `Some` if the cache was written. Failures are ignored here, and reported where the list is needed.
 ///
 /// A vendor's build can report the same release with fewer tests, so a cached list is kept if the new one lacks any of
 /// its tests. A suite that `is_unchanged` since an earlier fetch is queried only if no list is cached, because each
 /// query takes seconds.
-pub(super) async fn cache_list(
+pub(super) async fn cache_required_tests(
     suite: &Path,
     release: &str,
     is_official: bool,
@@ -40,11 +40,12 @@ pub(super) async fn cache_list(
         .filter(|(_, cached)| cached.is_none() || !is_unchanged)?;
     let query = async |flag| query_suite(suite, flag).await.ok().filter(|output| output.is_success);
     let version = query("--version").await?;
-    lossy(&version.bytes).lines().find(|line| line.trim() == release)?;
-    let bytes = query("--list-conformance-tests").await?.bytes;
-    let list = Catalog::parse(Origin::Binary(release.to_owned()), &lossy(&bytes)).ok()?;
+    decode_lossy(&version.stdout).lines().find(|line| line.trim() == release)?;
+    let bytes = query("--list-conformance-tests").await?.stdout;
+    let list =
+        Catalog::parse(CatalogOrigin::Binary(release.to_owned()), &decode_lossy(&bytes)).ok()?;
     let (path, cached) =
-        Lists::in_cache(&cache::directory(notices)).cache_entry(release, is_official)?;
+        KnownCatalogs::in_cache(&cache::directory(notices)).cache_entry(release, is_official)?;
     let texts = BTreeSet::from_iter(list.tests().map(|test| &test.text));
     let missing = cached.iter().flat_map(Catalog::tests).filter(|test| !texts.contains(&test.text));
     match missing.count() {
@@ -60,11 +61,11 @@ pub(super) async fn cache_list(
     }
 }
 
-/// A finding if the cluster's release is too old to be certified. Age is measured from the newest release known here,
-/// so an outdated binary may miss a problem, but never reports a false one.
+/// A finding if the cluster's release is too old to be certified. The release is compared with the newest release that
+/// this binary knows. So an outdated Multibeam may miss a release that is too old, but never rejects a valid one.
 pub fn release_too_old_finding(version: &str, certified: bool) -> Option<Finding> {
-    let qualifying = qualifying_with(required_test_lists().newest());
-    let (minor, oldest) = (Minor::parse(version)?, qualifying.first()?);
+    let qualifying = certifiable_releases(required_test_lists().newest_release());
+    let (minor, oldest) = (MinorRelease::parse(version)?, qualifying.first()?);
     (minor < *oldest).then(|| Finding {
         check: "certificate",
         severity: if certified { Severity::Error } else { Severity::Info },
@@ -82,12 +83,12 @@ mod tests {
 
     #[test]
     fn only_old_releases_cannot_be_certified() {
-        let newest = required_test_lists().newest();
+        let newest = required_test_lists().newest_release();
         for (release, old) in [
             (newest.next(), false),
             (newest, false),
-            (newest.back(2), false),
-            (newest.back(3), true),
+            (newest.earlier_by(2), false),
+            (newest.earlier_by(3), true),
         ] {
             let result = release_too_old_finding(&format!("{release}.1-gke.5"), true);
             assert_eq!(

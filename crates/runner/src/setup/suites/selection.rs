@@ -8,26 +8,30 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures::future::join_all;
-use multibeam_ginkgo::argv::given::take;
+use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_images::SuiteSource;
-use multibeam_kubernetes::{Access, Cluster, Identity, Timeouts};
+use multibeam_kubernetes::{Cluster, ClusterAccess, Identity, Timeouts};
 use multibeam_model::compat::idle_waits;
 use multibeam_runfile::{AUTO_PROCESSES, HumanDuration, Mode};
 use multibeam_text::count;
 use multibeam_worker::agent::check_binary;
 
-use super::arguments::{Arguments, replace_path_arguments};
-use super::for_cluster::{choose_suite_release, may_have_exact_suite};
+use super::arguments::{SuiteArguments, replace_path_arguments};
 use super::images::{query_suite_release, suite_source};
+use super::release_choice::{choose_suite_release, may_have_exact_suite};
 pub use crate::compat::suites_selection_names::*;
-use crate::run::options::Options;
+use crate::run::options::RunOptions;
 use crate::setup::run_file::clusters::{ChosenCluster, ClusterSelection, resolve_cluster_flags};
 use crate::setup::run_file::disk::PathChecks;
 use crate::setup::run_file::findings::require_valid_with_findings;
-use crate::setup::run_file::generated::{ClusterEntry, RunFromFlags, Suite, VerbatimSettings};
-use crate::setup::run_file::load::{LoadedRunFile, Source, examine, require_valid_run_file};
+use crate::setup::run_file::generated::{
+    ClusterEntry, RunFromFlags, SuiteChoice, VerbatimSettings,
+};
+use crate::setup::run_file::load::{
+    LoadedRunFile, SourceFile, require_valid_run_file, validate_run_file,
+};
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{read, write_new};
+use crate::support::files::{read_limited, write_new};
 use crate::support::notice::Notices;
 
 /// The name of the generated file in messages, unless it is saved.
@@ -65,7 +69,7 @@ pub struct Selection {
     pub labels: Vec<(String, String)>,
     /// The name of the run. Also names the target if there is only one.
     pub name: Option<String>,
-    /// How often Ginkgo runs a failing spec.
+    /// The maximum number of times Ginkgo attempts a failing spec.
     pub flake_attempts: Option<u32>,
     /// The time limit of the suite.
     pub timeout: Option<Duration>,
@@ -99,12 +103,12 @@ pub async fn load(
     path_checks: PathChecks,
     notices: &Notices,
 ) -> Result<LoadedRunFile, Error> {
-    let mut options = Options::default();
+    let mut options = RunOptions::default();
     options.mode = mode;
     let run_file =
         load_or_generate(file, selection, &options, RunFilePurpose::Run, path_checks, notices)
             .await?;
-    run_file.warn_of_whole_suite("", notices);
+    run_file.warn_if_all_specs_selected("", notices);
     Ok(run_file)
 }
 
@@ -112,7 +116,7 @@ pub async fn load(
 pub(crate) async fn load_or_generate(
     file: Option<&Path>,
     selection: &Selection,
-    options: &Options,
+    options: &RunOptions,
     purpose: RunFilePurpose,
     path_checks: PathChecks,
     notices: &Notices,
@@ -120,14 +124,16 @@ pub(crate) async fn load_or_generate(
     let Some(file) = file else {
         let run = interpret_flags(selection, options, purpose, path_checks, notices).await?;
         let name = selection.save.as_ref().map(|path| path.display().to_string());
-        let (file, name) = (run.generate(), name.unwrap_or_else(|| GENERATED_FILE_NAME.to_owned()));
+        let (file, name) =
+            (run.generate_run_file(), name.unwrap_or_else(|| GENERATED_FILE_NAME.to_owned()));
         let text = file.text();
         let (run_file, diagnostics) =
-            examine(Source::generated(name, text.clone())?, run.mode, path_checks);
+            validate_run_file(SourceFile::generated(name, text.clone())?, run.mode, path_checks);
         let mut run_file =
             require_valid_with_findings(run_file, file.attribute_to_flags(&diagnostics), notices)?;
-        // Later findings must not point to lines of the generated file either.
-        run_file.mentions.clear();
+        // Forget the positions of paths, so that later diagnostics do not point to lines of a file that the user has
+        // never seen.
+        run_file.mentioned_paths.clear();
         run_file.filter_flags = run.filter_flags();
         run_file.filter_flags.extend(options.mode.map(|mode| format!("--mode {mode}")));
         if let Some(path) = &selection.save {
@@ -136,12 +142,13 @@ pub(crate) async fn load_or_generate(
         }
         return Ok(run_file);
     };
-    let (run_file, diagnostics) = examine(Source::read(file)?, options.mode, path_checks);
+    let (run_file, diagnostics) =
+        validate_run_file(SourceFile::read(file)?, options.mode, path_checks);
     require_valid_run_file(run_file, diagnostics, path_checks, notices)
 }
 
-/// The error of `multibeam run` without a run file or flags. A conformance suite disrupts its cluster, so it does
-/// not start on whatever cluster is the current one.
+/// The error for `multibeam run` without a run file or flags. The conformance suite disrupts a cluster, so Multibeam
+/// does not default to the kubeconfig's current cluster.
 pub fn nothing_to_run_error() -> Error {
     let current = resolve_cluster_flags(&ClusterSelection::default())
         .ok()
@@ -149,7 +156,7 @@ pub fn nothing_to_run_error() -> Error {
     let hint = match current {
         Some(ChosenCluster { name, context, .. }) => format!(
             "`{}` certifies {name}, the current cluster of your kubeconfig; for a run file, use -f",
-            multibeam_text::shell::with_value("multibeam run --context", &context)
+            multibeam_text::shell::flag_with_value("multibeam run --context", &context)
         ),
         None => {
             "name a cluster with --kubeconfig, a run file with -f, or a test binary with --suite"
@@ -164,55 +171,57 @@ pub fn nothing_to_run_error() -> Error {
 /// # Errors
 /// When a flag is wrong, or a cluster cannot be asked for its release.
 async fn interpret_flags(
-    args: &Selection,
-    options: &Options,
+    flags: &Selection,
+    options: &RunOptions,
     purpose: RunFilePurpose,
     path_checks: PathChecks,
     notices: &Notices,
 ) -> Result<RunFromFlags, Error> {
-    let (args, settings) = &extract_settings(args)?;
-    let suite = args.suite.as_deref().map(parse_suite).transpose()?;
+    let (flags, settings) = &extract_settings(flags)?;
+    let suite = flags.suite.as_deref().map(parse_suite).transpose()?;
     // Only Kubernetes' suite needs a cluster. Other suites get one only if the user names it.
     let is_custom_suite = match &suite {
-        // Only `e2e.test` knows its release.
-        Some(Suite::Binary(path)) => query_suite_release(Path::new(path)).await?.is_none(),
+        // Only Kubernetes' `e2e.test` reports a release, so a binary that reports none is a custom suite.
+        Some(SuiteChoice::Binary(path)) => query_suite_release(Path::new(path)).await?.is_none(),
         _ => false,
     };
-    let only_lists = purpose == RunFilePurpose::List && suite.is_some() && args.save.is_none();
-    let mut clusters = if (is_custom_suite || only_lists) && !args.names_clusters() {
+    let only_lists = purpose == RunFilePurpose::List && suite.is_some() && flags.save.is_none();
+    let mut clusters = if (is_custom_suite || only_lists) && !flags.specifies_clusters() {
         vec![ClusterEntry { name: "local".to_owned(), ..ClusterEntry::default() }]
     } else {
-        identify_clusters(args, resolve_cluster_flags(&args.clusters)?, notices).await?
+        identify_clusters(flags, resolve_cluster_flags(&flags.clusters)?, notices).await?
     };
     let mode = options.mode;
     let is_rerun = purpose == RunFilePurpose::Rerun;
-    let names_specs = is_rerun || !args.focus.is_empty() || settings.label_filter.is_some();
-    let has_filters = names_specs || !args.skip.is_empty();
+    let names_specs = is_rerun || !flags.focus.is_empty() || settings.label_filter.is_some();
+    let has_filters = names_specs || !flags.skip.is_empty();
     if let Some(mode) = mode.filter(|_| has_filters) {
         return Err(Error::input(format!("mode {mode} selects the specs, so it takes no filter")));
     }
     let has_only_plugins =
-        !args.plugins.is_empty() && suite.is_none() && mode.is_none() && !has_filters;
+        !flags.plugins.is_empty() && suite.is_none() && mode.is_none() && !has_filters;
     let may_certify =
-        !is_custom_suite && !options.skip_idle_waits && !idle_waits::is_enabled_in(&args.env);
+        !is_custom_suite && !options.skip_idle_waits && !idle_waits::is_enabled_in(&flags.env);
     let mode = mode.or_else(|| {
         (may_certify && !has_filters && !has_only_plugins).then_some(Mode::CertifiedConformance)
     });
-    let plugins = args
+    let plugins = flags
         .plugins
         .iter()
         .map(|path| Ok(std::path::absolute(path)?.to_string_lossy().into_owned()));
-    if has_only_plugins && !(args.env.is_empty() && args.args.is_empty() && args.timeout.is_none())
+    if has_only_plugins
+        && !(flags.env.is_empty() && flags.args.is_empty() && flags.timeout.is_none())
     {
         notices.note("no suite runs, so its variables, arguments, and time limit have no effect");
     }
-    // `--skip` alone narrows the conformance tests, and must not select the rest of the suite.
+    // If `--skip` is the only filter, focus on the conformance tests. With no focus, the whole e2e suite would run,
+    // minus the skipped specs.
     let only_skips = !names_specs && !is_custom_suite && mode.is_none();
-    let focus = if only_skips { Mode::CertifiedConformance.focus() } else { args.focus.clone() };
+    let focus = if only_skips { Mode::CertifiedConformance.focus() } else { flags.focus.clone() };
     let (registry, is_registry_local) =
-        match args.registry.as_deref().map(SuiteSource::parse).transpose()? {
+        match flags.registry.as_deref().map(SuiteSource::parse).transpose()? {
             Some(SuiteSource::Registry(registry)) => (Some(registry), false),
-            // The run file may be saved elsewhere.
+            // Make the path absolute, because `--save` may write the run file to a different directory.
             Some(SuiteSource::Archive(path) | SuiteSource::Directory(path)) => {
                 let path = std::path::absolute(path).or_fail(ErrorKind::Input)?;
                 (Some(path.to_string_lossy().into_owned()), true)
@@ -220,7 +229,8 @@ async fn interpret_flags(
             None => (None, false),
         };
     if suite.is_none() && !has_only_plugins {
-        choose_releases(&mut clusters, args.registry.as_deref(), path_checks.suites, notices).await;
+        choose_releases(&mut clusters, flags.registry.as_deref(), path_checks.suites, notices)
+            .await;
     }
     let run = RunFromFlags {
         suite,
@@ -229,24 +239,25 @@ async fn interpret_flags(
         mode,
         focus,
         has_explicit_focus: !only_skips,
-        skip: args.skip.clone(),
+        skip: flags.skip.clone(),
         settings: VerbatimSettings { seed: options.seed.or(settings.seed), ..settings.clone() },
         is_rerun,
-        processes: args.processes.or((!is_custom_suite).then_some(AUTO_PROCESSES)),
+        processes: flags.processes.or((!is_custom_suite).then_some(AUTO_PROCESSES)),
         plugins: plugins.collect::<io::Result<_>>().or_fail(ErrorKind::Input)?,
-        plugin_timeout: args.plugin_timeout.map(HumanDuration),
+        plugin_timeout: flags.plugin_timeout.map(HumanDuration),
         has_only_plugins,
         clusters,
     };
-    for (target, clusters) in run.targets() {
+    for (target, clusters) in run.clusters_by_target() {
         notices.info(describe_target(&run, &target, &clusters));
     }
     run.note_on_differing_builds().filter(|_| !has_only_plugins).inspect(|note| notices.note(note));
     Ok(run)
 }
 
-/// Substitutes the newest patch release for clusters whose exact release has no suite. If `downloads_suites` is false,
-/// this host may not reach the registry, so only versions that cannot have an official suite are looked up.
+/// For each cluster whose exact release has no published suite, selects the newest patch of the same minor release.
+/// This needs a registry lookup. If `downloads_suites` is false, this host may be unable to reach the registry, so the
+/// lookup is done only for versions that certainly have no official suite, such as vendor-only patch numbers.
 async fn choose_releases(
     clusters: &mut [ClusterEntry],
     registry: Option<&str>,
@@ -267,20 +278,33 @@ async fn choose_releases(
     }
 }
 
-/// Moves suite arguments into the corresponding settings. As in Ginkgo, they are applied after the flags.
+/// Moves suite arguments such as `--ginkgo.focus` into the corresponding settings. As with the Ginkgo CLI, a suite
+/// argument overrides or extends the equivalent command-line flag.
 fn extract_settings(given: &Selection) -> Result<(Selection, VerbatimSettings), Error> {
-    let Arguments { focus, skip, label_filter, timeout, seed, fail_fast, rest: mut suite_args } =
-        Arguments::of(&given.args)?;
+    let SuiteArguments {
+        focus,
+        skip,
+        label_filter,
+        timeout,
+        seed,
+        fail_fast,
+        rest: mut suite_args,
+    } = SuiteArguments::parse(&given.args)?;
     let mut selection = given.clone();
     let non_empty = |values: Vec<String>| values.into_iter().filter(|value| !value.is_empty());
     selection.focus.extend(non_empty(focus));
     selection.skip.extend(non_empty(skip));
     let ClusterSelection { kubeconfig, context } = &mut selection.clusters;
-    kubeconfig
-        .extend(non_empty(take(&mut suite_args, &["kubeconfig"])).next_back().map(PathBuf::from));
-    context.extend(non_empty(take(&mut suite_args, &["context", "kube-context"])).next_back());
-    take(&mut suite_args, &["report-dir"]);
-    // The suite has another working directory.
+    kubeconfig.extend(
+        non_empty(take_flag_values(&mut suite_args, &["kubeconfig"]))
+            .next_back()
+            .map(PathBuf::from),
+    );
+    context.extend(
+        non_empty(take_flag_values(&mut suite_args, &["context", "kube-context"])).next_back(),
+    );
+    take_flag_values(&mut suite_args, &["report-dir"]);
+    // Make file arguments absolute, because the suite runs in a different working directory.
     replace_path_arguments(&mut suite_args, Path::new("."), |given, path| {
         given.is_relative().then_some(path)
     });
@@ -301,33 +325,33 @@ fn extract_settings(given: &Selection) -> Result<(Selection, VerbatimSettings), 
 }
 
 /// Reads the value of `--suite`: a path such as `./my.test`, or a release such as `v1.36.2`.
-fn parse_suite(text: &str) -> Result<Suite, Error> {
+fn parse_suite(text: &str) -> Result<SuiteChoice, Error> {
     let numbers = text.strip_prefix('v').unwrap_or(text);
     let is_number = numbers.starts_with(|c: char| c.is_ascii_digit()) && !text.contains('/');
     if is_number && !Path::new(text).exists() {
-        return Ok(Suite::Release(format!("v{numbers}")));
+        return Ok(SuiteChoice::Release(format!("v{numbers}")));
     }
     // The suite runs in its binary's directory, so the path must be absolute.
     let path = std::path::absolute(text)
         .map_err(|error| Error::input("--suite names no file or release").caused_by(error))?;
     check_binary(&path).map_err(Error::input)?;
-    Ok(Suite::Binary(path.to_string_lossy().into_owned()))
+    Ok(SuiteChoice::Binary(path.to_string_lossy().into_owned()))
 }
 
 /// Queries the version of each cluster, and rejects duplicate clusters.
 async fn identify_clusters(
-    args: &Selection,
+    flags: &Selection,
     chosen: Vec<ChosenCluster>,
     notices: &Notices,
 ) -> Result<Vec<ClusterEntry>, Error> {
     // The timeout is short, because the user is waiting.
     let timeouts = Timeouts { request: VERSION_TIMEOUT, ..Timeouts::default() };
-    let identify = |access: Access| async move {
+    let identify = |access: ClusterAccess| async move {
         Cluster::open(&access, timeouts).await?.identify_with_version().await
     };
-    let work = join_all(chosen.iter().map(ChosenCluster::access).map(identify));
+    let work = join_all(chosen.iter().map(ChosenCluster::connection_settings).map(identify));
     let message = format!("asking {} for the release", count(chosen.len(), "cluster"));
-    let responses = notices.while_waiting(&message, work).await;
+    let responses = notices.with_progress(&message, work).await;
     let mut seen: Vec<(String, String)> = Vec::new();
     let mut identified = Vec::new();
     for (cluster, response) in chosen.into_iter().zip(responses) {
@@ -345,10 +369,11 @@ async fn identify_clusters(
                 format!("cannot tell the release of {}: it is {git_version:?}", cluster.name);
             Error::input(message).hint("name the suite with --suite, such as --suite v1.36.2")
         });
-        // With a suite from the user, the release only names the target.
-        let release = if args.suite.is_some() { suite_release.ok() } else { Some(suite_release?) };
+        // With `--suite`, the cluster's release is not needed to choose a suite, so an unrecognized version is not an
+        // error.
+        let release = if flags.suite.is_some() { suite_release.ok() } else { Some(suite_release?) };
         identified.push(ClusterEntry {
-            kubeconfig: Some(kubeconfig_path(&cluster, args.save.as_deref())?),
+            kubeconfig: Some(kubeconfig_path(&cluster, flags.save.as_deref())?),
             context: Some(cluster.context),
             name: cluster.name,
             version: Some(version),
@@ -383,8 +408,8 @@ pub(crate) fn kubeconfig_path(
 /// A line that says what a target will run, such as `v1.36.2: mode quick, on east and west`.
 fn describe_target(run: &RunFromFlags, target: &str, clusters: &[&ClusterEntry]) -> String {
     let suite = match &run.suite {
-        Some(Suite::Binary(path)) => format!(" of {path}"),
-        Some(Suite::Release(release)) if release != target => format!(" of {release}"),
+        Some(SuiteChoice::Binary(path)) => format!(" of {path}"),
+        Some(SuiteChoice::Release(release)) if release != target => format!(" of {release}"),
         _ => String::new(),
     };
     let specs = match run.mode {
@@ -418,7 +443,9 @@ fn describe_target(run: &RunFromFlags, target: &str, clusters: &[&ClusterEntry])
 
 /// Writes the run file. An existing file with different content is not overwritten.
 fn save(path: &Path, text: &str) -> Result<(), Error> {
-    if path.is_file() && read(path, text.len()).is_ok_and(|existing| existing == text.as_bytes()) {
+    if path.is_file()
+        && read_limited(path, text.len()).is_ok_and(|existing| existing == text.as_bytes())
+    {
         return Ok(());
     }
     write_new(path, text.as_bytes()).map_err(|error| {

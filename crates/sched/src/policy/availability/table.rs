@@ -1,9 +1,9 @@
 //! The availability and health of each cluster of a multi-cluster target. Every full scheduling pass recomputes the
 //! table.
 //!
-//! Health only ranks clusters. A group goes to the best cluster that can take it now: preferably one that is not
-//! quarantined, and then one that has not lost the group. So the worst cluster still gets the groups that no other can
-//! run.
+//! Poor health never excludes a cluster, it only lowers the cluster's rank. A group goes to the best cluster that can
+//! take it now. Quarantined clusters rank last, and among the rest, those that have already lost an attempt of the
+//! group. Even the worst cluster gets the groups that no other cluster can run.
 
 use std::collections::BTreeMap;
 
@@ -37,10 +37,10 @@ struct Row {
 /// When a cluster can run groups.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Availability {
-    /// The cluster has a worker that is prepared or is preparing.
+    /// The cluster has a worker that has discovered the target's specs (is prepared), or is doing so.
     Now,
-    /// The cluster's API server, worker, or before-suite is not ready. Only offers (groups that skipped themselves
-    /// elsewhere) wait for it.
+    /// The cluster's API server, worker, or before-suite is not ready. Only groups that skipped themselves elsewhere
+    /// wait for this cluster.
     #[default]
     Later,
     Never,
@@ -52,7 +52,7 @@ impl AvailabilityTable {
     }
 
     /// The clusters that can run groups now or later. A self-skipped group waits to be retried on these clusters.
-    pub(crate) fn reachable_clusters(&self) -> impl Iterator<Item = ClusterId> {
+    pub(crate) fn potential_clusters(&self) -> impl Iterator<Item = ClusterId> {
         self.0.iter().filter(|(_, row)| row.availability != Availability::Never).map(|(id, _)| *id)
     }
 
@@ -74,7 +74,7 @@ impl AvailabilityTable {
         self.0.get(&id)?.throttled_until
     }
 
-    /// The moments at which a row may change by time alone.
+    /// The times at which a throttle or a wait for a worker expires.
     pub(crate) fn deadlines(&self) -> impl Iterator<Item = Moment> {
         self.0
             .values()
@@ -99,29 +99,36 @@ impl Target {
         cluster: ClusterId,
     ) -> Result<(), Ineligibility> {
         refuse_if(
-            group.offer.is_some() && !group.needs_attempt_on(cluster),
-            Ineligibility::NotOffered,
+            group.skip_retry.is_some() && !group.needs_attempt_on(cluster),
+            Ineligibility::RetryNotNeeded,
         )?;
         refuse_if(!self.is_preferred_cluster(group, cluster), Ineligibility::Outranked)
     }
 
-    /// The batches of waiting groups that a cluster may run, each with a sample group.
-    pub(crate) fn pool_for(&self, cluster: ClusterId) -> impl Iterator<Item = SampledBatch<'_>> {
-        self.batches(&self.pool)
+    /// The waiting groups that a cluster may run, in batches of groups with the same scheduling properties. Each batch
+    /// comes with one representative group.
+    pub(crate) fn waiting_batches_for(
+        &self,
+        cluster: ClusterId,
+    ) -> impl Iterator<Item = SampledBatch<'_>> {
+        self.sampled_batches(&self.parallel_pool)
             .filter(move |(sample, _)| self.check_cluster_allowed(sample, cluster).is_ok())
     }
 
-    /// Whether no better cluster can run a group. Twins (serial groups with the same spec text) share a filter, so they
-    /// avoid the same clusters.
+    /// Whether no higher-ranked cluster can run the group. Serial groups with the same spec text (twins) must run on
+    /// the same cluster, so a loss of one counts against that cluster for all of them.
     pub(crate) fn is_preferred_cluster(&self, group: &Group, cluster: ClusterId) -> bool {
         let twin = group.plan.twin.filter(|_| self.has_lost_twin);
-        let twins = || self.batches(&self.serial).filter(|(sample, _)| sample.plan.twin == twin);
+        let twins = || {
+            self.sampled_batches(&self.serial_pool).filter(|(sample, _)| sample.plan.twin == twin)
+        };
         let has_lost = |id| {
             group.lost_on.contains(&id)
                 || twin.is_some() && twins().any(|(sample, _)| sample.lost_on.contains(&id))
         };
         let rank = |id: ClusterId| (self.availability.is_quarantined(id), has_lost(id));
-        let has_tried = |id| group.offer.as_ref().is_some_and(|offer| offer.tried_on.contains(&id));
+        let has_tried =
+            |id| group.skip_retry.as_ref().is_some_and(|retry| retry.tried_on.contains(&id));
         let cluster_rank = rank(cluster);
         cluster_rank == (false, false)
             || !self
@@ -132,7 +139,9 @@ impl Target {
 
     /// Whether a group that was skipped or lost waits for this cluster.
     pub(crate) fn has_retry_for(&self, cluster: ClusterId) -> bool {
-        let mut batches = self.batches(&self.pool).chain(self.batches(&self.serial));
+        let mut batches = self
+            .sampled_batches(&self.parallel_pool)
+            .chain(self.sampled_batches(&self.serial_pool));
         batches.any(|(sample, _)| {
             sample.was_skipped_or_lost()
                 && sample.needs_attempt_on(cluster)
@@ -158,11 +167,11 @@ impl Run {
         let mut table = AvailabilityTable(
             clusters.map(|cluster| (*cluster, self.availability_row(id, *cluster))).collect(),
         );
-        let can_compare = table.available_now().any(|other| {
+        let has_healthy_reference_cluster = table.available_now().any(|other| {
             *table.health(other) == ClusterHealth::Healthy
                 && self.session_on(other).is_none_or(|session| session.target == id)
         });
-        for row in table.0.values_mut().filter(|_| can_compare) {
+        for row in table.0.values_mut().filter(|_| has_healthy_reference_cluster) {
             if let ClusterHealth::Suspect(resume_at) = row.health {
                 row.throttled_until = Some(resume_at);
             }
@@ -170,6 +179,8 @@ impl Run {
         table
     }
 
+    /// Computes a cluster's row, without its throttle and restrictions. A cluster without a prepared worker has a
+    /// deadline for getting one, after which it counts as never available.
     fn availability_row(&self, id: TargetId, cluster: ClusterId) -> Row {
         let (target, now) = (&self.targets[&id], self.now);
         let Some(state) = self.clusters.get(&cluster) else {
@@ -201,13 +212,14 @@ impl Run {
                 && !session.processes.values().any(Process::has_requested_group)
         });
         let has_timed_out = worker_wait.is_some_and(|(_, until)| until <= now);
-        let availability = if has_timed_out || state.given_up || self.is_excluded(id, cluster) {
-            Availability::Never
-        } else if prepare_deadline == Some(None) || is_stalled || !state.is_ready() {
-            Availability::Later
-        } else {
-            Availability::Now
-        };
+        let availability =
+            if has_timed_out || state.given_up || self.is_cluster_excluded(id, cluster) {
+                Availability::Never
+            } else if prepare_deadline == Some(None) || is_stalled || !state.is_ready() {
+                Availability::Later
+            } else {
+                Availability::Now
+            };
         Row {
             availability,
             health: target.health.cluster_health(cluster),

@@ -9,7 +9,7 @@ use super::{Mode, NextGroup, Process, Progress, RunningAttempt, Stage, StopOrder
 impl Process {
     /// Whether an earlier coordinator started the process, and the worker has not yet sent its inventory (the list of
     /// its processes and their states).
-    pub(crate) fn awaits_inventory(&self) -> bool {
+    pub(crate) fn is_unknown_since_failover(&self) -> bool {
         matches!(self.stage, Stage::AwaitingInventory { .. })
     }
 
@@ -19,7 +19,7 @@ impl Process {
     }
 
     /// Whether an attempt completed or was lost on the process.
-    pub(crate) fn is_productive(&self) -> bool {
+    pub(crate) fn has_finished_attempt(&self) -> bool {
         self.progress == Progress::Productive
     }
 
@@ -29,7 +29,7 @@ impl Process {
     }
 
     /// The parallel attempt that is assigned to the process and has not started.
-    pub(crate) fn queued(&self) -> Option<AttemptId> {
+    pub(crate) fn queued_attempt(&self) -> Option<AttemptId> {
         match self.stage {
             Stage::Parallel { next: NextGroup::Queued(attempt), .. } => Some(attempt),
             _ => None,
@@ -37,18 +37,18 @@ impl Process {
     }
 
     /// The attempt that is queued behind a running one.
-    pub(crate) fn prefetched(&self) -> Option<AttemptId> {
-        self.queued().filter(|_| !self.running().is_empty())
+    pub(crate) fn prefetched_attempt(&self) -> Option<AttemptId> {
+        self.queued_attempt().filter(|_| !self.running_attempts().is_empty())
     }
 
     /// When the process was asked to give an attempt back, if it was.
-    pub(crate) fn return_requested_at(&self, attempt: AttemptId) -> Option<Moment> {
-        self.return_request.filter(|(requested, _)| *requested == attempt).map(|(_, at)| at)
+    pub(crate) fn take_back_requested_at(&self, attempt: AttemptId) -> Option<Moment> {
+        self.take_back_request.filter(|(requested, _)| *requested == attempt).map(|(_, at)| at)
     }
 
-    /// The running attempts, normally one. There are two while the process passes over groups that it skips, or if it
-    /// died before its worker could report its events in order.
-    pub(crate) fn running(&self) -> &[RunningAttempt] {
+    /// The running attempts, normally one. There can briefly be two: when the process skips groups in quick succession,
+    /// or when its death makes events arrive out of order.
+    pub(crate) fn running_attempts(&self) -> &[RunningAttempt] {
         match &self.stage {
             Stage::Parallel { running, .. } | Stage::Serial { running, .. } => running,
             Stage::AwaitingInventory { .. } | Stage::Released => &[],
@@ -56,10 +56,13 @@ impl Process {
     }
 
     pub(crate) fn is_running_group(&self, group: GroupId) -> bool {
-        self.running().iter().any(|running| running.attempt.group == group)
+        self.running_attempts().iter().any(|running| running.attempt.group == group)
     }
 
-    pub(crate) fn running_mut(&mut self, attempt: AttemptId) -> Option<&mut RunningAttempt> {
+    pub(crate) fn running_attempt_mut(
+        &mut self,
+        attempt: AttemptId,
+    ) -> Option<&mut RunningAttempt> {
         match &mut self.stage {
             Stage::Parallel { running, .. } | Stage::Serial { running, .. } => {
                 running.iter_mut().find(|running| running.attempt == attempt)
@@ -69,7 +72,7 @@ impl Process {
     }
 
     /// The serial attempts that have not started, in suite order.
-    pub(crate) fn waiting_serial(&self) -> impl Iterator<Item = AttemptId> {
+    pub(crate) fn waiting_serial_attempts(&self) -> impl Iterator<Item = AttemptId> {
         let waiting = match &self.stage {
             Stage::Serial { waiting, .. } => Some(waiting),
             _ => None,
@@ -79,11 +82,11 @@ impl Process {
 
     /// The assigned attempts that are not known to have started.
     pub(crate) fn unstarted_attempts(&self) -> impl Iterator<Item = AttemptId> {
-        self.queued().into_iter().chain(self.waiting_serial())
+        self.queued_attempt().into_iter().chain(self.waiting_serial_attempts())
     }
 
     /// The process's attempts according to the ledger, until its worker sends its inventory.
-    pub(crate) fn inherited_attempts(&self) -> impl Iterator<Item = AttemptId> {
+    pub(crate) fn pre_failover_attempts(&self) -> impl Iterator<Item = AttemptId> {
         let assigned: &[AttemptId] = match &self.stage {
             Stage::AwaitingInventory { assigned } => assigned,
             _ => &[],
@@ -93,8 +96,8 @@ impl Process {
 
     /// Everything that the process was assigned and that has not ended.
     pub(crate) fn attempts(&self) -> Vec<AttemptId> {
-        let running = self.running().iter().map(|running| running.attempt);
-        running.chain(self.unstarted_attempts()).chain(self.inherited_attempts()).collect()
+        let running = self.running_attempts().iter().map(|running| running.attempt);
+        running.chain(self.unstarted_attempts()).chain(self.pre_failover_attempts()).collect()
     }
 
     /// Whether the process has no attempt at all.
@@ -115,16 +118,19 @@ impl Process {
     }
 
     /// Whether the process was told that all other processes of its Ginkgo run have exited.
-    pub(crate) fn knows_others_ended(&self) -> bool {
+    pub(crate) fn was_told_peers_exited(&self) -> bool {
         matches!(self.stage, Stage::Serial { .. })
             || self.stop_order().is_some_and(|stop| stop.others_ended)
     }
 
-    /// Since when the process has had only its teardown left, unless it is being stopped.
+    /// When the process ran out of work and could begin its teardown. `None` if it still has work or is being stopped.
     pub(crate) fn teardown_since(&self) -> Option<Moment> {
-        let is_free =
-            if self.id.number.is_first() { self.knows_others_ended() } else { self.is_released() };
-        (is_free && self.has_no_attempts() && self.stop_order().is_none())
+        let may_tear_down = if self.id.number.is_first() {
+            self.was_told_peers_exited()
+        } else {
+            self.is_released()
+        };
+        (may_tear_down && self.has_no_attempts() && self.stop_order().is_none())
             .then_some(self.idle_since)
     }
 
@@ -146,7 +152,8 @@ impl Process {
         self.stop_order().is_some_and(|stop| stop.reason == StopReason::Hung(attempt))
     }
 
-    /// Whether the process starts no further group, so that its serial share can be redistributed.
+    /// Whether the process was told to start no further group, so that its remaining serial groups can go to other
+    /// clusters.
     pub(crate) fn is_recalled(&self) -> bool {
         self.stop_order().is_some_and(|stop| stop.mode == StopMode::Recall)
     }
@@ -166,10 +173,10 @@ impl Process {
         self.has_no_attempts() && (self.wants_group() || self.is_released())
     }
 
-    /// Whether the process takes a slot of its worker. A process 1 that only waits for the others does not, so that it
-    /// can take turns with another process on a worker with one slot.
+    /// Whether the process occupies a slot of its worker. Ginkgo's process 1 does not while it merely waits for the
+    /// other processes to exit. This lets another process run even on a worker with a single slot.
     pub(crate) fn takes_slot(&self) -> bool {
-        let waits = matches!(self.stage, Stage::Released) && !self.knows_others_ended();
+        let waits = matches!(self.stage, Stage::Released) && !self.was_told_peers_exited();
         !(self.id.number.is_first() && waits)
     }
 }

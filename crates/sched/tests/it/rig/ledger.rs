@@ -7,15 +7,15 @@ use multibeam_model::link::ProcessEvent;
 use multibeam_model::record::ProcessRecord;
 use multibeam_model::{AttemptId, ProcessId, SessionId};
 use multibeam_sched::{
-    RecoveredGroup, RecoveredRun, RecoveredSession, RecoveredTarget, RunShape, Takeover,
+    RecoveredGroup, RecoveredRun, RecoveredSession, RecoveredTarget, SchedulerConfig, Takeover,
 };
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Ledger {
     last_session: u32,
-    /// Whether somebody has resumed the run.
+    /// Whether the run was resumed.
     pub(crate) resumed: bool,
-    /// What cannot have begun, according to the record.
+    /// Attempts that cannot have started, according to the record.
     pub(crate) queued: BTreeSet<AttemptId>,
     sessions: BTreeMap<SessionId, RecoveredSession>,
     pub(crate) targets: BTreeMap<multibeam_model::TargetId, RecoveredTarget>,
@@ -67,8 +67,8 @@ impl Ledger {
         }
     }
 
-    pub(crate) fn news(&mut self, session: SessionId, news: &ProcessEvent) {
-        match news {
+    pub(crate) fn record_event(&mut self, session: SessionId, event: &ProcessEvent) {
+        match event {
             ProcessEvent::Sealed { attempt, failed } => {
                 let group = self.group(*attempt);
                 group.live = None;
@@ -89,9 +89,13 @@ impl Ledger {
             .is_some_and(|open| open.processes.get(&process).is_some_and(|p| p.worker.0 == worker))
     }
 
-    pub(crate) fn recover(&self, shape: &RunShape, cancelled: Option<bool>) -> RecoveredRun {
+    pub(crate) fn recover(
+        &self,
+        config: &SchedulerConfig,
+        cancelled: Option<bool>,
+    ) -> RecoveredRun {
         let takeover = Takeover {
-            patience: shape.limits.worker_loss_timeout(),
+            patience: config.limits.worker_loss_timeout(),
             sessions: self.sessions.clone(),
             served: BTreeMap::new(),
             queued: self.queued.clone(),

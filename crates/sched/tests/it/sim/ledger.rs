@@ -1,4 +1,4 @@
-//! The part of the ledger that the schedule depends on.
+//! A model of the part of the ledger that the scheduler depends on.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ pub(crate) enum State {
     },
     Lost(LossCause),
     Returned,
-    /// Somebody else took the number.
+    /// Another writer took this attempt number.
     Foreign,
 }
 
@@ -42,13 +42,13 @@ pub(crate) struct Ledger {
     sessions: BTreeMap<SessionId, (TargetId, ClusterId)>,
     facts: BTreeMap<SessionId, Vec<SessionFact>>,
     pub(crate) processes: BTreeMap<ProcessId, ProcessRecord>,
-    /// Whether somebody has resumed the run, which may give groups another attempt.
+    /// Whether the run was resumed, which may give groups another attempt.
     pub(crate) resumed: bool,
     /// Every hand-out, in order.
     pub(crate) handed_out: Vec<(AttemptId, ProcessId)>,
     /// Attempts with a report, and attempts after which their process continues without a seal.
     pub(crate) reported: BTreeSet<AttemptId>,
-    pub(crate) let_go: BTreeSet<AttemptId>,
+    pub(crate) abandoned: BTreeSet<AttemptId>,
     /// Attempts that were sealed with a skip.
     pub(crate) skipped: BTreeSet<AttemptId>,
 }
@@ -75,11 +75,11 @@ impl Ledger {
         assert!(started, "{id} handed out to {process}, which the ledger does not know");
         let given_up = self.given_up.contains_key(&(id.target, id.group));
         assert!(!given_up, "{id} handed out after its group was given up");
-        let rivals = self.rivals(id, process);
-        if rivals.iter().any(|state| matches!(state, State::Sealed { .. })) {
+        let conflicts = self.conflicting_attempts(id, process);
+        if conflicts.iter().any(|state| matches!(state, State::Sealed { .. })) {
             return Err(Refusal::GroupDone);
         }
-        assert!(!rivals.contains(&State::Live), "two live attempts: {id}");
+        assert!(!conflicts.contains(&State::Live), "two live attempts: {id}");
         let attempts = self.groups.entry((id.target, id.group)).or_default();
         let expected = attempts.len() as u32 + 1;
         if id.number != expected {
@@ -94,15 +94,16 @@ impl Ledger {
         Ok(())
     }
 
-    /// The other attempts of a group that can be in the way of one in a process. For an offer, those of its cluster.
-    pub(crate) fn rivals(&self, id: AttemptId, process: ProcessId) -> Vec<State> {
+    /// The states of the attempts that can conflict with running `id` in `process`. For a skipped group that is offered
+    /// to other clusters, only attempts on the same cluster count.
+    pub(crate) fn conflicting_attempts(&self, id: AttemptId, process: ProcessId) -> Vec<State> {
         let is_offer = self.is_offer(id.target, id.group);
-        let here = self.sessions[&process.session].1;
+        let cluster = self.sessions[&process.session].1;
         let states = (1..).zip(self.groups.get(&(id.target, id.group)).into_iter().flatten());
-        let rivals = states.filter(|(number, _)| {
-            !is_offer || self.cluster_of(AttemptId { number: *number, ..id }) == Some(here)
+        let conflicts = states.filter(|(number, _)| {
+            !is_offer || self.cluster_of(AttemptId { number: *number, ..id }) == Some(cluster)
         });
-        rivals.map(|(_, state)| state.clone()).collect()
+        conflicts.map(|(_, state)| state.clone()).collect()
     }
 
     pub(crate) fn is_offer(&self, target: TargetId, group: GroupId) -> bool {
@@ -113,15 +114,16 @@ impl Ledger {
         Some(self.sessions[&self.assigned_to.get(&id)?.0.session].1)
     }
 
-    /// Applies any other decision. Returns the attempt whose loss is void, if it is.
+    /// Applies any decision except a hand-out. If it ends an attempt that is already sealed, returns that attempt and
+    /// whether it failed.
     pub(crate) fn decide(&mut self, decision: &Decision) -> Option<(AttemptId, bool)> {
         match decision {
             Decision::Lose { attempt, cause } => self.end(*attempt, State::Lost(cause.clone())),
             Decision::Return { attempt } => self.end(*attempt, State::Returned),
             Decision::GiveUp { target, group, .. } if self.is_offer(*target, *group) => None,
             Decision::GiveUp { target, group, cause } => {
-                let before = self.given_up.insert((*target, *group), cause.clone());
-                assert!(before.is_none(), "given up twice: {target} {group}");
+                let previous = self.given_up.insert((*target, *group), cause.clone());
+                assert!(previous.is_none(), "given up twice: {target} {group}");
                 None
             }
             Decision::OpenSession { session, target, cluster } => {
@@ -133,16 +135,19 @@ impl Ledger {
             }
             Decision::CloseSession { session, .. } => {
                 assert!(self.open.remove(session), "only open sessions are closed");
-                let mut here = self.processes.iter().filter(|(id, _)| id.session == *session);
-                assert!(here.all(|(_, p)| p.ended.is_some()), "{session} closes with a process");
+                let mut in_session = self.processes.iter().filter(|(id, _)| id.session == *session);
+                assert!(
+                    in_session.all(|(_, p)| p.ended.is_some()),
+                    "{session} closes with a process"
+                );
                 None
             }
             Decision::StartProcess { process, worker, total, share } => {
                 assert!(self.open.contains(&process.session), "{process} starts after its session");
                 let (worker, share) = (worker.clone(), share.clone());
                 let record = ProcessRecord { worker, total: *total, share, ended: None };
-                let before = self.processes.insert(*process, record);
-                assert!(before.is_none(), "{process} starts twice");
+                let previous = self.processes.insert(*process, record);
+                assert!(previous.is_none(), "{process} starts twice");
                 None
             }
             Decision::EndProcess { process, complete } => {
@@ -169,10 +174,10 @@ impl Ledger {
         })
     }
 
-    pub(crate) fn state_fact(&mut self, session: SessionId, fact: SessionFact) {
+    pub(crate) fn record_fact(&mut self, session: SessionId, fact: SessionFact) {
         let facts = self.facts.entry(session).or_default();
         let kind = std::mem::discriminant(&fact);
-        if !facts.iter().any(|known| std::mem::discriminant(known) == kind) {
+        if !facts.iter().any(|existing| std::mem::discriminant(existing) == kind) {
             facts.push(fact);
         }
     }
@@ -200,7 +205,7 @@ impl Ledger {
         sealed.max()
     }
 
-    /// The live attempts that cannot have begun, by the same rule as the record's.
+    /// The live attempts that cannot have started, by the same rule as in the real ledger.
     pub(crate) fn queued(&mut self) -> BTreeSet<AttemptId> {
         let mut busy = BTreeSet::new();
         let mut queued = BTreeSet::new();
@@ -211,15 +216,15 @@ impl Ledger {
             if busy.contains(&process) && !self.reported.contains(&id) {
                 queued.insert(id);
             }
-            if !self.let_go.contains(&id) {
+            if !self.abandoned.contains(&id) {
                 busy.insert(process);
             }
         }
         queued
     }
 
-    /// What a coordinator that resumes the run finds. Live attempts were lost, or returned if they cannot have
-    /// begun.
+    /// Builds the state for a coordinator that resumes the run. Live attempts become lost, or returned if they cannot
+    /// have started.
     pub(crate) fn recover(
         &mut self,
         ended: &BTreeMap<TargetId, multibeam_model::outcome::Verdict>,
@@ -238,7 +243,7 @@ impl Ledger {
         RecoveredRun::from_record(&self.record(ended))
     }
 
-    /// What a coordinator that takes over finds.
+    /// Builds the record that a coordinator reads when it takes over.
     pub(crate) fn record(
         &self,
         ended: &BTreeMap<TargetId, multibeam_model::outcome::Verdict>,
@@ -272,13 +277,13 @@ impl Ledger {
             record.targets.entry(target).or_default().end = Some(end);
         }
         for (&session, &(target, cluster)) in &self.sessions {
-            let here = self.processes.iter().filter(|(id, _)| id.session == session);
+            let in_session = self.processes.iter().filter(|(id, _)| id.session == session);
             let session_record = SessionRecord {
                 target,
                 cluster,
                 closed: (!self.open.contains(&session)).then_some(false),
                 facts: self.facts.get(&session).cloned().unwrap_or_default(),
-                processes: here.map(|(id, process)| (*id, process.clone())).collect(),
+                processes: in_session.map(|(id, process)| (*id, process.clone())).collect(),
                 nodes: BTreeMap::new(),
             };
             record.sessions.insert(session, session_record);
@@ -287,16 +292,16 @@ impl Ledger {
     }
 
     pub(crate) fn attempt_record(&self, id: AttemptId, state: &State) -> AttemptRecord {
-        let nobody = || {
+        let placeholder = || {
             let (session, number) = (SessionId(0), ProcessNumber(2));
             (ProcessId { session, number, incarnation: 1 }, WorkerId::from("nobody"))
         };
-        let (process, worker) = self.assigned_to.get(&id).cloned().unwrap_or_else(nobody);
+        let (process, worker) = self.assigned_to.get(&id).cloned().unwrap_or_else(placeholder);
         let report = |failed: bool| ReportRecord {
             spec: SpecIndex(0),
             state: if failed { SpecState::Failed } else { SpecState::Passed },
             explained: false,
-            cluster_lost: self.let_go.contains(&id),
+            cluster_lost: self.abandoned.contains(&id),
             payload: PayloadRef { index: 1 },
             len: 1,
         };
@@ -305,7 +310,7 @@ impl Ledger {
         let received = match state {
             _ if self.skipped.contains(&id) => Reports::from_iter([(0, skip)]),
             State::Sealed { failed } => Reports::from_iter([(0, last(*failed))]),
-            _ if self.reported.contains(&id) || self.let_go.contains(&id) => {
+            _ if self.reported.contains(&id) || self.abandoned.contains(&id) => {
                 Reports::from_iter([(0, report(false))])
             }
             _ => Reports::default(),
@@ -315,7 +320,8 @@ impl Ledger {
             process,
             worker,
             epoch: Epoch(1),
-            handed_out: self.handed_out.iter().position(|(of, _)| *of == id).unwrap_or(0) as u64,
+            handed_out: self.handed_out.iter().position(|(attempt, _)| *attempt == id).unwrap_or(0)
+                as u64,
             reports: 2,
             state: match state {
                 State::Live => AttemptState::Live,

@@ -20,38 +20,44 @@ impl World {
                 if let multibeam_model::link::SessionFact::BeforeSuite { state, .. } = fact {
                     let fact =
                         Event::Fact(self.epoch, worker.clone(), session, !state.is_failure());
-                    self.reach(&worker, fact);
+                    self.send_to_worker(&worker, fact);
                 }
             }
             Output::CleanUp { worker, process } => {
-                let Some(SimWorker { cut: false, .. }) = self.workers.get(&worker) else {
-                    return self.saw("clean-up by another worker needed");
+                let Some(SimWorker { is_partitioned: false, .. }) = self.workers.get(&worker)
+                else {
+                    return self.cover("clean-up by another worker needed");
                 };
-                self.saw("clean-up");
-                let after = if self.rng.chance(5) { 1_000 } else { self.rng.range(0, 60) };
-                if after > 60 {
-                    // It is not waited for that long.
+                self.cover("clean-up");
+                let delay = if self.rng.chance(5) { 1_000 } else { self.rng.range(0, 60) };
+                if delay > 60 {
+                    // The scheduler does not wait that long for a clean-up.
                     self.leftovers.remove(&process);
                 }
                 let input = Input::CleanedUp { process };
-                self.at(Duration::from_secs(after), Event::News(self.epoch, worker, input));
+                self.schedule_in(
+                    Duration::from_secs(delay),
+                    Event::WorkerMessage(self.epoch, worker, input),
+                );
             }
-            Output::Event(EventKind::ClusterGivenUp { .. }) => self.saw("cluster given up"),
-            Output::Event(EventKind::SessionClosed { lost: true, .. }) => self.saw("session lost"),
+            Output::Event(EventKind::ClusterGivenUp { .. }) => self.cover("cluster given up"),
+            Output::Event(EventKind::SessionClosed { lost: true, .. }) => {
+                self.cover("session lost")
+            }
             Output::Event(EventKind::ProcessEnded { end: ProcessEnd::NotStarted, .. })
                 if self.adopting =>
             {
-                self.saw("takeover: a process never started");
+                self.cover("takeover: a process never started");
             }
             Output::Event(EventKind::Warning { message }) if message.contains("get specs") => {
-                self.saw("concurrency adapted");
+                self.cover("concurrency adapted");
             }
             Output::Event(_) => {}
             Output::AttemptLost { cause, given_up, .. } => {
                 if given_up {
-                    self.saw("given up");
+                    self.cover("given up");
                 }
-                self.saw(match cause {
+                self.cover(match cause {
                     LossCause::ProcessDied { .. } => "lost: process",
                     LossCause::WorkerLost { .. } => "lost: worker",
                     LossCause::ClusterLost { .. } => "lost: cluster",
@@ -60,19 +66,22 @@ impl World {
                 });
             }
             Output::TargetEnded { target, verdict, cause } => {
-                let mine = |id: &SessionId| self.sessions[id].0 == target;
-                assert!(!self.ledger.open.iter().any(mine), "a target ends after its sessions");
-                let before = self.ended.insert(target, (verdict, cause));
-                assert!(before.is_none(), "a target ends once");
+                let belongs_to_target = |id: &SessionId| self.sessions[id].0 == target;
+                assert!(
+                    !self.ledger.open.iter().any(belongs_to_target),
+                    "a target ends after its sessions"
+                );
+                let previous = self.ended.insert(target, (verdict, cause));
+                assert!(previous.is_none(), "a target ends once");
             }
-            Output::RunEnded { verdict } => self.over = Some(verdict),
+            Output::RunEnded { verdict } => self.verdict = Some(verdict),
         }
     }
 
     fn commit(&mut self, decisions: &[Decision], then: Vec<Order>) {
-        let (mut refused, mut taken) = (Vec::new(), Vec::new());
+        let (mut refused, mut confirmed) = (Vec::new(), Vec::new());
         for decision in decisions {
-            if self.dies_now() {
+            if self.crash_if_due() {
                 return;
             }
             if let Decision::HandOut { attempt, process, worker, .. } = decision {
@@ -81,8 +90,8 @@ impl World {
                 assert_eq!(target, attempt.target);
                 let ready = !self.unready.contains(&cluster);
                 assert!(ready, "{attempt} handed out to a cluster that is not ready");
-                let here = self.workers.get(worker).is_none_or(|w| w.cluster == cluster);
-                assert!(here, "{attempt} goes to a worker of another cluster");
+                let is_same_cluster = self.workers.get(worker).is_none_or(|w| w.cluster == cluster);
+                assert!(is_same_cluster, "{attempt} goes to a worker of another cluster");
                 if let Err(refusal) = self.hand_out(*attempt, *process, worker) {
                     refused.push((*attempt, refusal));
                 }
@@ -91,49 +100,49 @@ impl World {
             if let Decision::OpenSession { session, target, cluster } = decision {
                 let shared = self.ledger.open.iter().any(|id| self.sessions[id].1 == *cluster);
                 assert!(!shared, "one session per cluster at a time");
-                if self.sessions.values().any(|known| *known == (*target, *cluster)) {
-                    self.saw("session reopened");
+                if self.sessions.values().any(|existing| *existing == (*target, *cluster)) {
+                    self.cover("session reopened");
                 }
                 self.sessions.insert(*session, (*target, *cluster));
             }
             match decision {
                 Decision::Return { attempt } => {
-                    self.ends(*attempt);
-                    self.saw("returned");
+                    self.assert_not_running(*attempt);
+                    self.cover("returned");
                     if self.adopting {
-                        self.saw("takeover: an order never arrived");
+                        self.cover("takeover: an order never arrived");
                     }
                 }
-                Decision::Lose { attempt, .. } => self.ends(*attempt),
+                Decision::Lose { attempt, .. } => self.assert_not_running(*attempt),
                 Decision::GiveUp { cause: LossCause::ClusterLost { .. }, .. } => {
-                    self.saw("lost to the cluster twice")
+                    self.cover("lost to the cluster twice")
                 }
                 _ => {}
             }
             if let Some((attempt, failed)) = self.ledger.decide(decision) {
-                self.saw("loss voided");
-                let after = self.latency();
-                self.at(after, Event::Tell(Input::LossVoided { attempt, failed }));
+                self.cover("loss voided");
+                let delay = self.latency();
+                self.schedule_in(delay, Event::Input(Input::LossVoided { attempt, failed }));
             } else if let Decision::Lose { attempt, .. } | Decision::Return { attempt } = decision {
-                taken.push(*attempt);
+                confirmed.push(*attempt);
             }
         }
-        if !taken.is_empty() {
-            let after = Duration::from_micros(self.setting.latency.0);
-            self.at(after, Event::Tell(Input::EndsTaken { attempts: taken }));
+        if !confirmed.is_empty() {
+            let delay = Duration::from_micros(self.scenario.latency.0);
+            self.schedule_in(delay, Event::Input(Input::EndsTaken { attempts: confirmed }));
         }
-        if self.dies_now() {
+        if self.crash_if_due() {
         } else if refused.is_empty() {
             then.into_iter().for_each(|order| self.send(order));
         } else {
-            self.saw("commit refused");
-            let after = self.latency();
-            self.at(after, Event::Tell(Input::CommitRefused { refused }));
+            self.cover("commit refused");
+            let delay = self.latency();
+            self.schedule_in(delay, Event::Input(Input::CommitRefused { refused }));
         }
     }
 
     /// The scheduler ends an attempt, so it must not run any more.
-    fn ends(&self, attempt: AttemptId) {
+    fn assert_not_running(&self, attempt: AttemptId) {
         let runs = self.running.values().any(|running| *running == attempt);
         assert!(!runs, "{attempt} is lost although it runs");
     }
@@ -144,10 +153,10 @@ impl World {
         process: ProcessId,
         worker: &WorkerId,
     ) -> Result<(), Refusal> {
-        if self.rng.chance(self.setting.faults.refuse) {
+        if self.rng.chance(self.scenario.faults.refuse) {
             let attempts = self.ledger.groups.entry((attempt.target, attempt.group)).or_default();
             match self.rng.range(0, 2) {
-                // Somebody took the number.
+                // Another writer took the attempt number.
                 0 => attempts.push(State::Foreign),
                 1 => return Err(Refusal::LiveAttempt),
                 _ if attempts.iter().all(|s| !matches!(s, State::Sealed { .. })) => {
@@ -161,6 +170,6 @@ impl World {
 
     fn send(&mut self, order: Order) {
         let worker = order.worker.clone();
-        self.reach(&worker, Event::Order(self.epoch, order));
+        self.send_to_worker(&worker, Event::Order(self.epoch, order));
     }
 }

@@ -8,7 +8,7 @@ use multibeam_model::plan::BuiltInLimit;
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 use multibeam_model::run::{Concurrency, Limits, TagLimit};
 use multibeam_model::{ClusterId, GroupId, TargetId};
-use multibeam_sched::{RunShape, TargetShape};
+use multibeam_sched::{SchedulerConfig, SchedulerTarget};
 
 /// What a group does when it runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,8 +34,8 @@ pub(crate) enum GroupBehavior {
 #[derive(Clone, Debug)]
 pub(crate) struct SimGroup {
     pub(crate) plan: GroupPlan,
-    pub(crate) nature: GroupBehavior,
-    pub(crate) takes: Duration,
+    pub(crate) behavior: GroupBehavior,
+    pub(crate) duration: Duration,
 }
 
 /// How likely faults are, in percent.
@@ -50,8 +50,8 @@ pub(crate) struct Faults {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Setting {
-    pub(crate) shape: RunShape,
+pub(crate) struct Scenario {
+    pub(crate) config: SchedulerConfig,
     pub(crate) groups: BTreeMap<TargetId, BTreeMap<GroupId, SimGroup>>,
     /// Workers: cluster, slots, when they join.
     pub(crate) workers: Vec<(ClusterId, u32, Duration)>,
@@ -72,17 +72,17 @@ pub(crate) struct Setting {
     pub(crate) startup: (u64, u64),
 }
 
-impl Setting {
+impl Scenario {
     pub(crate) fn random(rng: &mut Rng) -> Self {
-        Self::drawn(rng, 70)
+        Self::with_fault_chance(rng, 70)
     }
 
-    /// So many percent of these settings have faults.
-    pub(crate) fn drawn(rng: &mut Rng, wild: u64) -> Self {
+    /// Generates a scenario. `faulty` is the chance, in percent, that it has faults.
+    pub(crate) fn with_fault_chance(rng: &mut Rng, faulty: u64) -> Self {
         let clusters = rng.range(1, 3) as u32;
         let targets = rng.range(1, 3) as u32;
-        let wild = rng.chance(wild);
-        let mut shape = RunShape {
+        let faulty = rng.chance(faulty);
+        let mut config = SchedulerConfig {
             targets: Vec::new(),
             clusters: (0..clusters).map(|c| format!("c{c}")).collect(),
             limits: Limits { cleanup: rng.chance(70), ..Limits::default() },
@@ -96,22 +96,22 @@ impl Setting {
             if serves.is_empty() {
                 serves.push(ClusterId(rng.range(0, u64::from(clusters) - 1) as u32));
             }
-            shape.targets.push(TargetShape { name: format!("t{t}"), clusters: serves });
-            groups.insert(TargetId(t), random_groups(rng, wild));
+            config.targets.push(SchedulerTarget { name: format!("t{t}"), clusters: serves });
+            groups.insert(TargetId(t), random_groups(rng, faulty));
         }
         let mut workers = Vec::new();
         for c in 0..clusters {
             for _ in 0..rng.range(1, 2) {
-                let late = if rng.chance(20) { rng.range(1, 400) } else { 0 };
+                let join_delay = if rng.chance(20) { rng.range(1, 400) } else { 0 };
                 let slots = rng.range(1, 4) as u32;
-                workers.push((ClusterId(c), slots, Duration::from_secs(late)));
+                workers.push((ClusterId(c), slots, Duration::from_secs(join_delay)));
             }
-            if wild && rng.chance(8) {
+            if faulty && rng.chance(8) {
                 workers.retain(|(cluster, ..)| cluster.0 != c);
             }
         }
-        let rate = |rng: &mut Rng, often: u64, max: u64| {
-            if wild && rng.chance(often) { rng.range(1, max) } else { 0 }
+        let rate = |rng: &mut Rng, percent: u64, max: u64| {
+            if faulty && rng.chance(percent) { rng.range(1, max) } else { 0 }
         };
         let faults = Faults {
             boot_death: rate(rng, 25, 60),
@@ -121,41 +121,42 @@ impl Setting {
             worker_loss: rate(rng, 30, 60),
             not_run: rate(rng, 10, 10),
         };
-        let some = |rng: &mut Rng, often: u64| {
-            (wild && rng.chance(often)).then(|| Duration::from_millis(rng.range(0, 600_000)))
+        let maybe_time = |rng: &mut Rng, percent: u64| {
+            (faulty && rng.chance(percent)).then(|| Duration::from_millis(rng.range(0, 600_000)))
         };
         let mut unready = Vec::new();
         let mut bad_before_suite = Vec::new();
         for c in 0..clusters {
-            if let Some(from) = some(rng, 15) {
-                let back = rng.chance(60).then(|| from + Duration::from_secs(rng.range(1, 400)));
-                unready.push((ClusterId(c), from, back));
+            if let Some(from) = maybe_time(rng, 15) {
+                let ready_at =
+                    rng.chance(60).then(|| from + Duration::from_secs(rng.range(1, 400)));
+                unready.push((ClusterId(c), from, ready_at));
             }
-            if wild && rng.chance(10) {
-                // It comes and goes.
+            if faulty && rng.chance(10) {
+                // The cluster's readiness flaps.
                 let mut at = Duration::ZERO;
                 for _ in 0..20 {
                     at += Duration::from_secs(rng.range(5, 20));
-                    let back = at + Duration::from_secs(rng.range(1, 10));
-                    unready.push((ClusterId(c), at, Some(back)));
-                    at = back;
+                    let ready_at = at + Duration::from_secs(rng.range(1, 10));
+                    unready.push((ClusterId(c), at, Some(ready_at)));
+                    at = ready_at;
                 }
             }
-            if wild && rng.chance(8) {
+            if faulty && rng.chance(8) {
                 bad_before_suite.push(ClusterId(c));
             }
         }
-        let cancel = some(rng, 15);
+        let cancel = maybe_time(rng, 15);
         let force = cancel
             .filter(|_| rng.chance(50))
             .map(|at| at + Duration::from_millis(rng.range(0, 30_000)));
-        let refuse_cluster = some(rng, 8).map(|at| {
+        let refuse_cluster = maybe_time(rng, 8).map(|at| {
             let target = TargetId(rng.range(0, u64::from(targets) - 1) as u32);
-            let serves = &shape.targets[target.0 as usize].clusters;
+            let serves = &config.targets[target.0 as usize].clusters;
             (target, serves[rng.bits() as usize % serves.len()], at)
         });
         let mut takeovers = Vec::new();
-        if wild && rng.chance(25) {
+        if faulty && rng.chance(25) {
             let mut at = Duration::from_millis(rng.range(0, 300_000));
             for _ in 0..rng.range(1, 3) {
                 let longest = if rng.chance(20) { 70_000 } else { 5_000 };
@@ -164,9 +165,9 @@ impl Setting {
                 at += Duration::from_millis(rng.range(shortest, 200_000));
             }
         }
-        limit_concurrency(rng, &mut shape, &mut groups);
+        limit_concurrency(rng, &mut config, &mut groups);
         Self {
-            shape,
+            config,
             groups,
             workers,
             faults,
@@ -174,7 +175,7 @@ impl Setting {
             unready,
             cancel,
             force,
-            restart: some(rng, 10),
+            restart: maybe_time(rng, 10),
             takeovers,
             refuse_cluster,
             latency: (500, 200_000),
@@ -185,11 +186,11 @@ impl Setting {
 
 fn limit_concurrency(
     rng: &mut Rng,
-    shape: &mut RunShape,
+    config: &mut SchedulerConfig,
     groups: &mut BTreeMap<TargetId, BTreeMap<GroupId, SimGroup>>,
 ) {
     let rules = if rng.chance(40) { rng.range(1, 2) as u32 } else { 0 };
-    shape.limits.concurrency = Concurrency {
+    config.limits.concurrency = Concurrency {
         per_cluster: rng.chance(25).then(|| rng.range(1, 4) as u32),
         adaptive: rng.chance(40),
         by_tag: (0..rules)
@@ -197,56 +198,56 @@ fn limit_concurrency(
             .collect(),
     };
     // Clusters that are overloaded all the time.
-    let slow = if shape.limits.concurrency.adaptive && rng.chance(50) { 4 } else { 1 };
+    let slow = if config.limits.concurrency.adaptive && rng.chance(50) { 4 } else { 1 };
     for group in groups.values_mut().flat_map(BTreeMap::values_mut) {
-        group.takes *= slow;
+        group.duration *= slow;
         group.plan.tag_limits = (0..rules).filter(|_| rng.chance(40)).collect();
-        // Without a draw of its own, so that the worlds stay the same otherwise.
+        // Uses no random number, so that the rest of each seed's scenario is unaffected.
         if rules == 1 && group.plan.id.0 % 3 == 0 && !group.plan.avoid_first {
             group.plan.tag_limits.push(BuiltInLimit::Disruptive as u32);
         }
     }
 }
 
-fn random_groups(rng: &mut Rng, wild: bool) -> BTreeMap<GroupId, SimGroup> {
+fn random_groups(rng: &mut Rng, faulty: bool) -> BTreeMap<GroupId, SimGroup> {
     let parallel = rng.range(0, 25) as u32;
     let serial = if rng.chance(70) { rng.range(0, 8) as u32 } else { 0 };
     let mut groups = BTreeMap::new();
     let limit = rng.chance(50).then_some(Duration::from_secs(200));
     let twins = rng.chance(20);
     let avoids = rng.chance(20);
-    let spoiler = wild && rng.chance(5);
+    let may_stop_target = faulty && rng.chance(5);
     for n in 0..(parallel + serial).max(1) {
         let is_serial = n >= parallel;
-        let nature = match rng.range(0, 99) {
-            0..3 if wild => GroupBehavior::Poison,
-            3..5 if wild && limit.is_some() => GroupBehavior::Hang,
-            5..7 if wild && limit.is_some() => GroupBehavior::HardHang,
-            7 if spoiler => GroupBehavior::Mismatch,
-            8 if spoiler => GroupBehavior::Abort,
+        let behavior = match rng.range(0, 99) {
+            0..3 if faulty => GroupBehavior::Poison,
+            3..5 if faulty && limit.is_some() => GroupBehavior::Hang,
+            5..7 if faulty && limit.is_some() => GroupBehavior::HardHang,
+            7 if may_stop_target => GroupBehavior::Mismatch,
+            8 if may_stop_target => GroupBehavior::Abort,
             9..14 => GroupBehavior::Fail,
             _ => GroupBehavior::Pass,
         };
         let longest = if rng.chance(20) { 150_000 } else { 15_000 };
-        let takes = Duration::from_millis(rng.range(5, longest));
-        let off = rng.range(5, 20) as u32;
+        let duration = Duration::from_millis(rng.range(5, longest));
+        let estimate_tenths = rng.range(5, 20) as u32;
         let plan = GroupPlan {
             // Gaps: groups without a selected spec are not in the plan.
             id: GroupId(n * 2),
             serial: is_serial,
             reports: rng.range(1, 3) as u32,
-            expected: if rng.chance(10) { Duration::ZERO } else { takes * off / 10 },
+            expected: if rng.chance(10) { Duration::ZERO } else { duration * estimate_tenths / 10 },
             twin: (is_serial && twins).then_some(n % 2),
             avoid_first: !is_serial && avoids && rng.chance(30),
             limit,
             tag_limits: Vec::new(),
         };
-        groups.insert(plan.id, SimGroup { plan, nature, takes });
+        groups.insert(plan.id, SimGroup { plan, behavior, duration });
     }
     groups
 }
 
-impl Setting {
+impl Scenario {
     pub(crate) fn plan(&self, target: TargetId) -> TargetPlan {
         TargetPlan {
             target,

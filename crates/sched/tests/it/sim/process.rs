@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{Next, Orders};
+use multibeam_forecast::{PendingOrders, ProcessAction};
 use multibeam_model::link::{ProcessEvent, ProcessOrder, SessionFact, StartProcess, StopMode};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{
     AttemptId, GroupId, LossCause, ProcessId, SessionId, SpecIndex, SpecState, TargetId, WorkerId,
 };
 
+use super::cluster_fault::{STALL_TIME, Symptom};
 use super::ledger::{LAST_SPEC, State};
 use super::plan::{GroupBehavior, SimGroup};
-use super::sickness::{STALL, Symptom};
 use super::world::{Event, World};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -32,7 +32,7 @@ pub(crate) struct SimProcess {
     share: Vec<GroupId>,
     stage: Stage,
     generation: u64,
-    orders: Orders,
+    orders: PendingOrders,
     /// The group that it runs, or ran last.
     group: Option<SimGroup>,
 }
@@ -46,12 +46,12 @@ impl SimProcess {
             share: start.serial_share.clone(),
             stage: Stage::Booting,
             generation: 0,
-            orders: Orders::default(),
+            orders: PendingOrders::default(),
             group: None,
         }
     }
 
-    pub(crate) fn fact_of(fact: &SessionFact) -> Option<bool> {
+    pub(crate) fn before_suite_passed(fact: &SessionFact) -> Option<bool> {
         match fact {
             SessionFact::BeforeSuite { state, .. } => Some(!state.is_failure()),
             SessionFact::ReportBeforeSuite { .. } => None,
@@ -60,35 +60,35 @@ impl SimProcess {
 }
 
 impl World {
-    fn p(&mut self, id: ProcessId) -> &mut SimProcess {
+    fn process_mut(&mut self, id: ProcessId) -> &mut SimProcess {
         self.processes.get_mut(&id).expect("the caller has looked")
     }
 
-    fn send_news(&mut self, id: ProcessId, news: ProcessEvent) {
-        let worker = self.p(id).worker.clone();
-        self.news(id, &worker, news);
+    fn send_event(&mut self, id: ProcessId, event: ProcessEvent) {
+        let worker = self.process_mut(id).worker.clone();
+        self.report_event(id, &worker, event);
     }
 
-    fn wait(&mut self, id: ProcessId, stage: Stage, time: Duration) {
-        let process = self.p(id);
+    fn enter_stage(&mut self, id: ProcessId, stage: Stage, time: Duration) {
+        let process = self.process_mut(id);
         process.stage = stage;
         process.generation += 1;
         let generation = process.generation;
-        self.at(time, Event::Timer(id, generation));
+        self.schedule_in(time, Event::Timer(id, generation));
     }
 
-    fn startup(&mut self) -> Duration {
-        let (low, high) = self.setting.startup;
+    fn random_startup_time(&mut self) -> Duration {
+        let (low, high) = self.scenario.startup;
         Duration::from_millis(self.rng.range(low, high))
     }
 
-    pub(crate) fn obey(&mut self, id: ProcessId, order: ProcessOrder) {
+    pub(crate) fn apply_order(&mut self, id: ProcessId, order: ProcessOrder) {
         if !self.processes.contains_key(&id) {
             return;
         }
         match &order {
             ProcessOrder::Start(_) => {
-                if self.setting.startup.1 > 0 && self.rng.chance(self.setting.faults.boot_death) {
+                if self.scenario.startup.1 > 0 && self.rng.chance(self.scenario.faults.boot_death) {
                     let end = if self.rng.chance(50) {
                         ProcessEnd::NotStarted
                     } else {
@@ -96,72 +96,73 @@ impl World {
                     };
                     return self.die(id, end, false);
                 }
-                let time = self.startup();
-                return self.wait(id, Stage::Booting, time);
+                let time = self.random_startup_time();
+                return self.enter_stage(id, Stage::Booting, time);
             }
             ProcessOrder::HandOut { .. } => {
-                assert!(self.p(id).orders.queued.is_none(), "one is queued, not two");
+                assert!(self.process_mut(id).orders.queued.is_none(), "one is queued, not two");
             }
             ProcessOrder::TakeBack { .. } => {
-                let Some(news) = self.p(id).orders.take(order) else {
-                    return self.saw("taken back too late");
+                let Some(event) = self.process_mut(id).orders.apply(order) else {
+                    return self.cover("taken back too late");
                 };
-                self.saw("taken back");
-                return self.send_news(id, news);
+                self.cover("taken back");
+                return self.send_event(id, event);
             }
             ProcessOrder::NoMoreGroups => {}
             ProcessOrder::SerialPhase { attempts } => {
                 assert!(id.number.is_first());
                 let others = self.processes.keys().filter(|p| p.session == id.session).count();
                 assert_eq!(others, 1, "the serial phase begins when the others are gone");
-                let (target, share) = (self.p(id).target, self.p(id).share.clone());
+                let (target, share) =
+                    (self.process_mut(id).target, self.process_mut(id).share.clone());
                 for attempt in attempts {
                     assert!(attempt.target == target && share.contains(&attempt.group));
                 }
-                let orders = &self.p(id).orders;
+                let orders = &self.process_mut(id).orders;
                 if !orders.is_interrupted() && !orders.skips {
                     // It would also run the rest of its share, even if that has results.
                     let all = attempts.len() == share.len();
                     assert!(all, "process 1 runs serial groups without an attempt");
                 }
             }
-            ProcessOrder::Stop(how) => return self.stop(id, *how),
+            ProcessOrder::Stop(mode) => return self.stop(id, *mode),
         }
-        self.p(id).orders.take(order);
-        self.poke(id);
+        self.process_mut(id).orders.apply(order);
+        self.advance(id);
     }
 
-    fn stop(&mut self, id: ProcessId, how: StopMode) {
-        if how == StopMode::Recall {
-            self.saw("recalled");
-            let orders = &self.p(id).orders;
+    fn stop(&mut self, id: ProcessId, mode: StopMode) {
+        if mode == StopMode::Recall {
+            self.cover("recalled");
+            let orders = &self.process_mut(id).orders;
             // If the ledger has refused its serial groups it still waits for them, and is killed as soon as the
             // scheduler hears of that.
             let serial = orders.serial.is_some() || orders.released && id.number.is_first();
             assert!(serial, "only a process 1 at its serial groups is recalled");
         }
-        self.p(id).orders.take(ProcessOrder::Stop(how));
-        if how == StopMode::Recall {
+        self.process_mut(id).orders.apply(ProcessOrder::Stop(mode));
+        if mode == StopMode::Recall {
             return;
         }
-        if how == StopMode::Kill {
+        if mode == StopMode::Kill {
             return self.die(id, ProcessEnd::Signal(9), false);
         }
-        match self.p(id).stage {
+        match self.process_mut(id).stage {
             Stage::Running { attempt, .. } => {
-                let nature = self.group(id).nature;
-                if nature != GroupBehavior::HardHang {
+                let behavior = self.group(id).behavior;
+                if behavior != GroupBehavior::HardHang {
                     let time = Duration::from_millis(self.rng.range(1, 9_000));
-                    self.wait(id, Stage::Running { attempt, left: 0 }, time);
-                } else if how == StopMode::Hung {
-                    let grace = self.setting.shape.limits.grace;
-                    self.wait(id, Stage::Running { attempt, left: 0 }, grace);
+                    self.enter_stage(id, Stage::Running { attempt, left: 0 }, time);
+                } else if mode == StopMode::Hung {
+                    let grace = self.scenario.config.limits.grace;
+                    self.enter_stage(id, Stage::Running { attempt, left: 0 }, grace);
                 }
             }
             Stage::AfterSuite => {}
             _ => {
-                self.p(id).stage = Stage::Idle;
-                self.poke(id);
+                self.process_mut(id).stage = Stage::Idle;
+                self.advance(id);
             }
         }
     }
@@ -170,77 +171,77 @@ impl World {
         self.processes[&id].group.clone().expect("it has begun one")
     }
 
-    pub(crate) fn poke_session(&mut self, session: SessionId) {
+    pub(crate) fn advance_session(&mut self, session: SessionId) {
         let ids: Vec<_> = self.processes.keys().filter(|p| p.session == session).copied().collect();
         for id in ids {
-            self.poke(id);
+            self.advance(id);
         }
     }
 
-    fn poke(&mut self, id: ProcessId) {
+    fn advance(&mut self, id: ProcessId) {
         let Some(process) = self.processes.get(&id) else { return };
         match process.stage {
             Stage::WaitFact => {
                 if let Some(passed) = self.workers[&process.worker].facts.get(&id.session).copied()
                 {
-                    let process = self.p(id);
+                    let process = self.process_mut(id);
                     process.orders.skips |= !passed;
                     process.stage = Stage::Idle;
-                    self.poke(id);
+                    self.advance(id);
                 }
             }
             Stage::Idle => {
-                let next = self.p(id).orders.next(id.number.is_first());
-                self.follow(id, next);
+                let next = self.process_mut(id).orders.next(id.number.is_first());
+                self.perform_action(id, next);
             }
             _ => {}
         }
     }
 
-    fn follow(&mut self, id: ProcessId, next: Next) {
-        let serial = self.p(id).orders.serial.is_some();
+    fn perform_action(&mut self, id: ProcessId, next: ProcessAction) {
+        let serial = self.process_mut(id).orders.serial.is_some();
         match next {
-            Next::Begin { attempt, asks } => {
-                // The scheduler has to manage without news of the beginning of a serial group.
+            ProcessAction::Begin { attempt, asks } => {
+                // The scheduler must work without a `Started` event for serial groups.
                 if !serial {
-                    self.send_news(id, ProcessEvent::Started { attempt });
+                    self.send_event(id, ProcessEvent::Started { attempt });
                 }
                 if asks {
-                    self.send_news(id, ProcessEvent::WantsGroup);
+                    self.send_event(id, ProcessEvent::WantsGroup);
                 }
-                self.begin(id, attempt);
+                self.start_attempt(id, attempt);
             }
-            Next::Skip { attempt, asks } => {
-                self.send_news(id, ProcessEvent::NotRun { attempt });
+            ProcessAction::Skip { attempt, asks } => {
+                self.send_event(id, ProcessEvent::NotRun { attempt });
                 if asks {
-                    self.send_news(id, ProcessEvent::WantsGroup);
+                    self.send_event(id, ProcessEvent::WantsGroup);
                 }
-                // In the parallel part, it waits for what the scheduler makes of that.
+                // In the parallel phase, the process waits for the scheduler's response.
                 if serial {
-                    self.poke(id);
+                    self.advance(id);
                 }
             }
-            Next::Ask => self.send_news(id, ProcessEvent::WantsGroup),
-            Next::Wait => {}
-            Next::Finish => {
-                let time = self.startup();
-                self.wait(id, Stage::AfterSuite, time);
+            ProcessAction::Ask => self.send_event(id, ProcessEvent::WantsGroup),
+            ProcessAction::Wait => {}
+            ProcessAction::Finish => {
+                let time = self.random_startup_time();
+                self.enter_stage(id, Stage::AfterSuite, time);
             }
         }
     }
 
-    fn begin(&mut self, id: ProcessId, attempt: AttemptId) {
-        self.began(id, attempt);
-        let group = self.behaviour(id, attempt);
-        self.p(id).group = Some(group.clone());
+    fn start_attempt(&mut self, id: ProcessId, attempt: AttemptId) {
+        self.check_attempt_start(id, attempt);
+        let group = self.effective_group(id, attempt);
+        self.process_mut(id).group = Some(group.clone());
         let reports = group.plan.reports;
         let stage = Stage::Running { attempt, left: reports };
-        if matches!(group.nature, GroupBehavior::Hang | GroupBehavior::HardHang) {
-            let process = self.p(id);
+        if matches!(group.behavior, GroupBehavior::Hang | GroupBehavior::HardHang) {
+            let process = self.process_mut(id);
             process.stage = stage;
             process.generation += 1;
         } else {
-            self.wait(id, stage, group.takes / reports);
+            self.enter_stage(id, stage, group.duration / reports);
         }
     }
 
@@ -251,14 +252,14 @@ impl World {
         }
         match process.stage {
             Stage::Booting => {
-                self.send_news(id, ProcessEvent::Up);
+                self.send_event(id, ProcessEvent::Up);
                 if id.number.is_first() {
                     let stalls = self.symptom(id, None) == Symptom::Stalls;
-                    let time = if stalls { STALL } else { self.startup() };
-                    self.wait(id, Stage::BeforeSuite, time);
+                    let time = if stalls { STALL_TIME } else { self.random_startup_time() };
+                    self.enter_stage(id, Stage::BeforeSuite, time);
                 } else {
-                    self.p(id).stage = Stage::WaitFact;
-                    self.poke(id);
+                    self.process_mut(id).stage = Stage::WaitFact;
+                    self.advance(id);
                 }
             }
             Stage::BeforeSuite => self.before_suite(id),
@@ -269,56 +270,56 @@ impl World {
     }
 
     fn before_suite(&mut self, id: ProcessId) {
-        if self.rng.chance(self.setting.faults.before_suite_death) {
+        if self.rng.chance(self.scenario.faults.before_suite_death) {
             return self.die(id, ProcessEnd::Exit(2), false);
         }
-        let (_, cluster) = self.place(id.session);
-        let failed = self.setting.bad_before_suite.contains(&cluster);
+        let (_, cluster) = self.target_and_cluster(id.session);
+        let failed = self.scenario.bad_before_suite.contains(&cluster);
         if failed {
-            self.saw("before-suite failed");
+            self.cover("before-suite failed");
         }
         let state = if failed { SpecState::Failed } else { SpecState::Passed };
         let fact = SessionFact::BeforeSuite { state, data: None };
-        self.ledger.state_fact(id.session, fact.clone());
-        self.send_news(id, ProcessEvent::Fact(fact));
-        let worker = self.p(id).worker.clone();
+        self.ledger.record_fact(id.session, fact.clone());
+        self.send_event(id, ProcessEvent::Fact(fact));
+        let worker = self.process_mut(id).worker.clone();
         if let Some(worker) = self.workers.get_mut(&worker) {
             worker.facts.entry(id.session).or_insert(!failed);
         }
-        let process = self.p(id);
+        let process = self.process_mut(id);
         process.orders.skips |= failed;
         process.stage = Stage::Idle;
-        self.poke_session(id.session);
+        self.advance_session(id.session);
     }
 
     fn spec_ends(&mut self, id: ProcessId, attempt: AttemptId, left: u32) {
         let group = self.group(id);
-        let orders = &self.p(id).orders;
+        let orders = &self.process_mut(id).orders;
         let stopped = orders.stop.filter(|_| orders.is_interrupted());
-        if group.nature == GroupBehavior::HardHang
-            || group.nature == GroupBehavior::Poison && stopped.is_none()
+        if group.behavior == GroupBehavior::HardHang
+            || group.behavior == GroupBehavior::Poison && stopped.is_none()
         {
             let end = if stopped.is_some() { ProcessEnd::Signal(9) } else { ProcessEnd::Exit(1) };
             return self.die(id, end, false);
         }
-        if group.nature == GroupBehavior::Killed {
+        if group.behavior == GroupBehavior::Killed {
             return self.die(id, ProcessEnd::Signal(9), false);
         }
-        if stopped.is_none() && self.rng.chance(self.setting.faults.spec_death) {
+        if stopped.is_none() && self.rng.chance(self.scenario.faults.spec_death) {
             return self.die(id, ProcessEnd::Signal(11), false);
         }
-        match group.nature {
+        match group.behavior {
             GroupBehavior::Mismatch if stopped.is_none() => {
-                self.send_news(id, ProcessEvent::Mismatch { message: "another spec".to_owned() });
+                self.send_event(id, ProcessEvent::Mismatch { message: "another spec".to_owned() });
             }
-            GroupBehavior::Abort if stopped.is_none() => self.send_news(id, ProcessEvent::Aborted),
+            GroupBehavior::Abort if stopped.is_none() => self.send_event(id, ProcessEvent::Aborted),
             _ => {}
         }
         if left > 1 {
             self.ledger.reported.insert(attempt);
             let state = SpecState::Passed;
             let spec = SpecIndex(group.plan.reports - left);
-            self.send_news(
+            self.send_event(
                 id,
                 ProcessEvent::SpecDone {
                     attempt,
@@ -328,57 +329,57 @@ impl World {
                     message: String::new(),
                 },
             );
-            return self.wait(
+            return self.enter_stage(
                 id,
                 Stage::Running { attempt, left: left - 1 },
-                group.takes / group.plan.reports,
+                group.duration / group.plan.reports,
             );
         }
         self.ended_spec(id);
-        let (_, cluster) = self.place(id.session);
+        let (_, cluster) = self.target_and_cluster(id.session);
         let not_run = (stopped.is_some() && self.rng.chance(30))
-            || self.rng.chance(self.setting.faults.not_run);
+            || self.rng.chance(self.scenario.faults.not_run);
         if not_run {
-            self.p(id).orders.skips = true;
-            self.ledger.let_go.insert(attempt);
-            self.send_news(id, ProcessEvent::NotRun { attempt });
+            self.process_mut(id).orders.skips = true;
+            self.ledger.abandoned.insert(attempt);
+            self.send_event(id, ProcessEvent::NotRun { attempt });
         } else if self.unready.contains(&cluster) {
             let cause = LossCause::ClusterLost { cluster: "c".to_owned() };
             self.ledger.reported.insert(attempt);
-            self.ledger.let_go.insert(attempt);
-            self.send_news(id, ProcessEvent::Lost { attempt, cause });
+            self.ledger.abandoned.insert(attempt);
+            self.send_event(id, ProcessEvent::Lost { attempt, cause });
         } else {
-            let failed = !matches!(group.nature, GroupBehavior::Pass | GroupBehavior::Skip)
+            let failed = !matches!(group.behavior, GroupBehavior::Pass | GroupBehavior::Skip)
                 || stopped.is_some();
             let mut state = if failed { SpecState::Failed } else { SpecState::Passed };
-            if group.nature == GroupBehavior::Skip && !failed {
+            if group.behavior == GroupBehavior::Skip && !failed {
                 self.ledger.skipped.insert(attempt);
                 state = SpecState::Skipped;
             }
-            if self.sickness.is_some() {
+            if self.cluster_fault.is_some() {
                 let (spec, message) = (LAST_SPEC, String::new());
                 let done = ProcessEvent::SpecDone { attempt, spec, state, run_time_us: 1, message };
-                self.send_news(id, done);
+                self.send_event(id, done);
             }
             let state = self.ledger.state(attempt).expect("handed out");
             assert_eq!(*state, State::Live, "{attempt} runs although it is over");
             *state = State::Sealed { failed };
-            self.send_news(id, ProcessEvent::Sealed { attempt, failed });
-            let worker = self.p(id).worker.clone();
-            self.notice_unheard(attempt, &worker);
-            // The ledger has it, but the news may be lost together with the worker.
-            if self.rng.chance(self.setting.faults.worker_loss / 20) {
-                let worker = self.p(id).worker.clone();
-                self.at(Duration::ZERO, Event::LoseWorker(worker));
+            self.send_event(id, ProcessEvent::Sealed { attempt, failed });
+            let worker = self.process_mut(id).worker.clone();
+            self.cover_partitioned_seal(attempt, &worker);
+            // The ledger has the seal, but the event may be lost together with the worker.
+            if self.rng.chance(self.scenario.faults.worker_loss / 20) {
+                let worker = self.process_mut(id).worker.clone();
+                self.schedule_in(Duration::ZERO, Event::LoseWorker(worker));
             }
         }
-        self.p(id).stage = Stage::Idle;
-        self.poke(id);
+        self.process_mut(id).stage = Stage::Idle;
+        self.advance(id);
     }
 
     pub(crate) fn die(&mut self, id: ProcessId, end: ProcessEnd, complete: bool) {
         let last_output = if complete { String::new() } else { "boom".to_owned() };
-        self.send_news(id, ProcessEvent::Ended { end, complete, last_output });
+        self.send_event(id, ProcessEvent::Ended { end, complete, last_output });
         self.leave_behind(id);
         self.processes.remove(&id);
     }

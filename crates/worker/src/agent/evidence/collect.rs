@@ -1,7 +1,7 @@
 //! Collects the logs and objects that relate to a failed spec, and uploads them as evidence.
 //!
-//! Kubernetes' suite deletes a spec's namespace just before it reports, and the namespace controller waits for 5 s
-//! before it deletes the pods. Their logs must be read in that window.
+//! Kubernetes' suite deletes a spec's namespace just before it reports the spec's result, and the namespace controller
+//! waits for 5 s before it deletes the pods. The pods' logs must be read in that window.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,12 +13,14 @@ use multibeam_evidence::objects::{
     unmet_requirements_in_pods,
 };
 use multibeam_evidence::obstacle::obstacles;
-use multibeam_evidence::record::{EVIDENCE_FILE, Evidence, EvidenceFile, IncidentKind, Spec};
+use multibeam_evidence::record::{
+    EVIDENCE_FILE, Evidence, EvidenceFile, FailedSpecEvidence, IncidentKind,
+};
 use multibeam_evidence::snapshot::{LogSource, Snapshot};
 use multibeam_evidence::store::SYSTEM_NAMESPACE;
 use multibeam_kubernetes::ClusterError;
 use multibeam_kubernetes::checkup::{
-    attribute_mutations, read_namespace_objects, timestamp_seconds_ago,
+    add_mutation_sources, read_namespace_objects, timestamp_seconds_ago,
 };
 use multibeam_kubernetes::inspect::{LogOptions, mask_object, mask_text, node_log, pod_log};
 use multibeam_probe::needs::{OWN_PODS_NEED_ID, UnmetNeed};
@@ -47,7 +49,8 @@ const MAX_LOG_BYTES: usize = 128 << 10;
 
 const LOG_READ_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How often the logs of a long-running spec are prefetched, because it may delete its pods before it fails.
+/// How often the logs of a long-running spec are prefetched. A spec may delete its pods, and so their logs, before it
+/// fails.
 const PREFETCH_INTERVAL: Duration = Duration::from_secs(30);
 
 const DEFAULT_LOG_OPTIONS: LogOptions =
@@ -68,8 +71,8 @@ pub(super) async fn prefetch_logs(
             Ok(Err(_)) => return,
             Err(_) => {}
         }
-        let RunningSpec { since, logs, .. } = running.borrow().clone();
-        let sources = context.snapshot(since, now()).logs();
+        let RunningSpec { started_at: since, logs, .. } = running.borrow().clone();
+        let sources = context.snapshot(since, now()).log_sources();
         for source in sources.into_iter().take(MAX_SPEC_LOGS) {
             if let Ok(text) = read_pod_log(&context, &source, DEFAULT_LOG_OPTIONS).await {
                 let mut logs = logs.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -86,18 +89,18 @@ pub(super) async fn prefetch_logs(
 pub(super) async fn collect_failure_evidence(
     context: &ObserverContext,
     directory: &str,
-    mut spec: Spec,
+    mut spec: FailedSpecEvidence,
     snapshot: Snapshot,
     finished_spec: RunningSpec,
     overlapped_probe_pods: bool,
 ) {
-    let EvidenceFile { mut evidence, needs: mut requirements } = context.cluster_record();
+    let EvidenceFile { mut evidence, mut requirements } = context.cluster_evidence();
     evidence.incidents.retain(|incident| incident.is_during(spec.from, spec.to));
     if snapshot.namespaces.is_empty()
         && evidence.incidents.is_empty()
         && evidence.probes.is_empty()
-        && requirements.checkups.is_empty()
-        && requirements.suspicions.is_none()
+        && requirements.requirement_checks.is_empty()
+        && requirements.suspected_faults.is_none()
     {
         return;
     }
@@ -114,7 +117,7 @@ pub(super) async fn collect_failure_evidence(
     requirements
         .unmet
         .extend(finished_spec.admission_problems.get().into_iter().flatten().cloned());
-    if context.watcher.count_collected(&context.run) > MAX_FAILURES_WITH_FILES {
+    if context.watcher.increment_collected_failures(&context.run) > MAX_FAILURES_WITH_FILES {
         spec.gaps.push(format!(
             "only the first {MAX_FAILURES_WITH_FILES} failures on a cluster get files"
         ));
@@ -133,10 +136,11 @@ pub(super) async fn collect_failure_evidence(
         }));
         let objects = objects.ok().filter(|_| !snapshot.namespaces.is_empty());
         let objects = objects.map(|list| ("objects.json", list));
-        let lists = snapshot.lists().into_iter().chain(objects).map(|(file, mut list)| {
-            mask_object(&mut list);
-            (file.to_owned(), serde_json::to_string_pretty(&list).unwrap_or_default())
-        });
+        let lists =
+            snapshot.object_lists_by_file().into_iter().chain(objects).map(|(file, mut list)| {
+                mask_object(&mut list);
+                (file.to_owned(), serde_json::to_string_pretty(&list).unwrap_or_default())
+            });
         let files =
             lists.chain([("events.txt".to_owned(), mask_text(&snapshot.events()))]).chain(logs);
         for (file, text) in files.filter(|(_, text)| !text.is_empty()) {
@@ -148,20 +152,21 @@ pub(super) async fn collect_failure_evidence(
         }
     }
     evidence.spec = Some(spec);
-    // One proof per unmet requirement is enough.
-    let mut kinds = BTreeSet::new();
-    requirements.unmet.retain(|unmet| kinds.insert(unmet.kind.clone()));
+    // Keep one entry for each requirement that the cluster does not meet.
+    let mut seen_requirements = BTreeSet::new();
+    requirements.unmet.retain(|unmet| seen_requirements.insert(unmet.need_id.clone()));
     requirements
         .unmet
         .iter_mut()
         .for_each(|unmet| unmet.proof = context.redact_secrets(&unmet.proof));
-    let json = serde_json::to_string_pretty(&EvidenceFile { evidence, needs: requirements })
-        .unwrap_or_default();
+    let json =
+        serde_json::to_string_pretty(&EvidenceFile { evidence, requirements }).unwrap_or_default();
     context.upload_file(directory, EVIDENCE_FILE, &json).await;
 }
 
-/// Reads the objects in a spec's namespaces, and adds the unmet requirements that they reveal to `unmet`. Returns a
-/// `List` without the pods and Services, which have their own files.
+/// Reads the objects in a spec's namespaces. If an object shows that the cluster lacks something that the suite
+/// requires, adds that requirement to `unmet`. Returns the objects as a Kubernetes `List`, without the pods and
+/// Services, which are saved in separate files.
 async fn collect_objects(
     context: &ObserverContext,
     namespaces: &[String],
@@ -177,7 +182,7 @@ async fn collect_objects(
     unmet.extend(objects.iter().filter_map(|object| {
         unmet_requirement_in_object(object, &reconcile_cutoff, &context.process_mark)
     }));
-    attribute_mutations(cluster, unmet).await;
+    add_mutation_sources(cluster, unmet).await;
     objects.retain(|object| object["kind"] != "Pod" && object["kind"] != "Service");
     json!({"apiVersion": "v1", "kind": "List", "items": objects})
 }
@@ -185,7 +190,7 @@ async fn collect_objects(
 /// Reads the logs of a spec's pods, of unhealthy system pods, and of kubelets. Returns file names and contents.
 async fn collect_logs(
     context: &ObserverContext,
-    spec: &mut Spec,
+    spec: &mut FailedSpecEvidence,
     snapshot: &Snapshot,
     evidence: &Evidence,
     prefetched: PrefetchedLogs,
@@ -193,7 +198,7 @@ async fn collect_logs(
     let duration = Duration::from_nanos(spec.to.0.abs_diff(spec.from.0));
     let during_spec =
         LogOptions { since: Some(duration + Duration::from_secs(60)), ..DEFAULT_LOG_OPTIONS };
-    let mut spec_sources = snapshot.logs();
+    let mut spec_sources = snapshot.log_sources();
     if spec_sources.len() > MAX_SPEC_LOGS {
         spec.gaps.push(format!("only {MAX_SPEC_LOGS} of its {} logs are kept", spec_sources.len()));
     }
@@ -245,17 +250,17 @@ async fn collect_logs(
 
 /// The logs of the system pods that have restarted or were not ready, the latest first.
 fn system_logs(context: &ObserverContext, evidence: &Evidence) -> Vec<LogSource> {
-    let (store, mut pods) = (context.watcher.store(), BTreeSet::new());
+    let (store, mut seen_pods) = (context.watcher.store(), BTreeSet::new());
     let incidents = evidence
         .incidents
         .iter()
         .rev()
         .filter(|incident| incident.kind != IncidentKind::NodeNotReady);
     let mut sources = Vec::new();
-    for pod in incidents.map(|incident| &incident.pod).filter(|pod| pods.insert(*pod)) {
+    for pod in incidents.map(|incident| &incident.pod).filter(|pod| seen_pods.insert(*pod)) {
         for (container, has_restarted) in store.system_containers(pod) {
-            let kinds = [false].into_iter().chain(has_restarted.then_some(true));
-            sources.extend(kinds.map(|previous| LogSource {
+            let previous_flags = [false].into_iter().chain(has_restarted.then_some(true));
+            sources.extend(previous_flags.map(|previous| LogSource {
                 namespace: SYSTEM_NAMESPACE.to_owned(),
                 pod: pod.clone(),
                 container: container.to_owned(),

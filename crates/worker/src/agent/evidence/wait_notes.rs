@@ -4,12 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_evidence::SECOND;
+use multibeam_evidence::NANOS_PER_SECOND;
 use multibeam_evidence::cause::obstacle_title;
 use multibeam_evidence::obstacle::obstacles;
 use multibeam_evidence::record::ObstacleKind;
-use multibeam_evidence::titles::Title;
-use multibeam_kubernetes::probe::overtime;
+use multibeam_evidence::titles::TitleAndAdvice;
+use multibeam_kubernetes::probe::deadline;
 use multibeam_model::remark::{Remark, SpecWait};
 use multibeam_model::{AttemptId, Timestamp};
 use tokio::sync::watch::Receiver;
@@ -21,7 +21,7 @@ use super::{ObserverContext, RunningSpec, now};
 const CHECK_INTERVAL: Duration = Duration::from_secs(4);
 
 /// How long a spec has to run before it gets a note, in nanoseconds. Shorter waits are normal.
-const MIN_SPEC_AGE: i64 = 10 * SECOND;
+const MIN_SPEC_AGE: i64 = 10 * NANOS_PER_SECOND;
 
 /// Warns when the worker cannot watch some objects of the cluster. The coordinator shows the warning once, however
 /// many processes send it.
@@ -30,74 +30,76 @@ pub(super) async fn warn_of_watch_errors(context: Arc<ObserverContext>) {
     context.warn_unreadable(context.watcher.cluster.name(), &error).await;
 }
 
-/// Sends notes on what the running spec waits for, until the process ends. A note is repeated for as long as it holds:
-/// the coordinator may ignore it until the spec is late, and another coordinator may take over.
+/// Sends notes on what the running spec waits for, until the process ends. A note is resent at each check while it is
+/// still true, because the coordinator may ignore notes until the spec is overdue, and because of failovers.
 pub(super) async fn report_waits(
     context: Arc<ObserverContext>,
     mut running: Receiver<RunningSpec>,
 ) {
-    let ObserverContext { watcher, run, process_mark, process, remarks, .. } = &*context;
-    let (mut had_note, mut had_cause, mut checks) = (false, false, 0_u32);
+    let ObserverContext { watcher, run, process_mark, process, notices, .. } = &*context;
+    let (mut had_note, mut last_note_named_cause, mut checks) = (false, false, 0_u32);
     loop {
         // Check less often after a long time without a note: each check copies the spec's objects, and most such specs
         // are only sleeping.
-        let is_asleep = !had_note && running.borrow().attempt.is_some() && checks > 8;
+        let checks_rarely = !had_note && running.borrow().attempt.is_some() && checks > 8;
         checks += 1;
-        match timeout(CHECK_INTERVAL * if is_asleep { 4 } else { 1 }, running.changed()).await {
+        match timeout(CHECK_INTERVAL * if checks_rarely { 4 } else { 1 }, running.changed()).await {
             Ok(Ok(())) => (had_note, checks) = (false, 0), // The next spec has started.
             Ok(Err(_process_ended)) => return,
             Err(_elapsed) => {}
         }
-        let RunningSpec { attempt, since, .. } = running.borrow().clone();
+        let RunningSpec { attempt, started_at: since, .. } = running.borrow().clone();
         let Some(attempt) = attempt.filter(|_| now().0 - since.0 > MIN_SPEC_AGE) else {
             watcher.record_wait(run, process_mark, None);
             continue;
         };
-        let WaitNote { text: note, cluster_fault, names_cause: is_cause } =
+        let WaitNote { text: note, cluster_fault, names_cause } =
             describe_wait(&context, attempt, since).unwrap_or_default();
-        if let Some(specs) = watcher.record_wait(run, process_mark, cluster_fault)
+        if let Some(waiting_specs) = watcher.record_wait(run, process_mark, cluster_fault)
             && let Some((fault_title, _)) = cluster_fault
         {
             let cluster = watcher.cluster.name();
-            let summary = format!("cluster {cluster}: {specs} specs wait for the same reason");
-            remarks.warn(format!("{summary}. {fault_title}, such as {note}")).await;
+            let summary =
+                format!("cluster {cluster}: {waiting_specs} specs wait for the same reason");
+            notices.warn(format!("{summary}. {fault_title}, such as {note}")).await;
         }
-        if std::mem::replace(&mut had_cause, is_cause) && !is_cause {
-            // Withdraw the stale cause explicitly, because the coordinator may ignore the next note.
+        if std::mem::replace(&mut last_note_named_cause, names_cause) && !names_cause {
+            // The previous note named a cause that no longer applies. Withdraw that note with an empty one, because the
+            // coordinator may ignore the note that is sent below.
             let note = String::new();
-            remarks
+            notices
                 .send_remark(&Remark::Waiting(SpecWait { process: *process, attempt, note }))
                 .await;
         }
         let has_note = !note.is_empty();
         let waiting = SpecWait { process: *process, attempt, note };
-        // Without a cluster fault, the wait may be deliberate, so it is shown only if the spec is late. An empty note
-        // withdraws the previous note.
+        // Without a cluster fault, the spec may be waiting on purpose, so the note is shown only if the spec is
+        // overdue. An empty note withdraws the previous note.
         let remark = match cluster_fault {
             None if has_note => Remark::WaitingIfLate(waiting),
             _ => Remark::Waiting(waiting),
         };
-        if is_cause {
-            remarks.send_wait_cause(remark).await;
+        if names_cause {
+            notices.send_wait_cause(remark).await;
         } else if has_note || had_note {
-            remarks.send_remark(&remark).await;
+            notices.send_remark(&remark).await;
         }
         had_note = has_note;
     }
 }
 
-/// Warns as soon as the probe (a cluster check with test pods) suspects a fault in a feature that a failed spec
-/// requires. A proven fault has its own warning.
+/// After `spec` has failed, warns as soon as the probe (a cluster check with test pods) suspects a fault in a feature
+/// that the spec requires. Does nothing if the fault is proven, because proven faults are reported separately.
 pub(super) async fn warn_of_likely_cause(context: Arc<ObserverContext>, spec: String) {
     let mut suspected_faults = context.target.suspected_faults.subscribe();
     let suspected = async {
         suspected_faults.wait_for(|latest| latest.blocker_for(&spec).is_some()).await.is_ok()
     };
-    if timeout(overtime::EXTENDED_DEADLINE, suspected).await == Ok(true)
+    if timeout(deadline::EXTENDED_DEADLINE, suspected).await == Ok(true)
         && proven_cause(&context, &spec).is_none()
         && let Some(cause) = likely_cause(&context, &spec)
     {
-        context.remarks.warn(format!("specs have failed; {cause}")).await;
+        context.notices.warn(format!("specs have failed; {cause}")).await;
     }
 }
 
@@ -106,7 +108,7 @@ pub(super) async fn warn_of_likely_cause(context: Arc<ObserverContext>, spec: St
 struct WaitNote {
     text: String,
     /// The fault, if the spec's own objects show that the cluster is to blame.
-    cluster_fault: Option<Title>,
+    cluster_fault: Option<TitleAndAdvice>,
     /// Whether the note names a fault that high load cannot explain.
     names_cause: bool,
 }
@@ -118,33 +120,34 @@ fn describe_wait(
     since: Timestamp,
 ) -> Option<WaitNote> {
     let (spec, now) = (context.target.first_spec_name(attempt.group), now());
-    let mut current = obstacles(&context.snapshot(since, now));
-    current.retain(|obstacle| obstacle.until == now);
+    let mut current_obstacles = obstacles(&context.snapshot(since, now));
+    current_obstacles.retain(|obstacle| obstacle.until == now);
     // Cluster faults come first. An image pull in progress is worth a note, but is not a fault.
-    let mut faults = current.iter().filter(|obstacle| obstacle.kind != ObstacleKind::Pulling);
+    let mut faults =
+        current_obstacles.iter().filter(|obstacle| obstacle.kind != ObstacleKind::Pulling);
     if let Some((obstacle, fault)) =
         faults.find_map(|candidate| Some((candidate, obstacle_title(candidate, spec)?)))
     {
-        let is_cause =
+        let names_cause =
             !matches!(obstacle.kind, ObstacleKind::NoKubelet | ObstacleKind::NoScheduler);
         return Some(WaitNote {
             text: context.redact_secrets(&obstacle.text()),
             cluster_fault: Some(fault),
-            names_cause: is_cause,
+            names_cause,
         });
     }
     let probe_cause = proven_cause(context, spec)
         .or_else(|| likely_cause(context, spec))
         .map(|text| (text, true));
-    let (text, is_cause) =
-        probe_cause.or_else(|| Some((context.redact_secrets(&current.first()?.text()), false)))?;
-    Some(WaitNote { text, cluster_fault: None, names_cause: is_cause })
+    let (text, names_cause) = probe_cause
+        .or_else(|| Some((context.redact_secrets(&current_obstacles.first()?.text()), false)))?;
+    Some(WaitNote { text, cluster_fault: None, names_cause })
 }
 
 /// Describes a fault, proven by a probe, that keeps the named spec from passing.
 fn proven_cause(context: &ObserverContext, spec: &str) -> Option<String> {
     let (fault, cluster) =
-        (context.target.proven_blocker_of(spec)?, context.watcher.cluster.name());
+        (context.target.confirmed_fault_blocking(spec)?, context.watcher.cluster.name());
     Some(format!("on {cluster}, the probe has found that {fault}"))
 }
 

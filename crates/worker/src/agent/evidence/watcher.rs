@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-use multibeam_evidence::SECOND;
+use multibeam_evidence::NANOS_PER_SECOND;
 use multibeam_evidence::record::EvidenceFile;
 use multibeam_evidence::store::{Resource, Store};
-use multibeam_evidence::titles::Title;
+use multibeam_evidence::titles::TitleAndAdvice;
 use multibeam_kubernetes::watch::{Change, Kind, watch};
 use multibeam_kubernetes::{Cluster, ClusterError, SuiteMark};
 use multibeam_model::{RunId, TargetId, Timestamp};
@@ -28,21 +28,24 @@ const WATCHED_KINDS: [(Resource, Kind); 6] = [
 ];
 
 /// Two failures within this many nanoseconds count as a burst.
-const FAILURE_WINDOW: i64 = 600 * SECOND;
+const FAILURE_WINDOW: i64 = 600 * NANOS_PER_SECOND;
 
 /// How many specs have to wait for the same reason before the cluster is suspected.
 const MIN_WAITING_SPECS: usize = 3;
 
 /// The watchers in this OS process, by cluster name and server address.
 #[derive(Clone, Debug, Default)]
-pub(in crate::agent) struct Watchers(Arc<Mutex<BTreeMap<[String; 2], Weak<Watcher>>>>);
+pub(in crate::agent) struct ClusterWatchers(
+    Arc<Mutex<BTreeMap<[String; 2], Weak<ClusterWatcher>>>>,
+);
 
-/// The status of each kind's watch: absent while it starts, then `None` or an error message.
+/// The status of each watch, by resource kind: no entry while the watch starts, `None` once it works, or an error
+/// message if it has failed.
 type WatchOutcomes = BTreeMap<&'static str, Option<String>>;
 
 /// Watches a cluster until it is dropped.
 #[derive(Debug)]
-pub(super) struct Watcher {
+pub(super) struct ClusterWatcher {
     pub(super) cluster: Cluster,
     store: Arc<Mutex<Store>>,
     outcomes: Sender<WatchOutcomes>,
@@ -55,31 +58,31 @@ pub(super) struct Watcher {
 struct ClusterTally {
     last_failure: Option<Timestamp>,
     /// The fault that each process's spec waits on, keyed by the [`SuiteMark`] that identifies the process.
-    waits: BTreeMap<String, Title>,
-    warned_faults: BTreeSet<(RunId, Title)>,
+    waits: BTreeMap<String, TitleAndAdvice>,
+    warned_faults: BTreeSet<(RunId, TitleAndAdvice)>,
     collected_failures: BTreeMap<RunId, usize>,
     uploaded_records: BTreeMap<(RunId, TargetId), EvidenceFile>,
 }
 
-// === impl Watchers ===
+// === impl ClusterWatchers ===
 
-impl Watchers {
+impl ClusterWatchers {
     /// The watcher of a cluster. It is started if there is none.
-    pub(super) fn get_or_start(&self, cluster: &Cluster) -> Arc<Watcher> {
+    pub(super) fn get_or_start(&self, cluster: &Cluster) -> Arc<ClusterWatcher> {
         let mut watchers = lock(&self.0);
         let slot =
             watchers.entry([cluster.name(), cluster.server()].map(str::to_owned)).or_default();
         slot.upgrade().unwrap_or_else(|| {
-            let watcher = Arc::new(Watcher::start(cluster));
+            let watcher = Arc::new(ClusterWatcher::start(cluster));
             *slot = Arc::downgrade(&watcher);
             watcher
         })
     }
 }
 
-// === impl Watcher ===
+// === impl ClusterWatcher ===
 
-impl Watcher {
+impl ClusterWatcher {
     fn start(cluster: &Cluster) -> Self {
         let store = Arc::default();
         let outcomes = Sender::default();
@@ -107,7 +110,7 @@ impl Watcher {
             outcomes.iter().filter_map(|(kind, reason)| Some((*kind, reason.as_ref()?))).collect();
         let (_, reason) = failed.first().filter(|_| outcomes.len() == WATCHED_KINDS.len())?;
         let kinds: Vec<_> = failed.iter().map(|(kind, _)| kind).collect();
-        Some(format!("cannot watch {}: {reason}", multibeam_text::list(&kinds)))
+        Some(format!("cannot watch {}: {reason}", multibeam_text::join_with_and(&kinds)))
     }
 
     /// Waits until [`Self::watch_error`] returns a message.
@@ -131,20 +134,21 @@ impl Watcher {
     }
 
     /// Increments and returns the number of failures in a run for which evidence was collected.
-    pub(super) fn count_collected(&self, run: &RunId) -> usize {
+    pub(super) fn increment_collected_failures(&self, run: &RunId) -> usize {
         let mut tally = lock(&self.tally);
         let count = tally.collected_failures.entry(run.clone()).or_default();
         *count += 1;
         *count
     }
 
-    /// Records the fault that a process's spec waits on. If several specs wait on it, returns their number, once per
-    /// run.
+    /// Records the fault that blocks a process's spec, or clears the entry if `fault` is `None`. Returns the number of
+    /// specs blocked by this fault when it first reaches `MIN_WAITING_SPECS` in the run, so that the caller warns only
+    /// once.
     pub(super) fn record_wait(
         &self,
         run: &RunId,
         process_mark: &str,
-        fault: Option<Title>,
+        fault: Option<TitleAndAdvice>,
     ) -> Option<usize> {
         let mut tally = lock(&self.tally);
         tally.waits.remove(process_mark);
@@ -156,7 +160,11 @@ impl Watcher {
     }
 
     /// Marks `record` as uploaded to a target's results. Returns whether it differs from the previous upload.
-    pub(super) fn mark_sent(&self, target: (RunId, TargetId), record: &EvidenceFile) -> bool {
+    pub(super) fn mark_uploaded_if_changed(
+        &self,
+        target: (RunId, TargetId),
+        record: &EvidenceFile,
+    ) -> bool {
         lock(&self.tally).uploaded_records.insert(target, record.clone()).as_ref() != Some(record)
     }
 }
@@ -203,10 +211,10 @@ async fn watch_into_store(
     ));
 }
 
-/// The mark of the suite process that created a namespace.
+/// The id of the suite process that created a namespace, taken from the namespace's field managers.
 fn creator_mark(namespace: &Value) -> Option<SuiteMark> {
     let managers = namespace["metadata"]["managedFields"].as_array()?.iter();
-    managers.filter_map(|entry| entry["manager"].as_str()).find_map(SuiteMark::of_manager)
+    managers.filter_map(|entry| entry["manager"].as_str()).find_map(SuiteMark::from_field_manager)
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -1,5 +1,6 @@
-//! Runs one probe: a set of test pods that check a cluster's network and the other requirements of specs. Gets the
-//! agnhost image from the suite, runs the checks, and reports the findings.
+//! Runs one probe: a set of test pods that check a cluster. A probe consists of network checks and of requirement
+//! checks (the checkup), which test the other cluster features that specs depend on. This module gets the agnhost image
+//! from the suite, runs the checks, and reports the findings.
 
 use std::io::Read as _;
 use std::path::PathBuf;
@@ -8,17 +9,20 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use futures::future::{OptionFuture, join, join3};
-use multibeam_ginkgo::argv::given::value_of;
+use multibeam_ginkgo::argv::given::last_flag_value;
 use multibeam_kubernetes::checkup::{run_active_checks, run_read_only_checks};
 use multibeam_kubernetes::doctor::capacity::{ClusterActivity, PodAllowance, ProbeCapacity};
-use multibeam_kubernetes::probe::overtime::DeadlineExtension;
+use multibeam_kubernetes::probe::deadline::DeadlineExtension;
 use multibeam_kubernetes::probe::{ProbeSettings, probe_with_limits};
 use multibeam_kubernetes::{Cluster, PullSecret};
 use multibeam_model::link::{ProcessEvent, WorkerMessage};
 use multibeam_model::remark::ClusterFinding;
 use multibeam_model::{ProcessId, RunId};
 use multibeam_probe::needs::{Checkup, UnmetNeed};
-use multibeam_probe::{Mode, Observations, ProbeDiagnosis, agnhost, diagnose, doubts, untried};
+use multibeam_probe::{
+    Mode, Observations, ProbeDiagnosis, describe_inconclusive, describe_skipped, diagnose,
+    newest_agnhost_image,
+};
 use multibeam_rt::clock::wall_ns;
 use multibeam_text::count;
 use tokio::sync::{mpsc, watch};
@@ -27,20 +31,22 @@ use tokio::time::sleep;
 use super::{ProbeControl, ProbeTrigger};
 use crate::agent::blocking::with_blocking_io;
 use crate::agent::lease;
-use crate::agent::notify::RemarkSender;
-use crate::agent::target::{REPO_LIST_VARIABLE, Target};
+use crate::agent::notify::NoticeSender;
+use crate::agent::target::{PreparedTarget, REPO_LIST_VARIABLE};
 use crate::suite::process::{GuardProgram, Launch, spawn};
 
-/// How long a check must keep failing to count as a fault. A cluster is busiest at the start of a run.
+/// How long a check must keep failing to count as a fault. It is generous, because the first probe runs at the start of
+/// a run, when the cluster is busiest.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// When a probe ends, unless it is inconclusive.
+/// The time limit of a probe. It is extended if the result is still inconclusive.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// How long serial specs wait for the probe's empty namespace to be deleted.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// How long the suite may take to list its images. It needs seconds of CPU time, which a busy host stretches.
+/// How long the suite may take to list its images. That needs seconds of CPU time, and takes much longer on a busy
+/// host.
 const LIST_IMAGES_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The size limit for the image list and for the Docker config file.
@@ -51,12 +57,12 @@ const MAX_READ_BYTES: u64 = 4 << 20;
 pub(in crate::agent) struct ProbeJob {
     pub(in crate::agent) run: RunId,
     pub(in crate::agent) process: ProcessId,
-    pub(in crate::agent) target: Arc<Target>,
+    pub(in crate::agent) target: Arc<PreparedTarget>,
     pub(in crate::agent) cluster: Cluster,
     pub(in crate::agent) guard: GuardProgram,
     /// The directory of the process.
     pub(in crate::agent) directory: PathBuf,
-    pub(in crate::agent) remarks: RemarkSender,
+    pub(in crate::agent) notices: NoticeSender,
     pub(in crate::agent) events: mpsc::Sender<WorkerMessage>,
 }
 
@@ -65,12 +71,14 @@ impl ProbeJob {
         Mode::of(&self.target.suite.env)
     }
 
-    /// Whether the requirement checks are deferred until a spec fails. They start more than a dozen pods.
+    /// Whether the requirement checks, which start more than a dozen pods, are deferred until a spec fails.
     pub(super) fn defers_requirement_checks(&self) -> bool {
         self.mode() == Mode::Warn && !self.target.has_conformance_specs()
     }
 
-    /// Probes the cluster. `is_first` says that this is the worker's first probe for the target.
+    /// Probes the cluster: runs the read-only checks, then the network and requirement checks, reports their results,
+    /// and waits for the probe's namespaces to be deleted. `is_first` says that this is the worker's first probe for
+    /// the target.
     pub(super) async fn run(
         &self,
         trigger: ProbeTrigger,
@@ -98,7 +106,7 @@ impl ProbeJob {
         let Some(settings) = settings else {
             if is_first && self.mode() == Mode::Require {
                 self.report_network(
-                    &Observations::none("the suite lists no agnhost image".into()),
+                    &Observations::not_started("the suite lists no agnhost image".into()),
                     true,
                 )
                 .await;
@@ -116,12 +124,12 @@ impl ProbeJob {
         if capacity.is_scarce && !control.borrow().is_exclusive {
             self.target.probe_pods.lacked_capacity.store(true, Ordering::Relaxed);
             let cluster = self.cluster.name();
-            self.remarks.warn(format!(
+            self.notices.warn(format!(
                 "probe of {cluster}: the specs need all pod capacity, so some checks run after them, and only if a spec fails"
             )).await;
         }
         let reservation = self.target.probe_pods.reserve(capacity.peak_pod_count());
-        let overtime = DeadlineExtension::new(self.target.suspected_faults.clone());
+        let deadline_extension = DeadlineExtension::new(self.target.suspected_faults.clone());
         let network = async {
             if capacity.network.is_zero() && !control.borrow().is_exclusive {
                 return None;
@@ -134,9 +142,14 @@ impl ProbeJob {
             let stop = async {
                 tokio::select! { () = wait_until(|control| control.stop) => {} () = serial_wait_expired => {} }
             };
-            let network_result =
-                probe_with_limits(&self.cluster, &settings, &capacity.network, &overtime, stop)
-                    .await;
+            let network_result = probe_with_limits(
+                &self.cluster,
+                &settings,
+                &capacity.network,
+                &deadline_extension,
+                stop,
+            )
+            .await;
             if !network_result.is_stopped || !diagnose(&network_result.seen).is_empty() {
                 self.report_network(&network_result.seen, is_first).await;
             }
@@ -152,7 +165,7 @@ impl ProbeJob {
                 &self.cluster,
                 &settings,
                 &capacity.checkup,
-                &overtime,
+                &deadline_extension,
                 wait_until(is_stopped),
             )
             .await;
@@ -163,12 +176,13 @@ impl ProbeJob {
             .await;
             Some(requirements_result)
         };
-        let (network_result, requirements_result) = capacity.run_parts(network, requirements).await;
+        let (network_result, requirements_result) =
+            capacity.run_network_and_checkup(network, requirements).await;
         drop(reservation);
         let network_result = OptionFuture::from(
             network_result
                 .as_ref()
-                .map(|network_result| network_result.left_after(DELETION_TIMEOUT)),
+                .map(|network_result| network_result.namespace_remaining_after(DELETION_TIMEOUT)),
         );
         let requirements_result =
             OptionFuture::from(requirements_result.as_ref().map(|requirements_result| {
@@ -205,26 +219,27 @@ impl ProbeJob {
             .unmet
             .iter_mut()
             .map(|unmet| &mut unmet.proof)
-            .chain(checkup.untried.values_mut())
+            .chain(checkup.unchecked.values_mut())
         {
             *text = self.target.redactor.redact(text).into_owned();
         }
-        tracing::info!(cluster = self.cluster.name(), untried = ?checkup.untried, "requirement checks finished");
+        tracing::info!(cluster = self.cluster.name(), untried = ?checkup.unchecked, "requirement checks finished");
         self.target.requirement_results.send_modify(|checkups| checkups.push(checkup.clone()));
         for unmet in &checkup.unmet {
             let Some(requirement) = unmet.need() else { continue };
-            warn_of_unmet_requirement(unmet, &self.target, self.cluster.name(), &self.remarks)
+            warn_of_unmet_requirement(unmet, &self.target, self.cluster.name(), &self.notices)
                 .await;
             if is_required
-                && requirement.fields.is_empty()
+                && requirement.protected_fields.is_empty()
                 && self.target.count_specs_requiring(requirement) > 0
             {
-                self.abort_target(&requirement.fault, &unmet.proof).await;
+                self.abort_target(&requirement.fault_description, &unmet.proof).await;
                 is_required = false;
             }
         }
     }
 
+    /// Tells the coordinator that the cluster is not ready, with a `Mismatch` event, which aborts the target.
     async fn abort_target(&self, fault: &str, proof: &str) {
         let message = format!("cluster {} is not ready: {fault} ({proof})", self.cluster.name());
         let (run, process, event) =
@@ -236,26 +251,32 @@ impl ProbeJob {
     async fn report_network(&self, observations: &Observations, is_first: bool) {
         let is_required = is_first && self.mode() == Mode::Require;
         let at = u64::try_from(wall_ns() / 1_000_000).unwrap_or_default();
-        let result =
-            ProbeDiagnosis { at, faults: diagnose(observations), doubts: doubts(observations) };
+        let result = ProbeDiagnosis {
+            at,
+            faults: diagnose(observations),
+            doubts: describe_inconclusive(observations),
+        };
         self.target.probe_results.send_modify(|results| results.push(result.clone()));
         let cluster = self.cluster.name();
         tracing::info!(cluster, faults = result.faults.len(), doubts = ?result.doubts, "probe finished");
         let faults = Vec::from_iter(result.faults.iter().filter(|fault| !fault.is_minor));
         for fault in &faults {
-            // Omit the proof, which varies, so that repeated warnings are deduplicated.
+            // Omit the fault's evidence, which varies between probes, so that the coordinator can deduplicate the
+            // warning.
             let (headline, specs, advice) = (fault.headline(), &fault.specs, &fault.advice);
-            self.remarks
+            self.notices
                 .warn(format!("probe of {cluster}: {headline}, so {specs} (hint: {advice})"))
                 .await;
         }
         if let Some(finding) = health_finding(&result) {
-            self.remarks.send_finding(cluster, finding).await;
+            self.notices.send_finding(cluster, finding).await;
         }
-        // Warn of a slow cluster only if the user requires the probe.
-        let doubts = if is_required { result.doubts.clone() } else { untried(observations) };
+        // Checks that were inconclusive, as on a slow cluster, get a warning only if the user requires the probe.
+        // Otherwise warn only of skipped checks.
+        let doubts =
+            if is_required { result.doubts.clone() } else { describe_skipped(observations) };
         if is_first && !doubts.is_empty() {
-            self.remarks.warn(format!("probe of {cluster}: {}", doubts.join("; "))).await;
+            self.notices.warn(format!("probe of {cluster}: {}", doubts.join("; "))).await;
         }
         if let Some(fault) = faults.first().filter(|_| is_required) {
             self.abort_target(&fault.what, &fault.proof).await;
@@ -263,11 +284,11 @@ impl ProbeJob {
     }
 
     /// Asks the suite for its images, one per line, with the registry mirror that its specs use.
-    pub(in crate::agent) async fn images(&self) -> Option<&str> {
+    pub(in crate::agent) async fn list_suite_images(&self) -> Option<&str> {
         if let Some(images) = self.target.images.get() {
             return Some(images);
         }
-        let Target { binary, directory, suite, .. } = &*self.target;
+        let PreparedTarget { binary, directory, suite, .. } = &*self.target;
         let lease = lease::deadline(lease::now(), LIST_IMAGES_TIMEOUT);
         let output = self.directory.join("images.log");
         // If the suite ignores `--list-images`, the invalid `parallel.total=0` makes Ginkgo exit before it runs any
@@ -282,23 +303,28 @@ impl ProbeJob {
         let launch = suite.env.iter().fold(launch, |launch, (name, value)| launch.env(name, value));
         let mut listing = spawn(&self.guard, launch).await.ok()?;
         let images = listing.wait().await.is_success().then(|| listing.output_tail(MAX_READ_BYTES));
-        // The suite may print its secrets whenever it starts.
+        // Delete the output, because the suite may print secrets at start-up.
         let _ = std::fs::remove_file(output);
         images.map(|images| self.target.images.get_or_init(|| images).as_str())
     }
 
     /// The settings of a probe. `None` if the suite names no agnhost image.
     async fn settings(&self) -> Option<ProbeSettings> {
-        let (suite, images) = (&self.target.suite, with_blocking_io(self.images()).await?);
-        let image = agnhost(images.lines().filter(|line| !line.contains(' ')))?.to_owned();
+        let (suite, images) =
+            (&self.target.suite, with_blocking_io(self.list_suite_images()).await?);
+        let image =
+            newest_agnhost_image(images.lines().filter(|line| !line.contains(' ')))?.to_owned();
         let secret = suite.images.docker_config.as_ref().and_then(|path| {
             PullSecret::parse(
                 &std::io::read_to_string(std::fs::File::open(path).ok()?.take(MAX_READ_BYTES))
                     .ok()?,
             )
         });
-        let defaults =
-            ProbeSettings::new(image, secret, value_of(&suite.args, "dns-domain").as_deref());
+        let defaults = ProbeSettings::new(
+            image,
+            secret,
+            last_flag_value(&suite.args, "dns-domain").as_deref(),
+        );
         Some(ProbeSettings { patience: CHECK_TIMEOUT, deadline: PROBE_TIMEOUT, ..defaults })
     }
 }
@@ -307,24 +333,24 @@ impl ProbeJob {
 pub(in crate::agent) fn health_finding(result: &ProbeDiagnosis) -> Option<ClusterFinding> {
     let fault = result.faults.iter().find(|fault| !fault.is_minor);
     let broken = fault.map(|fault| ClusterFinding::Broken(fault.headline()));
-    broken.or_else(|| result.doubts.is_empty().then_some(ClusterFinding::Works))
+    broken.or_else(|| result.doubts.is_empty().then_some(ClusterFinding::Healthy))
 }
 
 /// Warns once of an unmet requirement, unless it does not affect the selected specs.
 pub(in crate::agent) async fn warn_of_unmet_requirement(
     unmet: &UnmetNeed,
-    target: &Target,
+    target: &PreparedTarget,
     cluster: &str,
-    remarks: &RemarkSender,
+    notices: &NoticeSender,
 ) {
     let Some(requirement) = unmet.need() else { return };
-    let specs = target.count_specs_requiring(requirement);
-    // A requirement that names neither specs nor pod fields applies to all specs. Mutated pod fields alone get no
-    // warning: many clusters mutate them in ways that no spec notices.
-    let matters = specs > 0
+    let affected_specs = target.count_specs_requiring(requirement);
+    // A requirement that lists neither specs nor protected pod fields applies to all specs. A requirement that only
+    // protects pod fields gets no warning: many clusters mutate pods in ways that no spec notices.
+    let should_warn = affected_specs > 0
         || requirement.always_warns
-        || requirement.specs.is_empty() && requirement.fields.is_empty();
-    if !matters
+        || requirement.specs.is_empty() && requirement.protected_fields.is_empty();
+    if !should_warn
         || !target
             .warned_requirements
             .lock()
@@ -333,12 +359,13 @@ pub(in crate::agent) async fn warn_of_unmet_requirement(
     {
         return;
     }
-    let consequence = match specs {
+    let consequence = match affected_specs {
         0 => String::new(),
-        _ => format!(", so {} may fail", count(specs, "selected spec")),
+        _ => format!(", so {} may fail", count(affected_specs, "selected spec")),
     };
-    let (fault, proof, advice) = (&requirement.fault, &unmet.proof, &requirement.advice);
+    let (fault, proof, advice) =
+        (&requirement.fault_description, &unmet.proof, &requirement.advice);
     let finding =
         if proof.starts_with(fault) { proof.clone() } else { format!("{fault} ({proof})") };
-    remarks.warn(format!("probe of {cluster}: {finding}{consequence} (hint: {advice})")).await;
+    notices.warn(format!("probe of {cluster}: {finding}{consequence} (hint: {advice})")).await;
 }

@@ -26,7 +26,7 @@ pub(super) enum ProbeTrigger {
         /// Whether the requirement checks are needed in addition to the network checks.
         needs_requirement_checks: bool,
     },
-    /// No spec is running, and none starts until the probe is removed.
+    /// The process's specs have finished, and no further spec starts until the probe's pods are deleted.
     AfterSpecs,
 }
 
@@ -38,7 +38,7 @@ pub(in crate::agent) struct ProbeHistory {
     has_later_full_probe: bool,
     /// Whether the last probe was stopped, because its process had no more specs.
     was_stopped: bool,
-    /// Each probe in progress has a clone.
+    /// Counts the probes in progress: each holds a clone of this `Arc`.
     in_progress: Arc<()>,
 }
 
@@ -53,13 +53,18 @@ impl ProbeHistory {
             && (self.was_stopped || self.last_start.is_none_or(|last| last < since))
     }
 
-    /// Records that a probe was stopped. Late specs of other processes may still need its answer.
-    pub(super) fn note_stop(&mut self) {
+    /// Records that a probe was stopped early, so that an overdue spec of another process can trigger a new probe at
+    /// once.
+    pub(super) fn record_stop(&mut self) {
         self.was_stopped = true;
     }
 
     /// If a probe is due, records its start. It counts as in progress until the returned token is dropped.
-    pub(super) fn add_if_due(&mut self, trigger: ProbeTrigger, now: Instant) -> Option<Arc<()>> {
+    pub(super) fn record_start_if_due(
+        &mut self,
+        trigger: ProbeTrigger,
+        now: Instant,
+    ) -> Option<Arc<()>> {
         let interval_elapsed = self.is_idle_since(now)
             && self.last_start.is_none_or(|last| now - last >= MIN_PROBE_INTERVAL);
         let is_due = match trigger {
@@ -95,7 +100,7 @@ mod tests {
     fn starts_probes<const N: usize>(triggers: [(ProbeTrigger, u64); N]) -> [bool; N] {
         let (mut history, start) = (ProbeHistory::default(), Instant::now());
         triggers.map(|(trigger, at)| {
-            history.add_if_due(trigger, start + Duration::from_secs(at)).is_some()
+            history.record_start_if_due(trigger, start + Duration::from_secs(at)).is_some()
         })
     }
 
@@ -116,20 +121,35 @@ mod tests {
             is_unresolved,
             needs_requirement_checks: false,
         };
-        let first = history.add_if_due(AtStart, at(0));
-        assert!(history.add_if_due(late(60, true), at(60)).is_none(), "the first is in progress");
-        assert!(history.add_if_due(ManyFailures, at(130)).is_none(), "the first is in progress");
-        drop(first);
-        assert!(history.add_if_due(late(60, false), at(70)).is_none(), "the first had an answer");
-        assert!(history.add_if_due(late(60, true), at(70)).is_some());
+        let first = history.record_start_if_due(AtStart, at(0));
         assert!(
-            history.add_if_due(late(60, true), at(500)).is_none(),
+            history.record_start_if_due(late(60, true), at(60)).is_none(),
+            "the first is in progress"
+        );
+        assert!(
+            history.record_start_if_due(ManyFailures, at(130)).is_none(),
+            "the first is in progress"
+        );
+        drop(first);
+        assert!(
+            history.record_start_if_due(late(60, false), at(70)).is_none(),
+            "the first had an answer"
+        );
+        assert!(history.record_start_if_due(late(60, true), at(70)).is_some());
+        assert!(
+            history.record_start_if_due(late(60, true), at(500)).is_none(),
             "this spec has had its probe"
         );
-        assert!(history.add_if_due(late(300, false), at(500)).is_some());
-        history.note_stop();
-        assert!(history.add_if_due(late(300, false), at(500)).is_some(), "that one had no answer");
-        assert!(history.add_if_due(DeferredChecks, at(501)).is_some(), "those had no trials");
+        assert!(history.record_start_if_due(late(300, false), at(500)).is_some());
+        history.record_stop();
+        assert!(
+            history.record_start_if_due(late(300, false), at(500)).is_some(),
+            "that one had no answer"
+        );
+        assert!(
+            history.record_start_if_due(DeferredChecks, at(501)).is_some(),
+            "those had no trials"
+        );
     }
 
     #[test]

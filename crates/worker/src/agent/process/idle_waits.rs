@@ -2,8 +2,8 @@
 //! for a minute. The worker starts placeholder pods, whose presence ends that wait early.
 //!
 //! The process is paused before such a spec, by withholding the answer to its request. It continues once the
-//! placeholder pods are running and the pods of earlier specs are deleted, which the full minute would also have
-//! allowed for. The placeholders are removed after the spec.
+//! placeholder pods are running and the pods of earlier specs are deleted. The second condition matters because the
+//! skipped minute would have given those pods time to terminate. The placeholders are removed after the spec.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -27,11 +27,11 @@ const REMOVAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The placeholders of one suite process.
 #[derive(Debug, Default)]
-pub(in crate::agent) struct IdleWaits {
+pub(in crate::agent) struct IdleWaitSkipper {
     /// Gives access to the cluster and the suite. `None` if the option is off.
     job: Option<ProbeJob>,
     placeholders: Option<PlaceholderPods>,
-    /// The request that is held, and the task that it waits for.
+    /// The request whose answer is withheld, and the task that starts the placeholders.
     held: Option<(Ticket, AbortHandle)>,
     removals: JoinSet<()>,
 }
@@ -49,14 +49,14 @@ enum PlaceholderError {
     Cluster(#[from] ClusterError),
 }
 
-impl IdleWaits {
+impl IdleWaitSkipper {
     /// Creates nothing yet. `job` is `None` if there is no cluster.
     pub(in crate::agent) fn new(job: Option<ProbeJob>) -> Self {
         Self { job: job.filter(|job| are_skipped(&job.target.suite)), ..Self::default() }
     }
 
-    /// Gives the answer to the held request, if there is one.
-    pub(super) fn release(&mut self) -> Option<Output> {
+    /// Ends the pause, and returns the withheld answer, if there is one.
+    pub(super) fn take_held_answer(&mut self) -> Option<Output> {
         let (ticket, task) = self.held.take()?;
         task.abort();
         Some(Output::Answer(ticket, Answer::Ok))
@@ -64,7 +64,7 @@ impl IdleWaits {
 
     /// Removes the placeholders of a process that has ended.
     pub(super) async fn finish(&mut self) {
-        self.release();
+        self.take_held_answer();
         self.remove_placeholders();
         let _ = timeout(REMOVAL_TIMEOUT, std::mem::take(&mut self.removals).join_all()).await;
     }
@@ -79,34 +79,35 @@ impl IdleWaits {
 impl ProcessSupervisor {
     /// Withholds the answer in `out` that would let the process start a spec with an idle wait.
     pub(super) fn hold_before_idle_wait(&mut self, driver: &Driver, out: &mut Vec<Output>) {
-        let waits = &mut self.context.idle_waits;
-        let Some(job) = waits.job.clone() else { return };
+        let skipper = &mut self.context.idle_wait_skipper;
+        let Some(job) = skipper.job.clone() else { return };
         let Some(ticket) = self.hang_detector.request_between_specs() else { return };
         let Some(index) =
             out.iter().position(|output| *output == Output::Answer(ticket, Answer::Ok))
         else {
             return;
         };
-        waits.remove_placeholders();
+        skipper.remove_placeholders();
         let next_has_wait =
             driver.running_serial_spec().is_some_and(|spec| has_idle_wait(&spec.key.text));
         if !next_has_wait || self.interrupted || job.target.placeholders_failed.load(Relaxed) {
             return;
         }
         out.remove(index);
-        let placeholders = waits.placeholders.insert(PlaceholderPods::new(&job.cluster)).clone();
+        let placeholders = skipper.placeholders.insert(PlaceholderPods::new(&job.cluster)).clone();
         let task = self.cancellable_tasks.spawn(async move {
             if let Err(error) = start_placeholders(&job, &placeholders).await {
-                // Pods that start late would end the wait although the spec was not held.
+                // Remove the pods. If they started late, they would end the spec's wait before the pods of earlier
+                // specs are deleted.
                 placeholders.remove().await;
                 job.target.placeholders_failed.store(true, Relaxed);
-                job.remarks
+                job.notices
                     .warn(format!("idle waits are not skipped on {}: {error}", job.cluster.name()))
                     .await;
             }
             TaskOutcome::PauseEnded
         });
-        waits.held = Some((ticket, task));
+        skipper.held = Some((ticket, task));
     }
 }
 
@@ -115,7 +116,7 @@ async fn start_placeholders(
     job: &ProbeJob,
     placeholders: &PlaceholderPods,
 ) -> Result<(), PlaceholderError> {
-    let images = job.images().await.unwrap_or_default();
+    let images = job.list_suite_images().await.unwrap_or_default();
     let image = images.lines().find(|line| line.contains("pause") && !line.contains(' '));
     let image = image.ok_or(PlaceholderError::NoImage)?;
     if !placeholders.has_capacity().await {

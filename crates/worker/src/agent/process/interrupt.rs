@@ -10,21 +10,22 @@ use multibeam_ginkgo::protocol::{Answer, Request};
 use multibeam_ginkgo::report::ProgressReport;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Inbox, ProcessSupervisor, TaskOutcome};
+use super::{ProcessInbox, ProcessSupervisor, TaskOutcome};
 use crate::driver::{Driver, Output, Ticket};
 use crate::guard::wire::Signal;
 
-/// How long a signal to all processes may take to reach the guard after the worker.
+/// When a CI system signals all processes, how much later than the worker the guard may get the signal.
 const SIGNAL_PROPAGATION_TIME: Duration = Duration::from_millis(300);
 
 /// How long the worker's own signal may take to arrive.
 const DELIVERY_TIME: Duration = Duration::from_millis(200);
 
-/// How long a signal to all processes may take to reach the worker after the suite. Jenkins signals the children first,
-/// and waits five seconds for them.
+/// When a CI system signals all processes, how much later than the suite the worker may get the signal. Jenkins signals
+/// the children first, and waits five seconds for them.
 const WORKER_SIGNAL_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// If specs keep running for this long, only the guard was signalled, as after `pkill -f multibeam`.
+/// If specs keep running for this long after the guard was signalled, the signal has missed the suite process, as
+/// happens with `pkill -f multibeam`.
 const REACTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A part of Ginkgo's progress report for the first signal.
@@ -37,7 +38,7 @@ enum InterruptStage {
     /// The worker is about to send the interrupt, unless one arrives from outside.
     Due,
     Sent,
-    /// The guard was signalled, so the process probably was too, but it has not reacted since this time.
+    /// The guard was signalled, so the process probably was too. `REACTION_TIMEOUT` counts from the given time.
     Assumed(Instant),
     Received,
 }
@@ -46,7 +47,7 @@ enum InterruptStage {
 #[derive(Debug, Default)]
 pub(super) struct InterruptState {
     stage: InterruptStage,
-    /// Whether the process has finished its before-suite, so that it may be cleaning up.
+    /// Whether the process has finished `BeforeSuite`. If it has, and runs no spec, it may be cleaning up.
     is_past_set_up: bool,
     /// Answers that would let the process start a clean-up node, which the signal would then hit.
     held: Vec<Output>,
@@ -58,7 +59,7 @@ impl InterruptState {
     }
 
     /// Keeps an answer until the signal has arrived.
-    pub(super) fn hold(&mut self, ticket: Ticket, answer: Answer) {
+    pub(super) fn withhold_answer(&mut self, ticket: Ticket, answer: Answer) {
         self.held.push(Output::Answer(ticket, answer));
     }
 }
@@ -103,7 +104,7 @@ impl ProcessSupervisor {
     }
 
     /// Sends the signal if the process was assumed to have received one, but has not reacted.
-    pub(super) async fn check_assumed_interrupt(&mut self, driver: &Driver) {
+    pub(super) async fn interrupt_if_signal_missed(&mut self, driver: &Driver) {
         if let InterruptStage::Assumed(since) = self.interrupt_state.stage
             && since.elapsed() >= REACTION_TIMEOUT
             && (driver.is_running_specs() || !self.interrupt_state.is_past_set_up)
@@ -117,7 +118,7 @@ impl ProcessSupervisor {
         &mut self,
         request: &Request,
         driver: &mut Driver,
-        inbox: &mut Inbox,
+        inbox: &mut ProcessInbox,
     ) -> bool {
         self.interrupt_state.is_past_set_up |= match request {
             Request::DidRun(report) => report.header.leaf_node_type != "ReportBeforeSuite",
@@ -128,7 +129,7 @@ impl ProcessSupervisor {
                 *since = Instant::now()
             }
             (Request::DidRun(report), InterruptStage::Assumed(since))
-                if report.header.was_passed_over() =>
+                if report.header.was_skipped_without_running() =>
             {
                 *since = Instant::now();
             }
@@ -153,18 +154,19 @@ impl ProcessSupervisor {
         false
     }
 
-    /// Whether the signal reaches the worker too. If not, the interrupted spec counts as failed.
-    async fn signal_reaches_worker(&mut self, inbox: &mut Inbox) -> bool {
+    /// Waits to see whether an external signal to the suite also makes the worker shut down. If not, the interrupted
+    /// spec counts as failed.
+    async fn signal_reaches_worker(&mut self, inbox: &mut ProcessInbox) -> bool {
         !self.interrupted
             && timeout(WORKER_SIGNAL_TIMEOUT, self.wait_for_worker_shutdown(inbox)).await.is_ok()
     }
 
-    async fn wait_for_worker_shutdown(&mut self, inbox: &mut Inbox) {
+    async fn wait_for_worker_shutdown(&mut self, inbox: &mut ProcessInbox) {
         loop {
             tokio::select! {
                 () = inbox.wait_for_shutdown() => return,
-                Ok(()) = self.context.lease.changed() => {
-                    let lease = *self.context.lease.borrow();
+                Ok(()) = self.context.lease_deadline.changed() => {
+                    let lease = *self.context.lease_deadline.borrow();
                     self.guard_control.renew(lease).await;
                 }
             }

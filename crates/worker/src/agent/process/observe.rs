@@ -11,12 +11,12 @@ use tokio::time::Instant;
 use super::{ProcessSupervisor, TaskOutcome, send_event};
 use crate::driver::Driver;
 use crate::guard::wire::Signal;
-use crate::spool::Loss;
+use crate::spool::OutputLoss;
 use crate::suite::progress::{self, survives_progress_signal};
 
 impl ProcessSupervisor {
     pub(super) fn observe_report(&mut self, report: &SpecReport) {
-        if !report.header.was_passed_over() {
+        if !report.header.was_skipped_without_running() {
             self.last_report_times = [self.last_report_times[1], Instant::now()];
         }
         if self.context.observer.as_mut().is_some_and(|observer| observer.on_report(report))
@@ -27,11 +27,11 @@ impl ProcessSupervisor {
     }
 
     /// Starts a cluster probe if the running spec is overdue.
-    pub(super) fn probe_if_late(&mut self, driver: &Driver) {
-        if let (Some(spec), Some(time)) = (driver.running_spec(), self.hang_detector.running_for())
+    pub(super) fn probe_if_spec_overdue(&mut self, driver: &Driver) {
+        if let (Some(spec), Some(time)) = (driver.running_spec(), self.hang_detector.spec_elapsed())
             && !self.interrupted
         {
-            self.context.probes.repeat_if_late(&spec.key.text, time);
+            self.context.probes.repeat_if_spec_overdue(&spec.key.text, time);
         }
     }
 
@@ -45,7 +45,7 @@ impl ProcessSupervisor {
     /// Forwards a progress report to the users who requested one.
     pub(super) fn forward_progress(&mut self, report: &Bytes) {
         progress::publish(report.clone());
-        if let Some(answer) = self.context.progress.answer(report) {
+        if let Some(answer) = self.context.progress.send_if_requested(report) {
             self.cancellable_tasks.spawn(async move {
                 answer.await;
                 TaskOutcome::Completed
@@ -54,13 +54,13 @@ impl ProcessSupervisor {
     }
 
     /// Reports lost output of the process, unless that was already reported.
-    pub(super) async fn report_output_loss(&mut self, loss: &watch::Receiver<Option<Loss>>) {
+    pub(super) async fn report_output_loss(&mut self, loss: &watch::Receiver<Option<OutputLoss>>) {
         let loss = loss.borrow().clone();
         if loss == self.reported_output_loss {
             return;
         }
         self.reported_output_loss = loss.clone();
-        if let Some(Loss { bytes, error }) = loss {
+        if let Some(OutputLoss { bytes, error }) = loss {
             let cut = OutputCut { bytes, error: error.unwrap_or_default() };
             send_event(&self.context, ProcessEvent::OutputCut(cut)).await;
         }

@@ -63,7 +63,7 @@ impl IdlePolls {
 mod tests {
     use super::*;
 
-    /// Polls, and returns where the answer arrives if the poll is held.
+    /// Sends an abort poll. If the poll is held, returns the receiver for its answer.
     fn poll(polls: &mut IdlePolls) -> Option<oneshot::Receiver<Answer>> {
         let (reply, answer) = oneshot::channel();
         let incoming = IncomingRequest { process: 1, request: Request::ShouldAbort, reply };

@@ -24,7 +24,7 @@ impl ProcessSupervisor {
         out: &mut Vec<Output>,
     ) {
         let probes = &mut self.context.probes;
-        let is_disruptive = probes.can_start_more() && driver.runs_disruptive_group();
+        let is_disruptive = probes.can_probe_alongside_specs() && driver.runs_disruptive_group();
         if is_disruptive {
             probes.on_parallel_specs_done(true);
         }

@@ -12,7 +12,7 @@ impl ProcessSupervisor {
         if self.interrupted
             || self.killed
             || self.kill_reason.is_some()
-            || driver.is_past_its_specs()
+            || driver.has_finished_specs()
         {
             return;
         }
@@ -24,9 +24,9 @@ impl ProcessSupervisor {
                 "the credentials of cluster {} were replaced, so its suite processes were killed and restarted, without their after-suite",
                 self.context.cluster_name
             );
-            let remarks = self.context.remarks.clone();
+            let notices = self.context.notices.clone();
             self.required_tasks.spawn(async move {
-                remarks.warn(warning).await;
+                notices.warn(warning).await;
                 TaskOutcome::Completed
             });
         }

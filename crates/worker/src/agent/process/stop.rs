@@ -7,8 +7,8 @@ use std::time::Duration;
 use multibeam_ginkgo::protocol::{Answer, MessageError, Request};
 use multibeam_model::link::{ProcessEvent, ProcessOrder, StopMode};
 
-use super::{Inbox, ProcessMessage, ProcessSupervisor, TaskOutcome, send_event};
-use crate::driver::{Driver, Input, Output, Teardown};
+use super::{ProcessInbox, ProcessMessage, ProcessSupervisor, TaskOutcome, send_event};
+use crate::driver::{Driver, Input, Output, TeardownPermission};
 
 impl ProcessSupervisor {
     /// Sends the signals that an order requires.
@@ -20,8 +20,8 @@ impl ProcessSupervisor {
         }
         let ProcessOrder::Stop(mode) = order else { return };
         match mode {
-            // No signal yet: the driver's answers make the process finish. A hung spec is interrupted once the worker
-            // also finds it overdue.
+            // Send no signal. A recalled process finishes by itself, because the driver gives it no more specs. A hung
+            // spec is interrupted later, once the worker's own timer confirms that it is overdue.
             StopMode::Recall | StopMode::Hung => self.context.probes.job_after_serial = None,
             StopMode::Interrupt if self.context.target.is_aborted.load(Relaxed) => {
                 self.is_aborting |= !std::mem::replace(&mut self.interrupted, true);
@@ -44,11 +44,12 @@ impl ProcessSupervisor {
         }
     }
 
-    /// Interrupts the process because its worker shuts down.
+    /// Interrupts the process because its worker shuts down, and schedules a kill. Returns the input that tells the
+    /// driver of the shutdown.
     pub(super) fn on_worker_shutdown(&mut self, driver: &mut Driver) -> Input {
         self.is_shutting_down = true;
         self.interrupt();
-        driver.set_teardown(Teardown::Undecided);
+        driver.set_teardown(TeardownPermission::Undecided);
         let limit = self.context.target.limits.teardown_timeout();
         self.kill_after(if self.context.process.number.is_first() { limit } else { limit / 2 });
         Input::Leave
@@ -56,9 +57,11 @@ impl ProcessSupervisor {
 
     /// During worker shutdown, lets the process continue although its reports are not durable yet. Its teardown must
     /// not depend on the ledger, and the worker keeps the reports.
-    pub(super) async fn release_for_teardown(&mut self, driver: &Driver) {
+    pub(super) async fn unblock_if_shutting_down(&mut self, driver: &Driver) {
         if self.is_shutting_down {
-            let held = driver.awaiting_ledger().filter(|ticket| self.replies.contains_key(ticket));
+            let held = driver
+                .requests_awaiting_ledger()
+                .filter(|ticket| self.replies.contains_key(ticket));
             self.perform_outputs(
                 &mut held.map(|ticket| Output::Answer(ticket, Answer::Ok)).collect(),
             )
@@ -81,13 +84,17 @@ impl ProcessSupervisor {
             && self.context.probes.is_blocking_specs()
     }
 
-    /// Waits until the probes of an exited process are removed. An interrupt, a kill, or a shutdown stops their checks
-    /// early.
-    pub(super) async fn finish_probes(&mut self, is_finished: bool, inbox: &mut Inbox) {
+    /// Waits until the pods of an exited process's probes are deleted. An interrupt, a kill, or a shutdown stops the
+    /// probes' checks early.
+    pub(super) async fn finish_probes(
+        &mut self,
+        has_finished_specs: bool,
+        inbox: &mut ProcessInbox,
+    ) {
         let probes = &mut self.context.probes;
         let mut stop_early = self.interrupted || self.killed;
         // Do not probe if specs remain: they cannot be rescheduled until this exit is reported.
-        if is_finished && !stop_early {
+        if has_finished_specs && !stop_early {
             probes.probe_after_serial_failure();
         }
         while !stop_early {
@@ -96,7 +103,7 @@ impl ProcessSupervisor {
                 () = probes.finish() => return,
                 message = inbox.recv() => match message {
                     Some(ProcessMessage::Order(ProcessOrder::Stop(mode), _)) => mode != StopMode::Recall,
-                    Some(ProcessMessage::Order(..) | ProcessMessage::Fact(_) | ProcessMessage::Teardown(_)) => false,
+                    Some(ProcessMessage::Order(..) | ProcessMessage::BeforeSuiteResult(_) | ProcessMessage::Teardown(_)) => false,
                     Some(ProcessMessage::WorkerShutdown) | None => true,
                 },
             };
@@ -108,7 +115,7 @@ impl ProcessSupervisor {
     pub(super) fn kill_after(&mut self, grace: Duration) {
         self.cancellable_tasks.spawn(async move {
             tokio::time::sleep(grace).await;
-            TaskOutcome::GraceOver
+            TaskOutcome::GracePeriodEnded
         });
     }
 }

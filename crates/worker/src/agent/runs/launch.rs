@@ -6,7 +6,7 @@ use std::sync::Arc;
 use multibeam_model::link::{ProcessEvent, StartProcess, WorkerMessage};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{ProcessId, RunId};
-use multibeam_rt::trace::{TARGET, child_of};
+use multibeam_rt::trace::{TRACE_TARGET, child_span_of};
 use tokio::sync::mpsc;
 use tracing::{Instrument as _, Span, info_span};
 
@@ -16,17 +16,20 @@ use crate::agent::cluster_holds::process_mark;
 use crate::agent::evidence::ClusterObserver;
 use crate::agent::ledger_upload::LedgerUploader;
 use crate::agent::nodes::wait_for_node_flags;
-use crate::agent::notify::RemarkSender;
+use crate::agent::notify::NoticeSender;
 use crate::agent::probe::{ProbeJob, ProbeScheduler};
 use crate::agent::process;
-use crate::agent::progress::ProgressLink;
+use crate::agent::progress::ProgressResponder;
 use crate::agent::start::ProcessContext;
 
-/// How many orders may wait for a process. At most one group is queued for it, so a full queue is an error.
+/// How many orders may be queued for a process. The coordinator assigns at most one spec group ahead, so a full queue
+/// means that the process's task is stuck.
 const ORDER_QUEUE_CAPACITY: usize = 256;
 
 impl ActiveRuns {
-    pub(super) fn start_order(
+    /// Spawns the task that starts and supervises a suite process. The order's `facts` are the session's `BeforeSuite`
+    /// results, and any that arrived after the order was issued are added to them.
+    pub(super) fn start_process(
         &mut self,
         run: RunId,
         process: ProcessId,
@@ -49,33 +52,33 @@ impl ActiveRuns {
             return;
         };
         self.cache_warmer.schedule(&worker_state, &target);
-        for fact in
+        for result in
             self.before_suite_results.get(&(run.clone(), process.session)).into_iter().flatten()
         {
-            if start.facts.iter().all(|existing| discriminant(existing) != discriminant(fact)) {
-                start.facts.push(fact.clone());
+            if start.facts.iter().all(|existing| discriminant(existing) != discriminant(result)) {
+                start.facts.push(result.clone());
             }
         }
         let span = process_span(&run, process, &worker_state.config, context);
         let directory = worker_state.config.data.join(&run.0).join(process.to_string());
-        let remarks =
-            RemarkSender::new(worker_state.coordinator.clone(), run.clone(), start.target);
-        let probe_job = worker_state.cluster_link().map(|link| ProbeJob {
+        let notices =
+            NoticeSender::new(worker_state.coordinator.clone(), run.clone(), start.target);
+        let probe_job = worker_state.cluster_connection().map(|connection| ProbeJob {
             run: run.clone(),
             process,
             target: Arc::clone(&target),
-            cluster: link.cluster().clone(),
+            cluster: connection.cluster().clone(),
             guard: worker_state.config.guard.clone(),
             directory: directory.clone(),
-            remarks: remarks.clone(),
+            notices: notices.clone(),
             events: worker_state.events.clone(),
         });
         let context = ProcessContext {
             directory,
-            remarks,
-            idle_waits: process::idle_waits::IdleWaits::new(probe_job.clone()),
+            notices,
+            idle_wait_skipper: process::idle_waits::IdleWaitSkipper::new(probe_job.clone()),
             probes: ProbeScheduler::new(probe_job.clone()),
-            progress: ProgressLink::new(
+            progress: ProgressResponder::new(
                 &worker_state,
                 &run,
                 process,
@@ -83,16 +86,16 @@ impl ActiveRuns {
             ),
             guard: worker_state.config.guard.clone(),
             memory: worker_state.config.limits.memory.clone(),
-            lease: self.lease.subscribe(),
+            lease_deadline: self.lease_deadline.subscribe(),
             ledger_uploader: LedgerUploader::new(
                 worker_state.ledger.clone(),
                 run.clone(),
                 worker_state.config.metrics.clone(),
             ),
-            files: worker_state.files.clone(),
-            reports: Arc::clone(&worker_state.reports),
+            uploader: worker_state.uploader.clone(),
+            end_reports: Arc::clone(&worker_state.end_reports),
             cluster_name: worker_state.config.cluster.clone(),
-            cluster: worker_state.cluster_link(),
+            cluster: worker_state.cluster_connection(),
             events: worker_state.events.clone(),
             liveness_file: worker_state.config.alive.clone(),
             is_service: self.is_service(),
@@ -112,7 +115,8 @@ impl ActiveRuns {
         };
         let queue = (start_queue.clone(), start_queue.enqueue());
         self.process_tasks.spawn(
-            process::run(context, wait_for_node_flags(probe_job), queue, inbox).instrument(span),
+            process::start_and_supervise(context, wait_for_node_flags(probe_job), queue, inbox)
+                .instrument(span),
         );
         self.started_processes.insert((run.clone(), process));
         self.processes.insert((run, process), orders);
@@ -124,13 +128,13 @@ fn process_span(
     run: &RunId,
     process: ProcessId,
     config: &AgentConfig,
-    context: Option<&str>,
+    trace_context: Option<&str>,
 ) -> Span {
     let (worker, cluster) = (&config.worker, &config.cluster);
-    match context {
-        Some(_) => child_of(
-            context,
-            || info_span!(target: TARGET, parent: None, "process", %run, %process, %worker, cluster),
+    match trace_context {
+        Some(_) => child_span_of(
+            trace_context,
+            || info_span!(target: TRACE_TARGET, parent: None, "process", %run, %process, %worker, cluster),
         ),
         None => info_span!(parent: None, "process", %run, %process, %worker, cluster),
     }

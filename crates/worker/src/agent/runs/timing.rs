@@ -31,7 +31,8 @@ impl ActiveRuns {
     pub(super) fn publish_lease_deadline(&self) {
         let deadline = lease::deadline(self.last_acked_heartbeat, self.effective_timing().lease);
         self.worker_state.config.metrics.set_lease_deadline(deadline);
-        self.lease.send_if_modified(|current| std::mem::replace(current, deadline) != deadline);
+        self.lease_deadline
+            .send_if_modified(|current| std::mem::replace(current, deadline) != deadline);
     }
 
     pub(super) fn effective_timing(&self) -> RunTiming {
@@ -46,9 +47,9 @@ impl ActiveRuns {
         }
     }
 
-    /// How long a coordinator may be silent before the worker tries another, which it must reach before its lease
-    /// expires.
-    pub(in crate::agent) fn idle_timeout(&self) -> Duration {
+    /// How long a coordinator may be silent before the worker tries another one. This is a fraction of the lease, so
+    /// that the worker can reconnect before the lease expires.
+    pub(in crate::agent) fn coordinator_idle_timeout(&self) -> Duration {
         (self.effective_timing().lease / 4).max(self.heartbeat_interval() * 2)
     }
 

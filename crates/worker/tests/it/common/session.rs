@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use multibeam_ginkgo::argv::{Process, SuiteOptions};
+use multibeam_ginkgo::argv::{ProcessSettings, SuiteOptions};
 use multibeam_ginkgo::catalog::{Catalog, GroupIndex, SerialIndex};
 use multibeam_ginkgo::protocol::{Answer, BeforeSuite, Request, SpecReport};
 use multibeam_ginkgo::spec::SpecState;
@@ -71,7 +71,7 @@ impl Session<'_> {
 
         let mut exits = JoinSet::new();
         for process in 1..=self.processes {
-            let mut handle = self.start(process, &urls.of(process)).await;
+            let mut handle = self.start(process, &urls.for_process(process)).await;
             exits.spawn(async move {
                 let exit = handle.wait().await;
                 (process, exit, handle.output_tail(4000))
@@ -97,14 +97,18 @@ impl Session<'_> {
         state.outcome
     }
 
-    async fn start(&self, process: u32, host: &str) -> multibeam_worker::suite::process::Handle {
+    async fn start(
+        &self,
+        process: u32,
+        host: &str,
+    ) -> multibeam_worker::suite::process::SuiteProcessHandle {
         let catalog = &self.discovery.catalog;
-        let not_here = match process {
+        let serial_skips = match process {
             1 => catalog.skip_all_serial_but(&self.serial).unwrap(),
             _ => Vec::new(),
         };
         assert!(catalog.groups_hit_by_serial_skips(&self.serial).is_empty());
-        let args = self.options.process(&Process {
+        let args = self.options.process_args(&ProcessSettings {
             process,
             // With a total of 1, Ginkgo would not use a server.
             total: self.processes.max(2),
@@ -112,7 +116,7 @@ impl Session<'_> {
             seed: catalog.seed,
             randomize_all: catalog.randomize_all,
             filters: &catalog.filters,
-            not_here: &not_here,
+            not_here: &serial_skips,
             output_directory: None,
         });
         let spool = self.directory.join(format!("spool-{process}"));
@@ -163,9 +167,9 @@ impl Session<'_> {
                 Answer::Ok
             }
             Request::HaveNonprimaryProcsFinished => {
-                let others =
+                let others_exited =
                     (2..=self.processes).all(|number| state.outcome.exits.contains_key(&number));
-                if others { Answer::Ok } else { Answer::TooEarly }
+                if others_exited { Answer::Ok } else { Answer::TooEarly }
             }
             Request::AggregatedNonprimaryProcsReport => Answer::no_report(),
             Request::Abort => panic!("the suite aborted"),
@@ -209,7 +213,7 @@ impl Session<'_> {
 
 /// A line of a trace.
 #[derive(Debug, serde::Deserialize)]
-pub(crate) struct Line {
+pub(crate) struct TraceLine {
     pub(crate) event: String,
     pub(crate) text: String,
     #[serde(default)]
@@ -225,7 +229,7 @@ pub(crate) struct Line {
 }
 
 /// Reads what a suite has recorded about itself.
-pub(crate) fn read_trace(path: &Path) -> Vec<Line> {
+pub(crate) fn read_trace(path: &Path) -> Vec<TraceLine> {
     let text = std::fs::read_to_string(path).unwrap();
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }

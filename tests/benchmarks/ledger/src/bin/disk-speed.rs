@@ -13,15 +13,16 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use multibeam_aggregator::store::{Disk, Identity, Store};
-use multibeam_ledger::node::disk::{Base, EntryKind, HardState, LogEntry, NodeId, Write};
+use multibeam_ledger::node::disk::{
+    EntryKind, HardState, LogEntry, LogWrite, NodeId, SnapshotBase,
+};
 
 /// Bytes of one entry: a report of an ordinary spec, compressed.
-const ENTRY: usize = 1300;
+const ENTRY_BYTES: usize = 1300;
 
-/// How long synced writes are measured, and then unsynced ones. The measurements take turns, one operation
-/// each, so that all of them see the same machine. If each had a time of its own, one that met a quiet moment
-/// would have more operations, and its median would be that of the quiet moment.
-const TIME: Duration = Duration::from_secs(20);
+/// How long synced writes are measured, and then unsynced ones. The measurements are interleaved, one operation each,
+/// so that changes in machine load affect them all equally.
+const MEASUREMENT_TIME: Duration = Duration::from_secs(20);
 
 /// Entries of one write, and whether it is synced. The unsynced ones show what the rest costs.
 const BATCHES: [(u64, bool); 6] =
@@ -39,12 +40,12 @@ fn main() -> Outcome<()> {
 }
 
 fn measure(dir: &Path) -> Outcome<()> {
-    let data: Vec<u8> = (0..ENTRY).map(|place| (place * 7919 % 253) as u8).collect();
+    let data: Vec<u8> = (0..ENTRY_BYTES).map(|index| (index * 7919 % 253) as u8).collect();
     let append = File::create(dir.join("append"))?;
-    let inside = OpenOptions::new().write(true).create_new(true).open(dir.join("inside"))?;
-    inside.write_all_at(&vec![0; 64 << 20], 0)?;
-    inside.sync_all()?;
-    let mut at = 0;
+    let preallocated = OpenOptions::new().write(true).create_new(true).open(dir.join("inside"))?;
+    preallocated.write_all_at(&vec![0; 64 << 20], 0)?;
+    preallocated.sync_all()?;
+    let mut offset = 0;
     let mut stores = Vec::new();
     for (batch, sync) in BATCHES {
         stores.push(StoreWriter::open(&dir.join(format!("store-{batch}-{sync}")), &data)?);
@@ -53,9 +54,9 @@ fn measure(dir: &Path) -> Outcome<()> {
     let mut times: Vec<Times> = (0..2 + BATCHES.len()).map(|_| Times::default()).collect();
     // Unsynced writes come last, because the machine is still writing them during the next turn.
     for rows in [0..2 + synced, 2 + synced..2 + BATCHES.len()] {
-        let begun = Instant::now();
+        let started = Instant::now();
         let mut turn = 0;
-        while begun.elapsed() < TIME {
+        while started.elapsed() < MEASUREMENT_TIME {
             // The order rotates, so that none always follows the same one.
             turn += 1;
             for row in 0..rows.len() {
@@ -67,16 +68,16 @@ fn measure(dir: &Path) -> Outcome<()> {
                         append.sync_data()?;
                     }
                     1 => {
-                        inside.write_all_at(&data, at)?;
-                        at = (at + data.len() as u64) % (63 << 20);
-                        inside.sync_data()?;
+                        preallocated.write_all_at(&data, offset)?;
+                        offset = (offset + data.len() as u64) % (63 << 20);
+                        preallocated.sync_data()?;
                     }
                     _ => {
                         let (batch, sync) = BATCHES[row - 2];
                         stores[row - 2].write(batch, sync)?;
                     }
                 }
-                times[row].each.push(before.elapsed());
+                times[row].samples.push(before.elapsed());
             }
         }
     }
@@ -86,10 +87,10 @@ fn measure(dir: &Path) -> Outcome<()> {
         if sync { format!("commit of {batch}") } else { format!("write of {batch}, not synced") }
     }));
     let entries = [1, 1].into_iter().chain(BATCHES.map(|(batch, _)| batch));
-    times.iter_mut().for_each(|times| times.each.sort_unstable());
+    times.iter_mut().for_each(|times| times.samples.sort_unstable());
     println!("{:<44} {:>9} {:>9} {:>9} {:>10}", "", "mean", "median", "90 %", "entries/s");
-    for ((times_of_one, name), entries) in times.iter().zip(names).zip(entries) {
-        times_of_one.print(&name, entries, &times[0]);
+    for ((row_times, name), entries) in times.iter().zip(names).zip(entries) {
+        row_times.print(&name, entries, &times[0]);
     }
     for (store, (batch, sync)) in stores.iter().zip(BATCHES).filter(|(_, (_, sync))| *sync) {
         let size = std::fs::metadata(dir.join(format!("store-{batch}-{sync}/log/db")))?.len();
@@ -110,7 +111,11 @@ impl StoreWriter {
     fn open(dir: &Path, data: &[u8]) -> Outcome<Self> {
         let mut store = Store::open(dir)?;
         let identity = Identity { node: NodeId(1), group: "speed".to_owned() };
-        store.found(&identity, &Base { index: 1, term: 1, ..Base::default() }, b"state")?;
+        store.found(
+            &identity,
+            &SnapshotBase { index: 1, term: 1, ..SnapshotBase::default() },
+            b"state",
+        )?;
         Ok(Self { store, last: 1, data: Bytes::copy_from_slice(data) })
     }
 
@@ -119,37 +124,37 @@ impl StoreWriter {
             |index| LogEntry { index, term: 1, kind: EntryKind::Command, data: self.data.clone() };
         let entries: Vec<_> = (self.last + 1..=self.last + batch).map(make).collect();
         let hard = Some(HardState { term: 1, vote: 1, commit: self.last });
-        self.store.write(&Write { entries, hard, sync })?;
+        self.store.write(&LogWrite { entries, hard, sync })?;
         self.last += batch;
         Ok(())
     }
 
     fn bytes(&self) -> u64 {
-        self.last * ENTRY as u64
+        self.last * ENTRY_BYTES as u64
     }
 }
 
 #[derive(Default)]
 struct Times {
-    each: Vec<Duration>,
+    samples: Vec<Duration>,
 }
 
 impl Times {
-    fn at(&self, percent: usize) -> f64 {
-        self.each.get(self.each.len() * percent / 100).map_or(0.0, Duration::as_secs_f64)
+    fn percentile(&self, percent: usize) -> f64 {
+        self.samples.get(self.samples.len() * percent / 100).map_or(0.0, Duration::as_secs_f64)
     }
 
     fn mean(&self) -> f64 {
-        self.each.iter().sum::<Duration>().as_secs_f64() / self.each.len().max(1) as f64
+        self.samples.iter().sum::<Duration>().as_secs_f64() / self.samples.len().max(1) as f64
     }
 
-    fn print(&self, what: &str, entries: u64, other: &Self) {
+    fn print(&self, label: &str, entries: u64, baseline: &Self) {
         let per_second = entries as f64 / self.mean();
         println!(
-            "{what:<44} {:>8.2}x {:>8.2}x {:>8.2}x {per_second:>10.0}   ({:.0} us)",
-            self.mean() / other.mean(),
-            self.at(50) / other.at(50),
-            self.at(90) / other.at(90),
+            "{label:<44} {:>8.2}x {:>8.2}x {:>8.2}x {per_second:>10.0}   ({:.0} us)",
+            self.mean() / baseline.mean(),
+            self.percentile(50) / baseline.percentile(50),
+            self.percentile(90) / baseline.percentile(90),
             self.mean() * 1e6,
         );
     }

@@ -13,7 +13,7 @@ use super::Bench;
 use crate::group::{Group, MEMBERS};
 use crate::load::{self, Load};
 use crate::table::{Table, ms};
-use crate::{Outcome, note};
+use crate::{Outcome, log_progress};
 
 /// Reports per second.
 const RATE: f64 = 500.0;
@@ -22,13 +22,13 @@ const RATE: f64 = 500.0;
 const SECONDS: f64 = 8.0;
 
 /// The time from the beginning of a step to its first kill.
-const BEGIN: Duration = Duration::from_millis(1_500);
+const FIRST_KILL_DELAY: Duration = Duration::from_millis(1_500);
 
 /// The time between kills. It fits no other interval, so that the kills hit different moments.
-const BETWEEN: Duration = Duration::from_millis(730);
+const KILL_INTERVAL: Duration = Duration::from_millis(730);
 
 /// The time from the start of a membership change to a kill during it.
-const MIDST: Duration = Duration::from_millis(120);
+const MID_CHANGE_DELAY: Duration = Duration::from_millis(120);
 
 /// How long a step may take until every report is answered.
 const STEP_TIMEOUT: Duration = Duration::from_secs(300);
@@ -52,8 +52,8 @@ const STEPS: [Step; 5] =
     [Step::Election, Step::Followers, Step::All, Step::Removal, Step::Addition];
 
 /// The member that is removed, and the one that is added.
-const GONE: u64 = MEMBERS;
-const NEW: u64 = MEMBERS + 1;
+const REMOVED_NODE: u64 = MEMBERS;
+const ADDED_NODE: u64 = MEMBERS + 1;
 
 /// Runs all steps, and prints the table.
 ///
@@ -62,23 +62,23 @@ const NEW: u64 = MEMBERS + 1;
 pub(crate) async fn measure(bench: &mut Bench) -> Outcome<()> {
     let columns = ["kill -9 while 500 reports/s arrive", "reports", "p50", "p99", "longest wait"];
     let mut table = Table::new("Nothing that was answered is lost", &columns);
-    let before = sealed(bench).await?;
+    let before = sealed_counts(bench).await?;
     let mut sent = 0;
     for step in STEPS {
-        note(&format!("trial: {}", step.name()));
-        let played = timeout(STEP_TIMEOUT, step.play(bench)).await;
-        let load = played.map_err(|_| {
+        log_progress(&format!("trial: {}", step.name()));
+        let result = timeout(STEP_TIMEOUT, step.run(bench)).await;
+        let load = result.map_err(|_| {
             format!("{}: not over after {} s", step.name(), STEP_TIMEOUT.as_secs())
         })??;
         sent += load.count();
         let at = |share| ms(load.quantile(share));
         table.row(&[step.name().into(), load.count().to_string(), at(0.5), at(0.99), at(1.0)]);
     }
-    for (node, found) in sealed(bench).await? {
+    for (node, actual) in sealed_counts(bench).await? {
         let earlier = before.get(&node).or_else(|| before.values().next()).copied();
         let expected = earlier.unwrap_or_default() + sent;
-        if found != expected {
-            let error = format!("member {node} has {found} sealed reports of {expected}");
+        if actual != expected {
+            let error = format!("member {node} has {actual} sealed reports of {expected}");
             return Err(error.into());
         }
     }
@@ -91,13 +91,13 @@ pub(crate) async fn measure(bench: &mut Bench) -> Outcome<()> {
 }
 
 /// How many sealed reports each member has, according to itself, after it has caught up.
-async fn sealed(bench: &mut Bench) -> Outcome<BTreeMap<u64, usize>> {
-    bench.ours.group.healthy().await?;
-    let nodes: Vec<u64> = bench.ours.group.members.keys().copied().collect();
+async fn sealed_counts(bench: &mut Bench) -> Outcome<BTreeMap<u64, usize>> {
+    bench.ledger.group.wait_until_healthy().await?;
+    let nodes: Vec<u64> = bench.ledger.group.members.keys().copied().collect();
     let mut counts = BTreeMap::new();
     for node in nodes {
-        let client = bench.ours.group.coordinator_of(node)?;
-        counts.insert(node, bench.ours.coordinator.sealed(&client).await?);
+        let client = bench.ledger.group.coordinator_of(node)?;
+        counts.insert(node, bench.ledger.coordinator.sealed(&client).await?);
     }
     Ok(counts)
 }
@@ -115,17 +115,17 @@ impl Step {
         }
     }
 
-    /// Runs it while reports arrive. Returns when all reports are answered.
-    async fn play(self, bench: &mut Bench) -> Outcome<Load> {
+    /// Runs the step while reports arrive. Returns when all reports are acknowledged.
+    async fn run(self, bench: &mut Bench) -> Outcome<Load> {
         let count = (RATE * SECONDS) as usize;
-        let items = bench.ours.reports(count, &bench.payloads.packed).await?;
-        let workers = bench.ours.group.workers(bench.plan.connections)?;
-        let group = &mut bench.ours.group;
+        let items = bench.ledger.reports(count, &bench.payloads.compressed).await?;
+        let workers = bench.ledger.group.workers(bench.plan.connections)?;
+        let group = &mut bench.ledger.group;
         let kills = async {
-            sleep(BEGIN).await;
+            sleep(FIRST_KILL_DELAY).await;
             self.kill(group).await
         };
-        let (load, ()) = try_join!(load::open(&workers, RATE, items), kills)?;
+        let (load, ()) = try_join!(load::open_loop(&workers, RATE, items), kills)?;
         Ok(load)
     }
 
@@ -136,7 +136,7 @@ impl Step {
                     let leader = group.leader().await?;
                     group.member(leader)?.kill()?;
                     group.start_member(leader)?;
-                    group.healthy().await?;
+                    group.wait_until_healthy().await?;
                 }
             }
             Self::Followers => {
@@ -144,7 +144,7 @@ impl Step {
                     let follower = follower(group).await?;
                     group.member(follower)?.kill()?;
                     group.start_member(follower)?;
-                    sleep(BETWEEN).await;
+                    sleep(KILL_INTERVAL).await;
                 }
             }
             Self::All => {
@@ -156,29 +156,29 @@ impl Step {
                 }
             }
             Self::Removal => {
-                group.member(GONE)?.kill()?;
-                group.members.remove(&GONE);
+                group.member(REMOVED_NODE)?.kill()?;
+                group.members.remove(&REMOVED_NODE);
                 let admin = group.admin()?;
                 let kill = async {
-                    sleep(MIDST).await;
+                    sleep(MID_CHANGE_DELAY).await;
                     restart_leader(group).await
                 };
-                try_join!(admin.remove(GONE), kill)?;
+                try_join!(admin.remove(REMOVED_NODE), kill)?;
             }
             Self::Addition => {
-                group.start_joining(NEW)?;
+                group.start_joining(ADDED_NODE)?;
                 let admin = group.admin()?;
                 let kills = async {
-                    sleep(MIDST).await;
-                    group.member(NEW)?.kill()?;
-                    group.start_joining(NEW)?;
-                    sleep(MIDST).await;
+                    sleep(MID_CHANGE_DELAY).await;
+                    group.member(ADDED_NODE)?.kill()?;
+                    group.start_joining(ADDED_NODE)?;
+                    sleep(MID_CHANGE_DELAY).await;
                     restart_leader(group).await
                 };
-                try_join!(admin.add(NEW), kills)?;
+                try_join!(admin.add(ADDED_NODE), kills)?;
             }
         }
-        group.healthy().await
+        group.wait_until_healthy().await
     }
 }
 
@@ -186,7 +186,7 @@ async fn restart_leader(group: &mut Group) -> Outcome<()> {
     let leader = group.leader().await?;
     group.member(leader)?.kill()?;
     match leader {
-        NEW => group.start_joining(leader),
+        ADDED_NODE => group.start_joining(leader),
         _ => group.start_member(leader),
     }
 }

@@ -24,8 +24,7 @@ use crate::runs;
 /// How long to wait for the coordinator.
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// How often to check it.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// An active coordinator.
 pub(super) struct ActiveCoordinator {
@@ -75,27 +74,27 @@ impl ActiveCoordinator {
     }
 
     /// Waits until this many workers are connected.
-    pub(super) async fn connected(&self, workers: usize) -> Outcome<()> {
+    pub(super) async fn wait_until_connected(&self, workers: usize) -> Outcome<()> {
         self.wait_for("multibeam_coordinator_workers", workers).await
     }
 
     /// Waits until this many groups were assigned.
-    pub(super) async fn all_busy(&self, processes: usize) -> Outcome<()> {
+    pub(super) async fn wait_until_all_busy(&self, processes: usize) -> Outcome<()> {
         self.wait_for("multibeam_coordinator_hand_outs_total", processes).await
     }
 
-    async fn wait_for(&self, metric: &str, wanted: usize) -> Outcome<()> {
-        let begun = Instant::now();
+    async fn wait_for(&self, metric: &str, minimum: usize) -> Outcome<()> {
+        let started = Instant::now();
         loop {
             let value = self.metric(metric).await.unwrap_or_default();
-            if value >= wanted as f64 {
+            if value >= minimum as f64 {
                 return Ok(());
             }
-            if begun.elapsed() > COORDINATOR_TIMEOUT {
-                let last = self.process.last_words();
-                return Err(format!("{metric} stays at {value}, expected {wanted}\n{last}").into());
+            if started.elapsed() > COORDINATOR_TIMEOUT {
+                let last = self.process.log_tail();
+                return Err(format!("{metric} stays at {value}, expected {minimum}\n{last}").into());
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -109,8 +108,8 @@ impl ActiveCoordinator {
     }
 }
 
-fn endpoints(url: &str, who: &Security) -> Outcome<Endpoints> {
+fn endpoints(url: &str, identity: &Security) -> Outcome<Endpoints> {
     let url = url.to_owned();
-    let channel = who.channel(&url)?;
+    let channel = identity.channel(&url)?;
     Ok(Endpoints::new(vec![(url, channel)]))
 }

@@ -1,6 +1,6 @@
 //! A simulated suite process.
 //!
-//! It does not use the model that the simulations share (`multibeam_forecast::Orders`), because it runs in real time,
+//! It does not use the model that the simulations share (`multibeam_forecast::PendingOrders`), because it runs in real time,
 //! measures how long it waits for each group, and never ends.
 
 use clap::ValueEnum;
@@ -25,29 +25,29 @@ pub(super) struct Process {
     /// Whether the report of the previous group is not durable yet.
     reporting: bool,
     /// When that report became durable.
-    free: Instant,
+    free_since: Instant,
 }
 
 enum Stage {
     /// It has waited for a group since this time.
-    Waits(Instant),
-    /// It runs a group. `told` says whether its beginning was reported.
-    Runs { attempt: AttemptId, until: Instant, told: bool },
+    Waiting(Instant),
+    /// It runs a group.
+    Running { attempt: AttemptId, until: Instant, start_reported: bool },
     /// It is done, because there are no more groups.
-    Rests,
+    Finished,
 }
 
 impl Process {
     /// A process that waits for its first group.
     pub(super) fn new(run: RunId) -> Self {
         let now = Instant::now();
-        Self { run, stage: Stage::Waits(now), queued: None, reporting: false, free: now }
+        Self { run, stage: Stage::Waiting(now), queued: None, reporting: false, free_since: now }
     }
 
     /// When it will do something next. At most one of its reports is not durable.
     pub(super) fn due(&self) -> Option<Instant> {
         match self.stage {
-            Stage::Runs { until, .. } if !self.reporting => Some(until),
+            Stage::Running { until, .. } if !self.reporting => Some(until),
             _ => None,
         }
     }
@@ -56,7 +56,7 @@ impl Process {
     /// now.
     pub(super) fn take(&mut self, attempt: AttemptId) -> Option<Instant> {
         match self.stage {
-            Stage::Waits(since) => Some(since),
+            Stage::Waiting(since) => Some(since),
             _ => {
                 self.queued = Some(attempt);
                 None
@@ -64,37 +64,37 @@ impl Process {
         }
     }
 
-    /// Begins a group.
-    pub(super) fn begin(&mut self, attempt: AttemptId, until: Instant) {
-        self.stage = Stage::Runs { attempt, until, told: false };
+    pub(super) fn start_group(&mut self, attempt: AttemptId, until: Instant) {
+        self.stage = Stage::Running { attempt, until, start_reported: false };
     }
 
-    /// Ends the running group, whose report is now on its way. Returns the group, since when the process has
-    /// nothing left, and the next group.
-    pub(super) fn end(&mut self) -> Option<(AttemptId, Instant, Option<AttemptId>)> {
-        let Stage::Runs { attempt, until, .. } = self.stage else { return None };
-        let since = until.max(self.free);
+    /// Finishes the running group, whose report is now in flight. Returns that group, the time at which the process
+    /// became idle, and the next group.
+    pub(super) fn finish_group(&mut self) -> Option<(AttemptId, Instant, Option<AttemptId>)> {
+        let Stage::Running { attempt, until, .. } = self.stage else { return None };
+        let since = until.max(self.free_since);
         self.reporting = true;
-        self.stage = Stage::Waits(since);
+        self.stage = Stage::Waiting(since);
         Some((attempt, since, self.queued.take()))
     }
 
     /// The report is durable. With `late`, the process asks for a group now.
     pub(super) fn reported(&mut self, late: bool) {
-        (self.reporting, self.free) = (false, Instant::now());
-        if let Stage::Waits(since) = &mut self.stage
+        (self.reporting, self.free_since) = (false, Instant::now());
+        if let Stage::Waiting(since) = &mut self.stage
             && late
         {
-            *since = self.free;
+            *since = self.free_since;
         }
     }
 
-    /// The group whose beginning can be reported now, because everything before it is durable. Returned only
-    /// once.
-    pub(super) fn tell_begun(&mut self) -> Option<AttemptId> {
+    /// The group whose start can be reported now, because all earlier reports are durable. Returned only once.
+    pub(super) fn take_unreported_start(&mut self) -> Option<AttemptId> {
         match &mut self.stage {
-            Stage::Runs { attempt, told, .. } if !self.reporting && !*told => {
-                *told = true;
+            Stage::Running { attempt, start_reported, .. }
+                if !self.reporting && !*start_reported =>
+            {
+                *start_reported = true;
                 Some(*attempt)
             }
             _ => None,
@@ -102,14 +102,14 @@ impl Process {
     }
 
     /// Whether it waits for a group.
-    pub(super) fn waits(&self) -> bool {
-        matches!(self.stage, Stage::Waits(_))
+    pub(super) fn is_waiting(&self) -> bool {
+        matches!(self.stage, Stage::Waiting(_))
     }
 
     /// The end of the running group, so that it can be changed.
-    pub(super) fn until(&mut self) -> Option<&mut Instant> {
+    pub(super) fn end_time_mut(&mut self) -> Option<&mut Instant> {
         match &mut self.stage {
-            Stage::Runs { until, .. } => Some(until),
+            Stage::Running { until, .. } => Some(until),
             _ => None,
         }
     }
@@ -120,9 +120,9 @@ impl Process {
     }
 
     /// There are no more groups.
-    pub(super) fn rest(&mut self) {
-        if self.waits() {
-            self.stage = Stage::Rests;
+    pub(super) fn finish(&mut self) {
+        if self.is_waiting() {
+            self.stage = Stage::Finished;
         }
     }
 }

@@ -22,7 +22,7 @@ impl Suite {
         let names: Vec<String> = (0..specs)
             .map(|n| format!("[sig-bench] Area {} should do number {n} [Conformance]", n % 40))
             .collect();
-        let plain = sample::admission(names.iter().map(String::as_str));
+        let plain = sample::encoded_discovery_record(names.iter().map(String::as_str));
         Ok(Self { admission: zstd::bulk::compress(&plain, COMPRESSION)?.into() })
     }
 }

@@ -21,7 +21,7 @@ struct LatencySamples {
 // === impl Times ===
 
 impl Times {
-    pub(super) fn begin(&self) {
+    pub(super) fn start(&self) {
         *self.lock() = Some(LatencySamples::default());
     }
 

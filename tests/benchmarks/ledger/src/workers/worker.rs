@@ -45,7 +45,7 @@ pub(super) struct SharedWorkload {
     /// How long a group takes on average. The times have an exponential distribution, so the processes ask at
     /// random moments, however long the answers take.
     pub(super) pace: watch::Sender<Duration>,
-    pub(super) asks: RequestTiming,
+    pub(super) request_timing: RequestTiming,
 }
 
 /// One worker.
@@ -53,11 +53,11 @@ pub(super) struct Worker {
     shared: Arc<SharedWorkload>,
     coordinator: CoordinatorClient<Endpoints>,
     ledger: Ledger,
-    to: mpsc::Sender<wire::WorkerMessage>,
+    sender: mpsc::Sender<wire::WorkerMessage>,
     sent: u64,
     inbox: Inbox,
     rng: Rng,
-    begun: Instant,
+    started: Instant,
     processes: BTreeMap<ProcessId, Process>,
     /// Reports on their way.
     reports: JoinSet<Outcome<(ProcessId, AttemptId)>>,
@@ -72,19 +72,19 @@ impl Worker {
         ledger: Ledger,
         seed: u64,
     ) -> Outcome<()> {
-        let (to, stream) = mpsc::channel(QUEUE);
+        let (sender, stream) = mpsc::channel(QUEUE);
         let mut coordinator = CoordinatorClient::new(coordinator);
-        to.send(WorkerMessage::Hello(hello).into()).await?;
+        sender.send(WorkerMessage::Hello(hello).into()).await?;
         let stream = coordinator.work(ReceiverStream::new(stream)).await?.into_inner();
         let this = Self {
             shared,
             coordinator,
             ledger,
-            to,
+            sender,
             sent: 0,
             inbox: Inbox::default(),
             rng: Rng::with_seed(seed),
-            begun: Instant::now(),
+            started: Instant::now(),
             processes: BTreeMap::new(),
             reports: JoinSet::new(),
         };
@@ -104,7 +104,7 @@ impl Worker {
                     let number = frame.number;
                     frame.traceparents.clear();
                     if number == 0 || self.inbox.accept(number) {
-                        self.hear(CoordinatorMessage::try_from(frame)?).await?;
+                        self.handle_message(CoordinatorMessage::try_from(frame)?).await?;
                     }
                 }
                 () = sleep_until(due) => self.end_groups(),
@@ -114,25 +114,25 @@ impl Worker {
                 }
                 changed = pace.changed() => {
                     changed?;
-                    self.draw_again();
+                    self.resample_end_times();
                 }
                 _ = beat.tick() => {
-                    let sent_at = Moment(self.begun.elapsed().as_micros() as u64);
-                    self.say(WorkerMessage::Heartbeat { sent_at, leaves: false }).await?;
+                    let sent_at = Moment(self.started.elapsed().as_micros() as u64);
+                    self.send(WorkerMessage::Heartbeat { sent_at, leaves: false }).await?;
                 }
             }
         }
     }
 
-    async fn hear(&mut self, message: CoordinatorMessage) -> Outcome<()> {
+    async fn handle_message(&mut self, message: CoordinatorMessage) -> Outcome<()> {
         match message {
-            CoordinatorMessage::Welcome { epoch } => self.stand(epoch).await,
+            CoordinatorMessage::Welcome { epoch } => self.send_inventory(epoch).await,
             CoordinatorMessage::Prepare(prepare) => {
                 let digest = || Suite::DIGEST.to_owned();
                 let (suite_digest, catalog_digest) = (digest(), digest());
                 let result = Ok(DiscoverySummary { suite_digest, catalog_digest, cluster: None });
                 let (run, target) = (prepare.run, prepare.target);
-                self.say(WorkerMessage::Prepared { run, target, result }).await
+                self.send(WorkerMessage::Prepared { run, target, result }).await
             }
             CoordinatorMessage::SendCatalog { run, target } => {
                 let digest = Suite::DIGEST.to_owned();
@@ -148,7 +148,7 @@ impl Worker {
                 Ok(())
             }
             CoordinatorMessage::Process { run, process, order } => {
-                self.obey(run, process, order).await
+                self.handle_order(run, process, order).await
             }
             CoordinatorMessage::HeartbeatAck { .. }
             | CoordinatorMessage::Fact { .. }
@@ -157,34 +157,39 @@ impl Worker {
         }
     }
 
-    async fn stand(&mut self, epoch: Epoch) -> Outcome<()> {
-        self.say(WorkerMessage::Inventory { epoch, processes: Vec::new() }).await
+    async fn send_inventory(&mut self, epoch: Epoch) -> Outcome<()> {
+        self.send(WorkerMessage::Inventory { epoch, processes: Vec::new() }).await
     }
 
-    async fn obey(&mut self, run: RunId, id: ProcessId, order: ProcessOrder) -> Outcome<()> {
+    async fn handle_order(
+        &mut self,
+        run: RunId,
+        id: ProcessId,
+        order: ProcessOrder,
+    ) -> Outcome<()> {
         if let ProcessOrder::Start(_) = order {
             self.processes.insert(id, Process::new(run.clone()));
-            return self.tell(run, id, ProcessEvent::WantsGroup).await;
+            return self.send_event(run, id, ProcessEvent::WantsGroup).await;
         }
         let Some(process) = self.processes.get_mut(&id) else { return Ok(()) };
         match order {
             ProcessOrder::HandOut { attempt } => {
                 if let Some(since) = process.take(attempt) {
                     self.shared.times.handed_out(since.elapsed());
-                    self.begin(id, attempt);
-                    self.tell_begun(id).await?;
+                    self.start_group(id, attempt);
+                    self.report_start(id).await?;
                 }
                 Ok(())
             }
             ProcessOrder::TakeBack { attempt } => {
                 if process.give_back(attempt) {
-                    self.tell(run, id, ProcessEvent::GivenBack { attempt }).await
+                    self.send_event(run, id, ProcessEvent::GivenBack { attempt }).await
                 } else {
                     Ok(())
                 }
             }
             ProcessOrder::NoMoreGroups | ProcessOrder::SerialPhase { .. } => {
-                process.rest();
+                process.finish();
                 Ok(())
             }
             ProcessOrder::Stop(_) => Err("a process was stopped too early".into()),
@@ -192,27 +197,27 @@ impl Worker {
         }
     }
 
-    fn begin(&mut self, id: ProcessId, attempt: AttemptId) {
-        let until = self.draw();
+    fn start_group(&mut self, id: ProcessId, attempt: AttemptId) {
+        let until = self.random_end_time();
         if let Some(process) = self.processes.get_mut(&id) {
-            process.begin(attempt, until);
+            process.start_group(attempt, until);
         }
     }
 
-    /// Reports that a group has begun, as soon as that is allowed, and asks for the next one.
-    async fn tell_begun(&mut self, id: ProcessId) -> Outcome<()> {
+    /// Reports that a group has started, as soon as that is allowed, and asks for the next one.
+    async fn report_start(&mut self, id: ProcessId) -> Outcome<()> {
         let Some(process) = self.processes.get_mut(&id) else { return Ok(()) };
         let run = process.run.clone();
-        if let Some(attempt) = process.tell_begun() {
-            self.tell(run.clone(), id, ProcessEvent::Started { attempt }).await?;
-            if self.shared.asks == RequestTiming::Ahead {
-                self.tell(run, id, ProcessEvent::WantsGroup).await?;
+        if let Some(attempt) = process.take_unreported_start() {
+            self.send_event(run.clone(), id, ProcessEvent::Started { attempt }).await?;
+            if self.shared.request_timing == RequestTiming::Ahead {
+                self.send_event(run, id, ProcessEvent::WantsGroup).await?;
             }
         }
         Ok(())
     }
 
-    /// Reports the groups that have ended, and begins the next ones.
+    /// Reports the groups that have finished, and starts the next ones.
     fn end_groups(&mut self) {
         let now = Instant::now();
         let due =
@@ -220,10 +225,10 @@ impl Worker {
         for id in due.map(|(id, _)| *id).collect::<Vec<_>>() {
             let Some(process) = self.processes.get_mut(&id) else { continue };
             let run = process.run.clone();
-            let Some((attempt, since, next)) = process.end() else { continue };
+            let Some((attempt, since, next)) = process.finish_group() else { continue };
             if let Some(next) = next {
                 self.shared.times.handed_out(since.elapsed());
-                self.begin(id, next);
+                self.start_group(id, next);
             }
             let payload =
                 &self.shared.reports[attempt.group.0 as usize % self.shared.reports.len()];
@@ -238,44 +243,49 @@ impl Worker {
     }
 
     async fn sealed(&mut self, id: ProcessId, attempt: AttemptId) -> Outcome<()> {
-        let late = self.shared.asks == RequestTiming::Late;
+        let late = self.shared.request_timing == RequestTiming::Late;
         let Some(process) = self.processes.get_mut(&id) else { return Ok(()) };
         process.reported(late);
-        let (run, waits) = (process.run.clone(), process.waits());
+        let (run, waits) = (process.run.clone(), process.is_waiting());
         let (spec, state) = (SpecIndex(attempt.group.0), SpecState::Passed);
         let message = String::new();
         let done = ProcessEvent::SpecDone { attempt, spec, state, run_time_us: 0, message };
-        self.tell(run.clone(), id, done).await?;
-        self.tell(run.clone(), id, ProcessEvent::Sealed { attempt, failed: false }).await?;
+        self.send_event(run.clone(), id, done).await?;
+        self.send_event(run.clone(), id, ProcessEvent::Sealed { attempt, failed: false }).await?;
         if late && waits {
-            self.tell(run, id, ProcessEvent::WantsGroup).await?;
+            self.send_event(run, id, ProcessEvent::WantsGroup).await?;
         }
-        self.tell_begun(id).await
+        self.report_start(id).await
     }
 
-    /// A random end for a group that begins now.
-    fn draw(&mut self) -> Instant {
+    /// A random end time for a group that starts now.
+    fn random_end_time(&mut self) -> Instant {
         let mean = *self.shared.pace.borrow();
         Instant::now() + mean.mul_f64(-(1.0 - self.rng.f64()).ln())
     }
 
     /// Chooses new random ends for all running groups, because the pace has changed. That is correct, because
     /// the rest of an exponentially distributed time has the same distribution.
-    fn draw_again(&mut self) {
-        let running = self.processes.values_mut().filter_map(Process::until).count();
-        let mut drawn: Vec<Instant> = (0..running).map(|_| self.draw()).collect();
-        for until in self.processes.values_mut().filter_map(Process::until) {
+    fn resample_end_times(&mut self) {
+        let running = self.processes.values_mut().filter_map(Process::end_time_mut).count();
+        let mut drawn: Vec<Instant> = (0..running).map(|_| self.random_end_time()).collect();
+        for until in self.processes.values_mut().filter_map(Process::end_time_mut) {
             if let Some(next) = drawn.pop() {
                 *until = next;
             }
         }
     }
 
-    async fn tell(&mut self, run: RunId, process: ProcessId, news: ProcessEvent) -> Outcome<()> {
-        self.say(WorkerMessage::Process { run, process, news }).await
+    async fn send_event(
+        &mut self,
+        run: RunId,
+        process: ProcessId,
+        event: ProcessEvent,
+    ) -> Outcome<()> {
+        self.send(WorkerMessage::Process { run, process, news: event }).await
     }
 
-    async fn say(&mut self, message: WorkerMessage) -> Outcome<()> {
+    async fn send(&mut self, message: WorkerMessage) -> Outcome<()> {
         let number = match message {
             WorkerMessage::Heartbeat { .. } => 0,
             _ => {
@@ -285,7 +295,7 @@ impl Worker {
         };
         let acknowledged = self.inbox.last();
         let frame = wire::WorkerMessage { number, acknowledged, ..message.into() };
-        Ok(self.to.send(frame).await?)
+        Ok(self.sender.send(frame).await?)
     }
 }
 

@@ -2,26 +2,27 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::limit;
+use multibeam_forecast::uniform_lower_bound;
 use multibeam_model::GroupId;
 use multibeam_packing::auto::{RealRun, TARGET};
 use multibeam_packing::overload::{WORLDS, World};
 
 #[test]
-fn the_plan_with_no_flag_is_close_to_the_limit_of_any_number_of_processes() {
+fn the_default_plan_is_close_to_the_lower_bound_for_unlimited_processes() {
     let run = RealRun::new(1, None);
     assert!(run.environment.hints[&TARGET].guessed.is_empty(), "the table knows them all");
-    let course = run.environment.expected_run(&run.scenario).expect("it can run");
-    let least = limit(run.plan(), 1, 1000).expect("there are processes");
-    println!("{:?} of {least:?}, with {} processes", course.end(), course.lives.len());
-    assert!(course.end() <= least.mul_f64(1.02));
-    assert!(course.lives.len() <= 32, "more would gain nothing");
-    let mut sleepers = course.bars.iter().filter(|bar| !bar.serial && bar.length().as_secs() > 100);
+    let simulated = run.environment.expected_run(&run.scenario).expect("it can run");
+    let lower_bound = uniform_lower_bound(run.plan(), 1, 1000).expect("there are processes");
+    println!("{:?} of {lower_bound:?}, with {} processes", simulated.end(), simulated.lives.len());
+    assert!(simulated.end() <= lower_bound.mul_f64(1.02));
+    assert!(simulated.lives.len() <= 32, "more would gain nothing");
+    let mut sleepers =
+        simulated.bars.iter().filter(|bar| !bar.serial && bar.length().as_secs() > 100);
     assert!(sleepers.all(|bar| bar.from.as_secs() < 15));
 }
 
 #[test]
-fn several_clusters_lose_nothing_against_a_fixed_number() {
+fn auto_is_as_fast_as_a_fixed_process_count_on_several_clusters() {
     for clusters in [2, 3] {
         let [auto, fixed] = [None, Some(16)].map(|processes| {
             let run = RealRun::new(clusters, processes);
@@ -42,8 +43,9 @@ fn a_spec_of_unknown_duration_starts_early() {
         long.expected = Duration::from_secs(4);
         let id: GroupId = long.id;
         run.environment.hints.get_mut(&TARGET).expect("hints").guessed.insert(id);
-        let course = run.environment.simulate(&run.scenario, &run.takes).expect("it ends");
-        let bar = course.bars.iter().find(|bar| bar.group == id).expect("it runs");
+        let simulated =
+            run.environment.simulate(&run.scenario, &run.actual_durations).expect("it ends");
+        let bar = simulated.bars.iter().find(|bar| bar.group == id).expect("it runs");
         assert!(bar.from.as_secs() < 15, "{processes:?}: {bar:?}");
     }
 }
@@ -92,6 +94,6 @@ fn concurrency_backs_off_and_recovers() {
 fn processes_end_when_memory_is_short() {
     let seconds = WORLDS[4].1.run(3).seconds;
     assert!(seconds[50].0 > 20);
-    // Those with long specs finish them first.
+    // Processes with long specs finish them first.
     assert!(seconds[200..].iter().all(|(processes, _)| *processes <= 10));
 }

@@ -11,31 +11,31 @@ fn plan(run: &RealRun) -> SimulatedRun {
 }
 
 /// The weight of the parallel specs in each second.
-fn weights(run: &RealRun, course: &SimulatedRun) -> Vec<f64> {
+fn weights(run: &RealRun, simulated: &SimulatedRun) -> Vec<f64> {
     let weights = &run.environment.hints[&TARGET].weights;
     let weight = |at: Duration| {
         let running =
-            course.bars.iter().filter(|bar| !bar.serial && (bar.from..bar.to).contains(&at));
+            simulated.bars.iter().filter(|bar| !bar.serial && (bar.from..bar.to).contains(&at));
         running.map(|bar| weights[&bar.group]).sum()
     };
-    (0..course.end().as_secs()).map(Duration::from_secs).map(weight).collect()
+    (0..simulated.end().as_secs()).map(Duration::from_secs).map(weight).collect()
 }
 
 #[test]
 fn on_a_small_host_serial_specs_start_at_once_and_few_processes_start() {
     let run = RealRun::on_one_host(3, 2);
-    let course = plan(&run);
-    let early = course.bars.iter().filter(|bar| bar.from.as_secs() < 20);
+    let simulated = plan(&run);
+    let early = simulated.bars.iter().filter(|bar| bar.from.as_secs() < 20);
     let clusters = |serial: bool| {
         let bars = early.clone().filter(|bar| bar.serial == serial);
         BTreeSet::from_iter(bars.map(|bar: &GroupExecution| bar.cluster)).len()
     };
-    println!("{:?} with {} processes", course.end(), course.lives.len());
+    println!("{:?} with {} processes", simulated.end(), simulated.lives.len());
     assert_eq!([clusters(false), clusters(true)], [1, 2]);
-    assert!(course.lives.len() <= 30, "{}", course.lives.len());
-    let used = BTreeSet::from_iter(course.bars.iter().map(|bar| bar.process));
-    assert!(course.lives.len() - used.len() <= 1, "processes start for nothing");
-    assert!(course.end() <= plan(&RealRun::on_one_host(1, 2)).end() / 2);
+    assert!(simulated.lives.len() <= 30, "{}", simulated.lives.len());
+    let used = BTreeSet::from_iter(simulated.bars.iter().map(|bar| bar.process));
+    assert!(simulated.lives.len() - used.len() <= 1, "processes start for nothing");
+    assert!(simulated.end() <= plan(&RealRun::on_one_host(1, 2)).end() / 2);
 }
 
 #[test]
@@ -71,12 +71,12 @@ fn with_memory_for_few_processes_no_cluster_leaves_the_parallel_specs_to_one() {
 
 #[test]
 fn mostly_idle_specs_do_not_all_start_at_once() {
-    let course = plan(&RealRun::on_one_host(3, 2));
-    let begun = |from: u64| {
-        let long = course.bars.iter().filter(|bar| !bar.serial && bar.length().as_secs() > 8);
+    let simulated = plan(&RealRun::on_one_host(3, 2));
+    let starts_in_window = |from: u64| {
+        let long = simulated.bars.iter().filter(|bar| !bar.serial && bar.length().as_secs() > 8);
         long.filter(|bar| (from..from + 7).contains(&bar.from.as_secs())).count()
     };
-    assert!((0..course.end().as_secs()).map(begun).max() <= Some(4));
+    assert!((0..simulated.end().as_secs()).map(starts_in_window).max() <= Some(4));
 }
 
 #[test]

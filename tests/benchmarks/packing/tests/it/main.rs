@@ -1,4 +1,4 @@
-//! Checks how close the scheduler comes to the limit, in virtual time.
+//! Checks how close the scheduler comes to the lower bound of a run's duration, in virtual time.
 
 mod auto;
 mod hosts;

@@ -2,29 +2,29 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{ActualDurations, limit, simulate};
+use multibeam_forecast::{ActualDurations, simulate, uniform_lower_bound};
 use multibeam_model::TargetId;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::TargetPlan;
-use multibeam_packing::conformance::{self, exactly, scenario};
+use multibeam_packing::conformance::{self, expected_durations, scenario};
 use multibeam_packing::perturb;
 
-/// How long a run takes if the scheduler expects the durations in `believed`, as a multiple of the limit for
-/// the real ones.
-fn ratio(believed: TargetPlan, truth: &TargetPlan, clusters: u32, slots: u32) -> f64 {
-    let takes: ActualDurations = exactly(truth);
-    let course = simulate(&scenario(believed, clusters, slots), &takes).expect("it ends");
-    let least = limit(truth, clusters, slots).expect("there are processes");
-    course.end().as_secs_f64() / least.as_secs_f64()
+/// How long a run takes if the scheduler expects the durations in `estimated`, as a multiple of the lower bound for the
+/// actual ones.
+fn ratio(estimated: TargetPlan, truth: &TargetPlan, clusters: u32, slots: u32) -> f64 {
+    let durations: ActualDurations = expected_durations(truth);
+    let simulated = simulate(&scenario(estimated, clusters, slots), &durations).expect("it ends");
+    let lower_bound = uniform_lower_bound(truth, clusters, slots).expect("there are processes");
+    simulated.end().as_secs_f64() / lower_bound.as_secs_f64()
 }
 
 #[test]
 fn a_common_factor_does_not_matter() {
     let truth = conformance::plan();
     for factor in [1.0 / 3.0, 3.0] {
-        let believed = perturb::scaled(&truth, factor);
+        let estimated = perturb::scaled(&truth, factor);
         for (clusters, slots, goal) in conformance::GOALS {
-            let ratio = ratio(believed.clone(), &truth, clusters, slots);
+            let ratio = ratio(estimated.clone(), &truth, clusters, slots);
             println!("{clusters} x {slots}, all times {factor:.2}: {ratio:.3}");
             assert!(ratio <= goal + 0.06, "{clusters} x {slots}, {factor:.2}: {ratio:.3}");
         }
@@ -62,7 +62,7 @@ fn without_estimates_it_is_no_worse_than_any_order() {
 #[test]
 fn queued_groups_do_not_stay_behind_a_late_one() {
     let plan = conformance::plan();
-    let truth = perturb::in_truth(&plan, &perturb::noisy(&plan, 12));
+    let truth = perturb::with_actual_durations(&plan, &perturb::noisy(&plan, 12));
     let ratio = ratio(plan, &truth, 1, 8);
     println!("1 x 8, noise: {ratio:.3}");
     assert!(ratio <= 1.02, "{ratio:.3}");
@@ -74,13 +74,13 @@ fn a_slow_cluster_gives_back_serial_groups() {
     let truth = conformance::plan();
     let mut scenario = scenario(truth.clone(), 3, 8);
     scenario.clusters[2].pace = 200;
-    let course = simulate(&scenario, &exactly(&truth)).expect("it ends");
-    let sessions = course.lives.iter().map(|life| life.process.session);
+    let simulated = simulate(&scenario, &expected_durations(&truth)).expect("it ends");
+    let sessions = simulated.lives.iter().map(|life| life.process.session);
     let sessions: std::collections::BTreeSet<_> = sessions.collect();
-    println!("{:?}, {} sessions", course.end(), sessions.len());
+    println!("{:?}, {} sessions", simulated.end(), sessions.len());
     assert!(sessions.len() > 3, "nothing was taken back");
     // Two and a half clusters of the usual speed: the limit is 618 s.
-    assert!(course.end() < Duration::from_secs(750), "{:?}", course.end());
+    assert!(simulated.end() < Duration::from_secs(750), "{:?}", simulated.end());
 }
 
 /// The serial share of a cluster that dies is divided among the others.
@@ -89,9 +89,9 @@ fn the_share_of_a_dead_cluster_is_divided() {
     let truth = conformance::plan();
     let mut scenario = scenario(truth.clone(), 3, 8);
     scenario.clusters[2].dies = Some(Duration::from_secs(250));
-    let course = simulate(&scenario, &exactly(&truth)).expect("it ends");
-    assert_eq!(course.verdicts[&TargetId(0)], Verdict::Passed);
-    println!("{:?}", course.end());
+    let simulated = simulate(&scenario, &expected_durations(&truth)).expect("it ends");
+    assert_eq!(simulated.verdicts[&TargetId(0)], Verdict::Passed);
+    println!("{:?}", simulated.end());
     // If two clusters had done everything, it would take 773 s.
-    assert!(course.end() < Duration::from_secs(780), "{:?}", course.end());
+    assert!(simulated.end() < Duration::from_secs(780), "{:?}", simulated.end());
 }

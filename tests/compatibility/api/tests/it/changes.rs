@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::{compare, crates, format_hint, new_outside_of, renamed, run, rustdoc};
 
-/// The code of a release, that of the next version, and what the check has to say.
+/// Breaking changes: the released code, the next version's code, and the expected message.
 #[rustfmt::skip]
 const BREAKS: &[(&str, &str, &str)] = &[
     ("pub fn f() {}", "", "f() <- fn() is missing"),
@@ -83,10 +83,10 @@ const HARMLESS: &[(&str, &str)] = &[
     ("pub struct Inner;", "pub use multibeam_low::internal::Inner;"),
 ];
 
-/// The crate that the other one uses.
+/// The source of the crate `low`, on which `high` depends.
 const LOW: &str = "pub struct Low(u8); pub mod moved { pub struct Moved; }";
 
-/// What has moved there in the next version.
+/// The items that the next version moves to `low`.
 const MOVED: &str = "
     mod private { pub struct Gone { pub a: u8 } impl Gone { pub fn g(&self) {} } }
     pub mod new { pub use crate::private::Gone; }
@@ -101,24 +101,24 @@ fn only_breaking_changes_are_reported() {
     let (released, _) = compare(&Surface::default(), &before);
     assert_eq!(compare(&released, &before).1, [""; 0]);
 
-    let (_, faults) = compare(&released, &after);
+    let (_, violations) = compare(&released, &after);
     let mut wrong = Vec::new();
     for (number, case) in cases.iter().enumerate() {
         // Types without a path are not called after their module.
         let expected = BREAKS.get(number).map(|(.., expected)| *expected);
-        let is_about = |fault: &&String| {
-            fault.contains(&format!("::case{number}::"))
-                || expected.is_some() && fault.starts_with("high::_::")
+        let is_about = |violation: &&String| {
+            violation.contains(&format!("::case{number}::"))
+                || expected.is_some() && violation.starts_with("high::_::")
         };
-        let reported = Vec::from_iter(faults.iter().filter(is_about));
+        let reported = Vec::from_iter(violations.iter().filter(is_about));
         let is_right = match expected {
-            Some(expected) => reported.iter().any(|fault| fault.contains(expected)),
+            Some(expected) => reported.iter().any(|violation| violation.contains(expected)),
             None => reported.is_empty(),
         };
         wrong.extend((!is_right).then(|| format!("{case:?}: {reported:#?}")));
     }
     assert!(wrong.is_empty(), "{}{}", wrong.join("\n"), format_hint(&after));
-    assert!(!faults.iter().any(|fault| fault.starts_with("low::")), "{faults:#?}");
+    assert!(!violations.iter().any(|violation| violation.starts_with("low::")), "{violations:#?}");
 }
 
 #[test]
@@ -129,7 +129,8 @@ fn only_libraries_get_new_items() {
         #[non_exhaustive] pub enum E { A, B } pub fn f() {} #[doc(hidden)] pub fn hidden() {}";
     let reported =
         new_outside_of(&["high"], &released, &list(low, "pub fn offered() {}"), &[].into());
-    let names = Vec::from_iter(reported.iter().map(|fault| fault.split(" is new").next().unwrap()));
+    let names =
+        Vec::from_iter(reported.iter().map(|violation| violation.split(" is new").next().unwrap()));
     assert_eq!(names, ["low::Old::method", "low::Renamed: same as", "low::f()"]);
 }
 
@@ -139,18 +140,18 @@ fn a_renamed_item_is_not_new() {
     let low = "pub struct New(u8); pub fn new() {} pub use {New as Old, New as Extra, new as old};";
     let after = document(low, [].into_iter());
     let (released, _) = compare(&Surface::default(), &before);
-    let (today, mut faults) = compare(&released, &after);
-    faults.extend(new_outside_of(&[], &released, &today, &renamed(&released, &after)));
-    assert_eq!(faults, ["low::Extra: same as is new, and should be private or hidden"]);
+    let (current, mut violations) = compare(&released, &after);
+    violations.extend(new_outside_of(&[], &released, &current, &renamed(&released, &after)));
+    assert_eq!(violations, ["low::Extra: same as is new, and should be private or hidden"]);
 }
 
 /// The JSON of the crate `low`, and of the crate `high`, which has the cases.
 fn document<'a>(low: &str, cases: impl Iterator<Item = &'a str>) -> Vec<Value> {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let modules =
         cases.enumerate().map(|(number, code)| format!("pub mod case{number} {{ {code} }}"));
-    fs::write(folder.path().join("multibeam_low.rs"), low).unwrap();
-    fs::write(folder.path().join("multibeam_high.rs"), Vec::from_iter(modules).join("\n")).unwrap();
+    fs::write(dir.path().join("multibeam_low.rs"), low).unwrap();
+    fs::write(dir.path().join("multibeam_high.rs"), Vec::from_iter(modules).join("\n")).unwrap();
     for (program, arguments) in [
         ("rustc".into(), "multibeam_low.rs --emit=metadata"),
         (rustdoc(), "multibeam_low.rs"),
@@ -158,8 +159,8 @@ fn document<'a>(low: &str, cases: impl Iterator<Item = &'a str>) -> Vec<Value> {
     ] {
         let mut command = Command::new(program);
         command.args(["--edition=2024", "--crate-type=lib"]).args(arguments.split(' '));
-        command.current_dir(folder.path()).env("CARGO_MANIFEST_DIR", folder.path());
-        run(command, folder.path());
+        command.current_dir(dir.path()).env("CARGO_MANIFEST_DIR", dir.path());
+        run(command, dir.path());
     }
-    crates::read(folder.path())
+    crates::read(dir.path())
 }

@@ -23,7 +23,7 @@ pub(crate) struct Item<'a> {
 /// What a public path leads to.
 #[derive(Clone)]
 pub(crate) enum Export<'a> {
-    Own(Item<'a>),
+    Local(Item<'a>),
     /// An item of a dependency, as the source names it.
     Foreign(&'a str),
 }
@@ -34,9 +34,9 @@ pub(crate) struct Crates<'a> {
     pub(crate) definitions: BTreeMap<Definition, Item<'a>>,
 }
 
-/// Reads all JSON files in a folder.
-pub(crate) fn read(folder: &Path) -> Vec<Value> {
-    let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+/// Reads all JSON files in a directory.
+pub(crate) fn read(dir: &Path) -> Vec<Value> {
+    let files = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     let files = files.filter(|file| file.extension().is_some_and(|extension| extension == "json"));
     let read = |file| {
         let mut document: Value = fs::read_to_string(file).unwrap().parse().unwrap();
@@ -145,7 +145,7 @@ impl<'a> Crates<'a> {
         let mut paths = BTreeMap::new();
         for document in self.documents {
             let root = Item { document, json: &document["index"][document["root"].to_string()] };
-            self.walk(short(root.name()), &[root], &mut paths);
+            self.walk(short_crate_name(root.name()), &[root], &mut paths);
         }
         paths
     }
@@ -155,8 +155,8 @@ impl<'a> Crates<'a> {
         for (name, export) in self.exports(&modules[modules.len() - 1..]) {
             let path = format!("{prefix}::{name}");
             match export {
-                Export::Own(item) if item.is_among(modules) => {}
-                Export::Own(item) if item.kind() == "module" => {
+                Export::Local(item) if item.is_among(modules) => {}
+                Export::Local(item) if item.kind() == "module" => {
                     self.walk(&path, &[modules, &[item]].concat(), paths);
                 }
                 _ => {
@@ -173,7 +173,7 @@ impl<'a> Crates<'a> {
         let members = module.all(&module.content()["items"]).filter(|item| item.is_public());
         for item in members.chain(module.all(&module.content()["variants"])) {
             if item.kind() != "use" {
-                named.insert(item.marked(item.name()), Export::Own(item));
+                named.insert(item.marked(item.name()), Export::Local(item));
                 continue;
             }
             let import = item.content();
@@ -182,7 +182,7 @@ impl<'a> Crates<'a> {
             match (item.get(&import["id"]).or_else(elsewhere), import["is_glob"] == true) {
                 (Some(target), false) if target.is_hidden() => {}
                 (Some(target), false) => {
-                    named.insert(target.marked(name), Export::Own(target));
+                    named.insert(target.marked(name), Export::Local(target));
                 }
                 (Some(target), true) if target.is_among(modules) => {}
                 (Some(target), true) => {
@@ -200,6 +200,6 @@ impl<'a> Crates<'a> {
 }
 
 /// The name of one of our crates in the listing.
-pub(crate) fn short(name: &str) -> &str {
+pub(crate) fn short_crate_name(name: &str) -> &str {
     name.strip_prefix("multibeam_").unwrap_or(name)
 }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_e2e::Surface;
 use serde_json::Value;
 
-use crate::crates::{Crates, Definition, Export, Item, list, short, variant};
+use crate::crates::{Crates, Definition, Export, Item, list, short_crate_name, variant};
 use crate::signature::{Names, Writer, around, joined};
 
 /// The kinds of items that signatures can name.
@@ -32,11 +32,11 @@ impl Listing {
         let mut values = Vec::new();
         for (path, export) in crates.paths() {
             match export {
-                Export::Own(item) if TYPES.contains(&item.kind()) => {
+                Export::Local(item) if TYPES.contains(&item.kind()) => {
                     paths.entry(item.definition().unwrap()).or_default().push(path);
                 }
-                Export::Own(item) => values.push((path, item)),
-                Export::Foreign(source) => listing.surface.same(path, format!("use {source}")),
+                Export::Local(item) => values.push((path, item)),
+                Export::Foreign(source) => listing.surface.fixed(path, format!("use {source}")),
             }
         }
 
@@ -46,7 +46,7 @@ impl Listing {
             let paths = paths.get(definition).map_or(&[][..], Vec::as_slice);
             let name = name(definition, paths, released);
             for path in paths.iter().filter(|path| **path != name) {
-                listing.surface.same(format!("{path}: same as"), &name);
+                listing.surface.fixed(format!("{path}: same as"), &name);
             }
             names.by_definition.insert(definition.clone(), name);
         }
@@ -80,8 +80,8 @@ impl Listing {
         };
         // A function may become `const` later.
         let is_const = content["header"]["is_const"] == true;
-        self.surface.takes(path, [text + scope]);
-        self.surface.takes(path, is_const.then_some("const"));
+        self.surface.accepts(path, [text + scope]);
+        self.surface.accepts(path, is_const.then_some("const"));
     }
 
     fn add_type(&mut self, name: &str, item: Item<'_>, names: &Names) {
@@ -105,7 +105,7 @@ impl Listing {
             "type_alias" => format!(" of {}", writer.text(&content["type"])),
             kind => panic!("{name}: this check does not know what a {kind} promises"),
         };
-        self.surface.same(name, format!("{}{parameters}{rest}{conditions}", item.kind()));
+        self.surface.fixed(name, format!("{}{parameters}{rest}{conditions}", item.kind()));
 
         let blocks = item.all(&content["impls"]).filter(|block| block.content()["trait"].is_null());
         for block in blocks.filter(|block| !block.is_hidden()) {
@@ -118,29 +118,29 @@ impl Listing {
     }
 
     /// Adds fields or variants. If users can name all of them, there must never be more.
-    fn add_members(&mut self, name: &str, what: &str, members: Vec<String>, is_open: bool) {
-        let name = format!("{name}: {what}");
+    fn add_members(&mut self, name: &str, member_kind: &str, members: Vec<String>, is_open: bool) {
+        let name = format!("{name}: {member_kind}");
         if !is_open {
-            self.surface.takes(name, members);
+            self.surface.accepts(name, members);
         } else if members.is_empty() {
-            self.surface.same(name, "none");
+            self.surface.fixed(name, "none");
         } else {
-            members.into_iter().for_each(|member| self.surface.same(&name, member));
+            members.into_iter().for_each(|member| self.surface.fixed(&name, member));
         }
     }
 
     fn add_variants(&mut self, name: &str, item: Item<'_>, writer: &Writer<'_>) {
         let (mut variants, mut number) = (Vec::new(), -1_i128);
-        for one in item.all(&item.content()["variants"]) {
-            let given = one.content()["discriminant"]["value"].as_str();
+        for enum_variant in item.all(&item.content()["variants"]) {
+            let given = enum_variant.content()["discriminant"]["value"].as_str();
             number = given.map_or(number + 1, |given| given.parse().unwrap());
             // A hidden variant breaks a `match` like any other.
-            if one.is_hidden() && !item.is_exhaustive() {
+            if enum_variant.is_hidden() && !item.is_exhaustive() {
                 continue;
             }
-            let fields = Fields::new(one, writer);
+            let fields = Fields::new(enum_variant, writer);
             let rest = if !fields.is_open {
-                let path = format!("{name}::{}", one.name());
+                let path = format!("{name}::{}", enum_variant.name());
                 self.add_members(&path, "fields", fields.public, false);
                 " { .. }".to_owned()
             } else {
@@ -149,7 +149,7 @@ impl Listing {
             };
             // The number is what `as` gives, and what a derived `Ord` compares.
             let number = if rest.is_empty() { format!("={number}") } else { String::new() };
-            variants.push(format!("{}{rest}{number}", one.name()));
+            variants.push(format!("{}{rest}{number}", enum_variant.name()));
         }
         self.add_members(name, "variants", variants, item.is_exhaustive());
         self.open.extend(item.is_exhaustive().then(|| name.to_owned()));
@@ -163,14 +163,14 @@ impl Listing {
                 "assoc_const" => member.content()["value"].is_null(),
                 _ => member.content()["type"].is_null(),
             };
-            self.surface.asks(name, "needs", is_required.then(|| member.name()));
+            self.surface.requires(name, "needs", is_required.then(|| member.name()));
             if !member.is_hidden() {
                 self.add_value(&format!("{name}::{}", member.name()), member, writer, "");
             }
         }
-        self.surface.asks(name, "is", (content["is_unsafe"] == true).then_some("unsafe"));
+        self.surface.requires(name, "is", (content["is_unsafe"] == true).then_some("unsafe"));
         let is_dyn = content["is_dyn_compatible"] == true;
-        self.surface.takes(format!("{name}: can be"), is_dyn.then_some("dyn"));
+        self.surface.accepts(format!("{name}: can be"), is_dyn.then_some("dyn"));
     }
 
     /// Adds an `impl` of a trait, unless it is about a type or trait that users never see.
@@ -185,28 +185,29 @@ impl Listing {
         if UNSTABLE.contains(&implemented.as_str()) || !names.mentioned.take().is_subset(public) {
             return;
         }
-        let own = block.resolve(&content["for"]["resolved_path"]["id"]);
-        let name = own.and_then(|own| names.by_definition.get(&own).cloned());
+        let self_type = block.resolve(&content["for"]["resolved_path"]["id"]);
+        let name = self_type.and_then(|self_type| names.by_definition.get(&self_type).cloned());
         // In the recorded file, ` -> ` ends a name.
-        let name = name.unwrap_or_else(|| writer.own_type().replace(" -> ", "->"));
+        let name = name.unwrap_or_else(|| writer.self_type().replace(" -> ", "->"));
         let types = block.all(&content["items"]).filter(|member| member.kind() == "assoc_type");
-        let types = BTreeSet::from_iter(
-            types.map(|one| format!("{}={}", one.name(), writer.text(&one.content()["type"]))),
-        );
+        let types = BTreeSet::from_iter(types.map(|assoc_type| {
+            format!("{}={}", assoc_type.name(), writer.text(&assoc_type.content()["type"]))
+        }));
         let text =
             format!("{implemented}{}{}", around("{", &joined(types, ", "), "}"), writer.scope());
-        self.surface.takes(format!("{name}: implements"), [text]);
+        self.surface.accepts(format!("{name}: implements"), [text]);
     }
 }
 
 /// The path under which a type is described: that of the last release, or else the shortest one in its own crate.
 /// Without any path, it is `CRATE::_::NAME`.
 fn name(definition: &Definition, paths: &[String], released: &Surface) -> String {
-    let home = format!("{}::", short(&definition.path[0]));
-    let pathless = format!("{home}_::{}", definition.path.last().unwrap());
-    let known = paths.iter().find(|path| released.has(path));
-    let shortest = || paths.iter().min_by_key(|path| (!path.starts_with(&home), path.len()));
-    known.or_else(shortest).unwrap_or(&pathless).clone()
+    let crate_prefix = format!("{}::", short_crate_name(&definition.path[0]));
+    let pathless = format!("{crate_prefix}_::{}", definition.path.last().unwrap());
+    let released_path = paths.iter().find(|path| released.has(path));
+    let shortest =
+        || paths.iter().min_by_key(|path| (!path.starts_with(&crate_prefix), path.len()));
+    released_path.or_else(shortest).unwrap_or(&pathless).clone()
 }
 
 /// The fields of a struct or a variant.

@@ -30,32 +30,38 @@ const LIBRARIES: &[&str] = &["conformance", "coverage", "reader", "runner"];
 
 #[test]
 fn the_public_api_is_compatible_with_the_last_release() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args(["test", "--doc", "--locked"]).env("RUSTDOC", rustdoc());
     cargo.current_dir(tests().join(".."));
-    run(cargo, folder.path());
-    let documents = crates::read(folder.path());
+    run(cargo, dir.path());
+    let documents = crates::read(dir.path());
 
     let released = Surface::released("api");
-    let (today, mut faults) = compare(&released, &documents);
-    faults.extend(new_outside_of(LIBRARIES, &released, &today, &renamed(&released, &documents)));
+    let (current, mut violations) = compare(&released, &documents);
+    violations.extend(new_outside_of(
+        LIBRARIES,
+        &released,
+        &current,
+        &renamed(&released, &documents),
+    ));
     assert!(
-        faults.is_empty(),
+        violations.is_empty(),
         "{}\n(hint: docs/releasing.md, \"Public items\", says what to do){}",
-        faults.join("\n"),
+        violations.join("\n"),
         format_hint(&documents)
     );
-    today.hold("api");
+    current.assert_compatible("api");
 }
 
 /// Lists the crates, and says how they break the release or the rule for new types.
 fn compare(released: &Surface, documents: &[Value]) -> (Surface, Vec<String>) {
     let Listing { surface, open } = Listing::new(&Crates::new(documents), released);
-    let mut faults = released.broken_by(&surface);
+    let mut violations = released.broken_by(&surface);
     let new = open.into_iter().filter(|name| !released.has(name));
-    faults.extend(new.map(|name| format!("{name} is new, and should be non_exhaustive or hidden")));
-    (surface, faults)
+    violations
+        .extend(new.map(|name| format!("{name} is new, and should be non_exhaustive or hidden")));
+    (surface, violations)
 }
 
 /// Names the new public items that are in none of these crates. Released types may implement more traits, and
@@ -63,10 +69,10 @@ fn compare(released: &Surface, documents: &[Value]) -> (Surface, Vec<String>) {
 fn new_outside_of(
     libraries: &[&str],
     released: &Surface,
-    today: &Surface,
+    current: &Surface,
     renamed: &BTreeSet<String>,
 ) -> Vec<String> {
-    let items = today.names().filter(|name| !name.contains(": ") || name.ends_with(": same as"));
+    let items = current.names().filter(|name| !name.contains(": ") || name.ends_with(": same as"));
     let is_offered =
         |name: &str| name.split("::").next().is_some_and(|home| libraries.contains(&home));
     let new = items.filter(|name| !released.has(name) && !is_offered(name));
@@ -78,7 +84,7 @@ fn new_outside_of(
 fn renamed(released: &Surface, documents: &[Value]) -> BTreeSet<String> {
     let crates = Crates::new(documents);
     let paths = crates.paths().into_iter().filter_map(|(path, export)| {
-        let Export::Own(item) = export else { return None };
+        let Export::Local(item) = export else { return None };
         let is_released = released.has(&path) || released.has(&format!("{path}: same as"));
         let (module, _) = path.rsplit_once("::").filter(|_| is_released)?;
         Some(format!("{module}::{}", item.marked(item.name())))
@@ -91,18 +97,18 @@ fn format_hint(documents: &[Value]) -> String {
     match documents
         .iter()
         .map(|document| &document["format_version"])
-        .find(|found| **found != FORMAT)
+        .find(|version| **version != FORMAT)
     {
         None => String::new(),
-        Some(found) => format!(
-            "\n(hint: this check was written for format {FORMAT} of rustdoc's JSON, and this Rust writes {found}; \
+        Some(version) => format!(
+            "\n(hint: this check was written for format {FORMAT} of rustdoc's JSON, and this Rust writes {version}; \
              if you have changed none of these items, try RUSTUP_TOOLCHAIN={})",
             env!("CARGO_PKG_RUST_VERSION")
         ),
     }
 }
 
-/// The folder `tests` of the repository.
+/// The repository's `tests` directory.
 fn tests() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap()
 }
@@ -111,8 +117,8 @@ fn rustdoc() -> PathBuf {
     tests().join("compatibility/api/rustdoc")
 }
 
-/// Runs a command. If it calls [`rustdoc`], the JSON goes to `folder`.
-fn run(mut command: Command, folder: &Path) {
-    let output = command.env("API_FOLDER", folder).env("API_UNSHIPPED", tests()).output().unwrap();
+/// Runs a command. If it calls [`rustdoc`], the JSON goes to `dir`.
+fn run(mut command: Command, dir: &Path) {
+    let output = command.env("API_FOLDER", dir).env("API_UNSHIPPED", tests()).output().unwrap();
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
 }

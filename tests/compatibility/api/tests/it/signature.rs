@@ -20,21 +20,21 @@ pub(crate) struct Writer<'a> {
     names: &'a Names,
     item: Item<'a>,
     /// In an `impl`, the type that is written as `Self`.
-    own_type: Option<String>,
+    self_type: Option<String>,
 }
 
 impl<'a> Writer<'a> {
     pub(crate) fn new(names: &'a Names, item: Item<'a>) -> Self {
-        let mut writer = Self { names, item, own_type: None };
-        writer.own_type = item.content().get("for").map(|own| writer.text(own));
+        let mut writer = Self { names, item, self_type: None };
+        writer.self_type = item.content().get("for").map(|ty| writer.text(ty));
         writer
     }
 
     /// A type, a bound, an argument, or a condition.
     pub(crate) fn text(&self, json: &Value) -> String {
         let (kind, inner) = variant(json);
-        let of = |key: &str| self.text(&inner[key]);
-        let word = |key: &str| inner[key].as_str().unwrap_or_default();
+        let text_at = |key: &str| self.text(&inner[key]);
+        let str_at = |key: &str| inner[key].as_str().unwrap_or_default();
         let mutable = if inner["is_mutable"] == true { "mut " } else { "" };
         let text = match kind {
             "" => String::new(),
@@ -43,27 +43,28 @@ impl<'a> Writer<'a> {
                 inner.as_str().unwrap().to_owned()
             }
             "type" | "equality" => self.text(inner),
-            "const" | "constant" => word("expr").to_owned(),
+            "const" | "constant" => str_at("expr").to_owned(),
             "resolved_path" => self.path(inner),
             "tuple" if list(inner).len() == 1 => format!("({},)", self.join(inner, "")),
             "tuple" => format!("({})", self.join(inner, ", ")),
             "slice" => format!("[{}]", self.text(inner)),
-            "array" => format!("[{}; {}]", of("type"), word("len")),
+            "array" => format!("[{}; {}]", text_at("type"), str_at("len")),
             "borrowed_ref" => {
-                let lifetime = around("", word("lifetime").trim_start_matches("'_"), " ");
-                format!("&{lifetime}{mutable}{}", of("type"))
+                let lifetime = around("", str_at("lifetime").trim_start_matches("'_"), " ");
+                format!("&{lifetime}{mutable}{}", text_at("type"))
             }
-            "raw_pointer" => format!("*{mutable}{}", of("type")),
+            "raw_pointer" => format!("*{mutable}{}", text_at("type")),
             "function_pointer" => self.function(inner),
             "impl_trait" | "constraint" => format!("impl {}", self.bounds(inner)),
             "dyn_trait" => {
-                let traits = list(&inner["traits"]).iter().map(|one| self.path(&one["trait"]));
+                let traits =
+                    list(&inner["traits"]).iter().map(|element| self.path(&element["trait"]));
                 let traits = Vec::from_iter(traits).join(" + ");
-                format!("dyn {traits}{}", around(" + ", word("lifetime"), ""))
+                format!("dyn {traits}{}", around(" + ", str_at("lifetime"), ""))
             }
             "qualified_path" => {
                 let from = around(" as ", &self.path(&inner["trait"]), "");
-                format!("<{}{from}>::{}{}", of("self_type"), word("name"), of("args"))
+                format!("<{}{from}>::{}{}", text_at("self_type"), str_at("name"), text_at("args"))
             }
             "trait_bound" if inner["modifier"] == "maybe" => {
                 format!("?{}", self.path(&inner["trait"]))
@@ -72,20 +73,24 @@ impl<'a> Writer<'a> {
             "use" => format!("use<{}>", self.join(inner, ", ")),
             "angle_bracketed" => {
                 let arguments = list(&inner["args"]).iter().map(|argument| self.text(argument));
-                let constraints = list(&inner["constraints"]).iter().map(|one| {
-                    format!("{}={}", one["name"].as_str().unwrap(), self.text(&one["binding"]))
+                let constraints = list(&inner["constraints"]).iter().map(|element| {
+                    format!(
+                        "{}={}",
+                        element["name"].as_str().unwrap(),
+                        self.text(&element["binding"])
+                    )
                 });
                 around("<", &joined(arguments.chain(constraints), ", "), ">")
             }
             "parenthesized" => {
-                let output = around(" -> ", &of("output"), "");
+                let output = around(" -> ", &text_at("output"), "");
                 format!("({}){output}", self.join(&inner["inputs"], ", "))
             }
-            "bound_predicate" => format!("{}: {}", of("type"), self.bounds(&inner["bounds"])),
-            "lifetime_predicate" => format!("{}: {}", word("lifetime"), inner["outlives"]),
+            "bound_predicate" => format!("{}: {}", text_at("type"), self.bounds(&inner["bounds"])),
+            "lifetime_predicate" => format!("{}: {}", str_at("lifetime"), inner["outlives"]),
             _ => panic!("rustdoc has written something that this check does not know: {json}"),
         };
-        if self.own_type.as_ref() == Some(&text) { "Self".to_owned() } else { text }
+        if self.self_type.as_ref() == Some(&text) { "Self".to_owned() } else { text }
     }
 
     /// A type or a trait, with its arguments.
@@ -105,16 +110,17 @@ impl<'a> Writer<'a> {
 
     /// A signature, without the names of the arguments.
     pub(crate) fn function(&self, json: &Value) -> String {
-        let is = |word: &&str| json["header"][format!("is_{word}")] == true;
-        let words = joined(["async", "unsafe"].into_iter().filter(is).map(str::to_owned), " ");
+        let has_qualifier = |word: &&str| json["header"][format!("is_{word}")] == true;
+        let qualifiers =
+            joined(["async", "unsafe"].into_iter().filter(has_qualifier).map(str::to_owned), " ");
         let inputs = list(&json["sig"]["inputs"]).iter().map(|input| {
             let text = self.text(&input[1]);
             if input[0] == "self" { text.replace("Self", "self") } else { text }
         });
         let output = around(" -> ", &self.text(&json["sig"]["output"]), "");
         let (parameters, conditions) = self.generics(json);
-        let (words, inputs) = (around("", &words, " "), joined(inputs, ", "));
-        format!("{words}fn{parameters}({inputs}){output}{conditions}")
+        let (qualifiers, inputs) = (around("", &qualifiers, " "), joined(inputs, ", "));
+        format!("{qualifiers}fn{parameters}({inputs}){output}{conditions}")
     }
 
     /// The parameters of an item, and its `where` clause. All bounds are in the latter.
@@ -141,8 +147,8 @@ impl<'a> Writer<'a> {
     }
 
     /// The type that this `impl` is for.
-    pub(crate) fn own_type(&self) -> &str {
-        self.own_type.as_deref().unwrap_or_default()
+    pub(crate) fn self_type(&self) -> &str {
+        self.self_type.as_deref().unwrap_or_default()
     }
 
     /// Which instances of a generic type this `impl` is for; empty if the type has only lifetimes.
@@ -150,8 +156,8 @@ impl<'a> Writer<'a> {
         let block = self.item.content();
         let arguments = list(&block["for"]["resolved_path"]["args"]["angle_bracketed"]["args"]);
         let is_generic = arguments.iter().any(|argument| variant(argument).0 != "lifetime");
-        let own_type = if is_generic { self.own_type() } else { "" };
-        around(" for ", own_type, "") + &self.generics(block).1
+        let self_type = if is_generic { self.self_type() } else { "" };
+        around(" for ", self_type, "") + &self.generics(block).1
     }
 
     /// Bounds, whose order does not matter.
@@ -160,7 +166,7 @@ impl<'a> Writer<'a> {
     }
 
     fn join(&self, json: &Value, separator: &str) -> String {
-        joined(list(json).iter().map(|one| self.text(one)), separator)
+        joined(list(json).iter().map(|element| self.text(element)), separator)
     }
 }
 

@@ -14,14 +14,14 @@ use std::process::Command;
 use multibeam_e2e::{Program, Results};
 use serde_json::{Value, json};
 
-use crate::support::stored::{PLACE, StoredReleaseData, every_release, releases_since, stop};
+use crate::support::stored::{SUITE_DIR, StoredReleaseData, every_release, releases_since, stop};
 
 /// Returns the interrupted run, which must be the only one that has not ended.
-fn interrupted(stored: &StoredReleaseData, more: &[&str], verdict: Option<&str>) -> String {
+fn interrupted_run(stored: &StoredReleaseData, more: &[&str], verdict: Option<&str>) -> String {
     let runs = stored.json(&[&["runs", "--json"], more].concat());
-    let open = runs.as_array().unwrap().iter().filter(|run| run["state"] != "ended");
-    let open: Vec<&Value> = open.collect();
-    let [run] = open[..] else { panic!("{runs:#}") };
+    let unfinished = runs.as_array().unwrap().iter().filter(|run| run["state"] != "ended");
+    let unfinished: Vec<&Value> = unfinished.collect();
+    let [run] = unfinished[..] else { panic!("{runs:#}") };
     assert_eq!((&run["name"], &run["verdict"]), (&json!("interrupted"), &json!(verdict)));
     run["run"].as_str().unwrap().to_owned()
 }
@@ -46,19 +46,19 @@ fn results() {
             fs::read_to_string(stored.scratch.path().join("results/history.csv")).unwrap();
         assert_eq!(stored.run(&["history", "export"]).expect(0).stdout, history);
 
-        let run = interrupted(&stored, &[], None);
+        let run = interrupted_run(&stored, &[], None);
         let log = stored.run(&["logs", &run]).expect(0).stdout;
         assert!(log.contains("takes step"), "{log}");
         let _ = stored.run(&["run", "--resume", "--plain"]).expect(0);
-        let at = |place: &str| Results::at(stored.scratch.path().join(place).join(&run));
-        assert_finished(&at("outcomes"), &at("results"));
+        let results_in = |dir: &str| Results::at(stored.scratch.path().join(dir).join(&run));
+        assert_finished(&results_in("outcomes"), &results_in("results"));
 
         // For runs from a coordinator, only the result files are here.
-        let kept = stored.json(&["runs", "--json", "--results", "fetched"]);
-        for run in kept.as_array().unwrap() {
+        let fetched = stored.json(&["runs", "--json", "--results", "fetched"]);
+        for run in fetched.as_array().unwrap() {
             let id = run["run"].as_str().unwrap();
-            let shown = stored.run(&["results", id, "--results", "fetched"]).expect(0).stdout;
-            assert!(shown.contains(run["verdict"].as_str().unwrap()), "{shown}");
+            let stdout = stored.run(&["results", id, "--results", "fetched"]).expect(0).stdout;
+            assert!(stdout.contains(run["verdict"].as_str().unwrap()), "{stdout}");
         }
     }
 }
@@ -66,35 +66,37 @@ fn results() {
 #[test]
 fn a_stopped_run_and_coverage() {
     for stored in releases_since("0.2.0") {
-        let place = ["--results", "stopped"];
-        stored.assert_runs("stopped", &place);
+        let location = ["--results", "stopped"];
+        stored.assert_runs("stopped", &location);
         // Since 0.3.0, a run writes its files when it is stopped.
         let verdict = (!stored.file("").ends_with("0.2.0")).then_some("incomplete");
-        let run = interrupted(&stored, &place, verdict);
-        let at = |place: &str| Results::at(stored.scratch.path().join(place).join(&run));
-        let plan = || serde_json::from_str::<Value>(&at("stopped").read("timeline.json")).unwrap();
+        let run = interrupted_run(&stored, &location, verdict);
+        let results_in =
+            |location: &str| Results::at(stored.scratch.path().join(location).join(&run));
+        let plan =
+            || serde_json::from_str::<Value>(&results_in("stopped").read("timeline.json")).unwrap();
         let before = plan();
         let _ = stored.run(&["run", "--resume", "--plain", "--results", "stopped"]).expect(0);
-        assert_finished(&at("outcomes"), &at("stopped"));
+        assert_finished(&results_in("outcomes"), &results_in("stopped"));
         assert_eq!(plan()["run"], before["run"]);
 
         let query = "select endpoint, requests from audit_event order by 1";
-        let asked = ["coverage", "sql", "--results", "coverage", "--format", "csv", query];
+        let args = ["coverage", "sql", "--results", "coverage", "--format", "csv", query];
         let expected = fs::read_to_string(stored.scratch.path().join("coverage/expected.csv"));
-        assert_eq!(stored.run(&asked).expect(0).stdout, expected.unwrap());
+        assert_eq!(stored.run(&args).expect(0).stdout, expected.unwrap());
     }
 }
 
-/// Resumes the only run in a folder with these variables, and checks that it ends as it should.
-fn assert_resumes(stored: &StoredReleaseData, place: &str, variables: &[(&str, &str)]) {
-    let results = ["--results", place];
-    stored.assert_runs(place, &results);
-    let run = interrupted(stored, &results, Some("incomplete"));
+/// Resumes the only run in a directory with these environment variables, and checks that it passes.
+fn assert_resumes(stored: &StoredReleaseData, dir: &str, variables: &[(&str, &str)]) {
+    let results = ["--results", dir];
+    stored.assert_runs(dir, &results);
+    let run = interrupted_run(stored, &results, Some("incomplete"));
     let before = Results::at(stored.scratch.path().join("outcomes").join(run));
-    let mut resume = stored.command(&["run", "--resume", "--plain", "--results", place]);
+    let mut resume = stored.command(&["run", "--resume", "--plain", "--results", dir]);
     resume.envs(variables.iter().copied());
     let _ = Program::start(resume).wait().expect(0);
-    assert_finished(&before, &stored.only_run(place));
+    assert_finished(&before, &stored.only_run(dir));
 }
 
 #[test]
@@ -115,9 +117,9 @@ fn a_run_with_secrets_and_a_report_directory() {
         let _ = without_key.run(&["run", "--resume", "--plain", "--results", "secret"]).expect(3);
 
         // Tests of another checkout may be using the same report directory.
-        let lock = File::create(Path::new(PLACE).join("reports.lock")).unwrap();
+        let lock = File::create(Path::new(SUITE_DIR).join("reports.lock")).unwrap();
         lock.lock().unwrap();
-        let reports = Path::new(PLACE).join("reports");
+        let reports = Path::new(SUITE_DIR).join("reports");
         for (stored, variables) in [(with_key, &[][..]), (without_key, &SECRETS)] {
             let _ = fs::remove_dir_all(&reports);
             assert_resumes(&stored, "secret", variables);
@@ -133,12 +135,12 @@ fn a_run_with_secrets_and_a_report_directory() {
 #[test]
 fn shards_a_merged_run_and_durations() {
     for stored in releases_since("0.3.0") {
-        for place in ["shards/1", "shards/2"] {
-            stored.assert_runs(place, &["--results", place]);
+        for dir in ["shards/1", "shards/2"] {
+            stored.assert_runs(dir, &["--results", dir]);
         }
         let run = |line: &str, status| stored.run(&Vec::from_iter(line.split(' '))).expect(status);
-        let passed = |place: &str| {
-            let report = stored.only_run(place).report("v1.34");
+        let passed = |dir: &str| {
+            let report = stored.only_run(dir).report("v1.34");
             let passed = report.specs().filter(|spec| spec.state == "passed");
             BTreeSet::from_iter(passed.map(|spec| spec.text()))
         };
@@ -160,7 +162,7 @@ fn shards_a_merged_run_and_durations() {
         assert_eq!(passed("again"), passed("merged"));
         run("merge shards/1 --results half", 2);
 
-        let [merged, again] = ["merged", "again"].map(|place| stored.only_run(place).run());
+        let [merged, again] = ["merged", "again"].map(|dir| stored.only_run(dir).run());
         run("status --results merged", 0);
         run("report --results merged -o merged.html", 0);
         run("export --format sonobuoy --results merged --to exported", 0);
@@ -175,15 +177,15 @@ fn shards_a_merged_run_and_durations() {
 fn evidence_a_plugin_and_a_snapshot_of_a_real_cluster() {
     let stored = releases_since("0.3.0").remove(0);
     stored.unpack("real-cluster.tar.zst");
-    let place = ["--results", "real-cluster"];
-    let _ = stored.run(&[&["report", "-o", "page.html"], &place[..]].concat()).expect(0);
-    let page = fs::read_to_string(stored.scratch.path().join("page.html")).unwrap();
-    for shown in ["HostPort validates", "should get a host IP", "pod3.agnhost.log", "kernel"] {
-        assert!(page.contains(shown), "{shown}");
+    let results_args = ["--results", "real-cluster"];
+    let _ = stored.run(&[&["report", "-o", "page.html"], &results_args[..]].concat()).expect(0);
+    let html = fs::read_to_string(stored.scratch.path().join("page.html")).unwrap();
+    for expected in ["HostPort validates", "should get a host IP", "pod3.agnhost.log", "kernel"] {
+        assert!(html.contains(expected), "{expected}");
     }
 
     let export = ["export", "--format", "sonobuoy", "--to", "exported"];
-    let _ = stored.run(&[&export[..], &place].concat()).expect(0);
+    let _ = stored.run(&[&export[..], &results_args].concat()).expect(0);
     let mut tar = Command::new("sh");
     tar.args(["-c", "tar -tf exported/*.tar.gz"]).current_dir(stored.scratch.path());
     let members = Program::start(tar).wait().expect(0).stdout;
@@ -203,10 +205,10 @@ fn files() {
         // The cache of discoveries may be ignored, but must not be misread.
         let file = stored.file("files/interrupted.yaml");
         let list = || stored.json(&["list", "--json", "-f", file.to_str().unwrap()]);
-        let known = list();
+        let cached = list();
         fs::remove_dir_all(stored.scratch.path().join("cache")).unwrap();
-        assert_eq!(known, list());
-        assert_eq!(known["suites"][0]["selected"], 16);
+        assert_eq!(cached, list());
+        assert_eq!(cached["suites"][0]["selected"], 16);
     }
 }
 
@@ -216,11 +218,11 @@ fn a_ledger_of_one() {
         let checked = stored.json(&["aggregator", "check", "--json", "ledger"]);
         assert_eq!(checked["sound"], true, "{checked}");
         let (aggregator, at) = stored.serve("aggregator", &["aggregator", "--data", "ledger"]);
-        let office = ["coordinator", "--name", "coordinator-2", "--aggregator", &at];
-        let (coordinator, endpoint) = stored.serve("coordinator", &office);
-        let there = ["--endpoint", &endpoint, "--plaintext"];
-        stored.assert_runs("ledger", &there);
-        let run = interrupted(&stored, &there, None);
+        let coordinator_args = ["coordinator", "--name", "coordinator-2", "--aggregator", &at];
+        let (coordinator, endpoint) = stored.serve("coordinator", &coordinator_args);
+        let endpoint_args = ["--endpoint", &endpoint, "--plaintext"];
+        stored.assert_runs("ledger", &endpoint_args);
+        let run = interrupted_run(&stored, &endpoint_args, None);
 
         let suite = stored.file("../suite");
         let worker = Program::start(
@@ -240,10 +242,11 @@ fn a_ledger_of_one() {
                 .concat(),
             ),
         );
-        let _ = stored.run(&[&["attach", "--plain", &run], &there[..]].concat()).expect(0);
-        let _ =
-            stored.run(&[&["results", &run, "--to", "finished"], &there[..]].concat()).expect(0);
-        let at = |place: &str| Results::at(stored.scratch.path().join(place));
+        let _ = stored.run(&[&["attach", "--plain", &run], &endpoint_args[..]].concat()).expect(0);
+        let _ = stored
+            .run(&[&["results", &run, "--to", "finished"], &endpoint_args[..]].concat())
+            .expect(0);
+        let at = |dir: &str| Results::at(stored.scratch.path().join(dir));
         assert_finished(&at(&format!("outcomes/{run}")), &at("finished"));
         for service in [worker, coordinator, aggregator] {
             stop(service);
@@ -267,9 +270,10 @@ fn assert_group(stored: &StoredReleaseData, directories: &str) {
     let urls = urls.each_ref().map(|url| ["--aggregator", url]).concat();
     let (coordinator, endpoint) =
         stored.serve("coordinator", &[&["coordinator"], &urls[..]].concat());
-    let there = ["--endpoint", &endpoint, "--plaintext"];
-    stored.assert_runs("group", &there);
-    let history = stored.run(&[&["history", "export"], &there[..]].concat()).expect(0).stdout;
+    let endpoint_args = ["--endpoint", &endpoint, "--plaintext"];
+    stored.assert_runs("group", &endpoint_args);
+    let history =
+        stored.run(&[&["history", "export"], &endpoint_args[..]].concat()).expect(0).stdout;
     assert_eq!(history, fs::read_to_string(stored.file("history.csv")).unwrap());
     stop(coordinator);
     aggregators.into_iter().for_each(stop);
@@ -279,7 +283,7 @@ fn assert_group(stored: &StoredReleaseData, directories: &str) {
 fn slow_a_group_and_its_backup() {
     for stored in every_release() {
         // Tests of another checkout may be using the same addresses.
-        let lock = File::create(Path::new(PLACE).join("group.lock")).unwrap();
+        let lock = File::create(Path::new(SUITE_DIR).join("group.lock")).unwrap();
         lock.lock().unwrap();
         assert_group(&stored, "group");
         for member in MEMBERS {

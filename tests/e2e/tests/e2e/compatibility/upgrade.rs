@@ -10,10 +10,10 @@ use multibeam_e2e::{
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
+use crate::support::aggregator_group::{certificate_args, strings};
 use crate::support::generated::{GeneratedSuite, it};
-use crate::support::trio::{certificate, words};
 
-/// The program of the last release, if there is one.
+/// The binary of the last release, if it has been built.
 fn released() -> Option<PathBuf> {
     let program = std::env::var_os("MULTIBEAM_RELEASED");
     if program.is_none() {
@@ -42,14 +42,16 @@ impl Site {
     }
 
     /// A flag for each service of a role.
-    fn all(&self, flag: &str, port: usize, count: usize) -> Vec<String> {
+    fn url_flags(&self, flag: &str, port: usize, count: usize) -> Vec<String> {
         let url = |n| format!("https://{}:{}", self.host, port + n);
         (1..=count).flat_map(|n| [flag.to_owned(), url(n)]).collect()
     }
 
     fn user(&self, program: &Path, args: &[&str]) -> Program {
         self.scratch.set_program(program);
-        let args = [words(args), self.all("--endpoint", 7410, 2), certificate("user-me")].concat();
+        let args =
+            [strings(args), self.url_flags("--endpoint", 7410, 2), certificate_args("user-me")]
+                .concat();
         self.scratch.start(args)
     }
 
@@ -59,27 +61,31 @@ impl Site {
             old.signal(Signal::SIGTERM);
             let _ = old.wait();
         }
-        let (role, which) = name.split_once('-').unwrap();
-        let at = |port: usize| format!("{}:{}", self.host, port + which.parse::<usize>().unwrap());
-        let aggregators = self.all("--aggregator", 7400, self.aggregators);
+        let (role, instance) = name.split_once('-').unwrap();
+        let address =
+            |port: usize| format!("{}:{}", self.host, port + instance.parse::<usize>().unwrap());
+        let aggregators = self.url_flags("--aggregator", 7400, self.aggregators);
         let mut args = match role {
             "aggregator" => {
-                let own = words(&["--node", which, "--data", name, "--listen", &at(7400)]);
+                let role_args =
+                    strings(&["--node", instance, "--data", name, "--listen", &address(7400)]);
                 let member = |n| format!("{n}=https://{}:{}", self.host, 7400 + n);
-                let members = (1..=self.aggregators).flat_map(|n| words(&["--member", &member(n)]));
-                own.into_iter().chain(members).collect()
+                let members =
+                    (1..=self.aggregators).flat_map(|n| strings(&["--member", &member(n)]));
+                role_args.into_iter().chain(members).collect()
             }
             "coordinator" => {
-                [words(&["--name", name, "--listen", &at(7410)]), aggregators].concat()
+                [strings(&["--name", name, "--listen", &address(7410)]), aggregators].concat()
             }
             _ => {
-                let own = words(&["--cluster", which, "--processes", "2", "--data", name]);
-                [own, aggregators, self.all("--coordinator", 7410, 2)].concat()
+                let role_args =
+                    strings(&["--cluster", instance, "--processes", "2", "--data", name]);
+                [role_args, aggregators, self.url_flags("--coordinator", 7410, 2)].concat()
             }
         };
         let holder = if role == "worker" { name.to_owned() } else { format!("{role}-one") };
         args.insert(0, role.to_owned());
-        args.extend(certificate(&holder));
+        args.extend(certificate_args(&holder));
         self.scratch.set_program(program);
         let service = self.scratch.start(args);
         let ready = format!("{role} ready");
@@ -90,9 +96,10 @@ impl Site {
     /// Waits until all members of the group are alive. Only then may the next one be stopped.
     fn wait_for_members(&self) {
         wait_for("all members", || {
-            let aggregators = self.all("--aggregator", 7400, self.aggregators);
-            let list = words(&["aggregator", "list", "--json"]);
-            let listed = self.scratch.run([list, aggregators, certificate("user-me")].concat());
+            let aggregators = self.url_flags("--aggregator", 7400, self.aggregators);
+            let list = strings(&["aggregator", "list", "--json"]);
+            let listed =
+                self.scratch.run([list, aggregators, certificate_args("user-me")].concat());
             let listed: Value = serde_json::from_str(&listed.stdout).ok()?;
             let members = listed["members"].as_array()?;
             (listed["stale"] != true && members.iter().all(|member| member["alive"] == true))
@@ -144,10 +151,10 @@ fn every_service_and_user_of_either_version() {
     let new = program_path();
     let mut first = None;
     for mixture in 0..16 {
-        let program = |place: u32| if mixture & (1 << place) == 0 { &released } else { &new };
+        let program = |bit: u32| if mixture & (1 << bit) == 0 { &released } else { &new };
         let mut site = Site::new(1);
-        for (place, name) in (0..).zip(["aggregator-1", "coordinator-1", "worker-a"]) {
-            site.start(name, program(place));
+        for (bit, name) in (0..).zip(["aggregator-1", "coordinator-1", "worker-a"]) {
+            site.start(name, program(bit));
         }
         let actual = whole_run(&site, program(3));
         assert_eq!(&actual, first.get_or_insert_with(|| actual.clone()), "mixture {mixture:04b}");
@@ -155,7 +162,7 @@ fn every_service_and_user_of_either_version() {
 }
 
 /// Replaces the services one by one during a run.
-fn assert_rolls(order: &[&str]) {
+fn assert_rolling_upgrade(order: &[&str]) {
     let Some(released) = released() else { return };
     let new = program_path();
     let mut site = Site::new(3);
@@ -179,7 +186,7 @@ fn assert_rolls(order: &[&str]) {
 
 #[test]
 fn a_site_is_upgraded_in_the_order_of_the_documentation() {
-    assert_rolls(&[
+    assert_rolling_upgrade(&[
         "aggregator-1",
         "aggregator-2",
         "aggregator-3",
@@ -191,7 +198,7 @@ fn a_site_is_upgraded_in_the_order_of_the_documentation() {
 
 #[test]
 fn a_site_is_upgraded_the_other_way_round() {
-    assert_rolls(&[
+    assert_rolling_upgrade(&[
         "worker-a",
         "coordinator-1",
         "coordinator-2",
@@ -213,9 +220,9 @@ fn a_standby_of_the_last_release_takes_over() {
     let file = site.run_file("Steps", 500);
     let run = site.user(&new, &["run", "--plain", "-f", file.to_str().unwrap()]);
     run.wait_for_output("parallel specs");
-    let office = site.services.remove("coordinator-1").unwrap();
-    office.signal(Signal::SIGTERM);
-    let _ = office.wait().expect(0);
+    let active = site.services.remove("coordinator-1").unwrap();
+    active.signal(Signal::SIGTERM);
+    let _ = active.wait().expect(0);
     let _ = run.wait().expect(0);
     let results = site.scratch.results();
     assert_eq!(results.report("t").count("passed"), 16);
@@ -235,8 +242,8 @@ fn run_with_skips(aggregator: &Path, others: &Path) -> (Site, ProgramOutput) {
         site.start(name, others);
     }
     site.scratch.write("run.yaml", &suite.file().target("t", &["a", "b"]).text());
-    let ended = site.user(others, &["run", "--plain", "-f", "run.yaml"]).wait();
-    (site, ended)
+    let output = site.user(others, &["run", "--plain", "-f", "run.yaml"]).wait();
+    (site, output)
 }
 
 #[test]
@@ -245,8 +252,8 @@ fn a_cluster_skips_specs_that_another_one_runs() {
     let new = program_path();
 
     // A new aggregator applies the entries with which a released coordinator moves skipped specs.
-    let (site, ended) = run_with_skips(&new, &released);
-    let _ = ended.expect(1);
+    let (site, output) = run_with_skips(&new, &released);
+    let _ = output.expect(1);
     let results = site.scratch.results();
     let counts = &results.target("t")["specs"]["states"];
     assert_eq!(*counts, json!({"passed": 8, "failed": 1, "skipped": 1}));
@@ -255,8 +262,8 @@ fn a_cluster_skips_specs_that_another_one_runs() {
     drop(site);
 
     // A released aggregator may not know the entries that a new coordinator needs for that, so skips may stand.
-    let (site, ended) = run_with_skips(&released, &new);
-    assert!(matches!(ended.code(), 0 | 1), "{ended:?}");
+    let (site, output) = run_with_skips(&released, &new);
+    assert!(matches!(output.code(), 0 | 1), "{output:?}");
     let results = site.scratch.results();
     let specs = &results.target("t")["specs"];
     let counts = specs["states"].as_object().unwrap().values();

@@ -5,7 +5,7 @@ use std::fs;
 use multibeam_e2e::{suites, wait_for};
 use nix::sys::signal::Signal;
 
-use super::ways::{read, start};
+use super::execution_modes::{read, start};
 use super::{project, write_script};
 
 const GO_MOD: &str = "module m\n\nrequire github.com/onsi/ginkgo/v2 v2.21.0\n";
@@ -20,14 +20,14 @@ fn build_leaves_binaries_and_repeat_builds_once() {
         ("build -o bin pkg/a", 0, "bin/a.test"),
         ("build -o x.test pkg/a", 0, "x.test"),
     ] {
-        let said = start(&project, line).wait().expect(status).stdout;
-        assert!(said.ends_with(&format!("Compiled {binary}\n")), "{said}");
+        let stdout = start(&project, line).wait().expect(status).stdout;
+        assert!(stdout.ends_with(&format!("Compiled {binary}\n")), "{stdout}");
         assert!(project.path().join(binary).is_file());
     }
 }
 
 #[test]
-fn the_go_mod_gives_the_version_and_the_command_for_all_else() {
+fn go_mod_selects_the_version_and_the_ginkgo_to_delegate_to() {
     let project = project(suites::NEWEST);
     let line = "--teamcity-report=r.txt bin/zoo-focused.test";
     let refusal = |line: &str| start(&project, line).wait().expect(1).stderr;
@@ -63,7 +63,7 @@ fn merge_adds_up_the_coverage_of_the_last_attempt_of_each_shard() {
 }
 
 #[test]
-fn after_a_hand_over_a_signal_reaches_the_suite() {
+fn a_signal_reaches_the_suite_after_delegation_to_ginkgo() {
     let project = project(suites::NEWEST);
     project.write("go.mod", GO_MOD);
     let real = suites::built(suites::NEWEST, "ginkgo");
@@ -71,8 +71,8 @@ fn after_a_hand_over_a_signal_reaches_the_suite() {
     let program = start(&project, &format!("REAL='{}' QUIRK=fails-beside {flags}", real.display()));
     wait_for("the spec", || read(&project, "notes").pop());
     program.signal(Signal::SIGTERM);
-    let said = program.wait().expect(1).stdout;
-    assert!(said.contains("First interrupt") && !said.contains("Second interrupt"), "{said}");
+    let stdout = program.wait().expect(1).stdout;
+    assert!(stdout.contains("First interrupt") && !stdout.contains("Second interrupt"), "{stdout}");
     assert_eq!(read(&project, "notes"), "begun\ncleaned up\n");
 }
 
@@ -102,6 +102,6 @@ fn merge_has_the_coverage_of_a_command_without_a_run() {
             fs::write(file.path(), "mode: count\n").unwrap();
         }
     }
-    let ended = project.run(["merge", "jobs"]).expect(2);
-    assert!((ended.stdout + &ended.stderr).contains("coverage profile is missing or damaged"));
+    let output = project.run(["merge", "jobs"]).expect(2);
+    assert!((output.stdout + &output.stderr).contains("coverage profile is missing or damaged"));
 }

@@ -12,18 +12,18 @@ use crate::support::lab::{Lab, shaped};
 use crate::support::system::System;
 
 fn fetch(system: &System<'_>, scratch: &Scratch, to: &str) -> (Results, String) {
-    let ended = system.run(&["results", "--to", to]).expect(0);
-    (Results::at(scratch.path().join(to)), ended.stderr)
+    let output = system.run(&["results", "--to", to]).expect(0);
+    (Results::at(scratch.path().join(to)), output.stderr)
 }
 
-/// A copy of the shaped suite whose failures say that they have waited, so that a cause fits them.
-fn suite_that_waits(scratch: &Scratch) -> PathBuf {
+/// A copy of the shaped suite whose failure messages report a timeout, so that a cause can match them.
+fn suite_with_timeout_message(scratch: &Scratch) -> PathBuf {
     let path = scratch.path().join("waits.test");
     fs::copy(suites::shaped(suites::KUBERNETES), &path).unwrap();
     let mut bytes = fs::read(&path).unwrap();
     let message = b"asks for a failure here";
-    let at = bytes.windows(message.len()).position(|window| window == message).unwrap();
-    bytes[at..][..message.len()].copy_from_slice(b"timed out waiting a lot");
+    let offset = bytes.windows(message.len()).position(|window| window == message).unwrap();
+    bytes[offset..][..message.len()].copy_from_slice(b"timed out waiting a lot");
     fs::write(&path, bytes).unwrap();
     path
 }
@@ -36,9 +36,10 @@ fn slow_a_cause_is_in_the_html_report_from_a_restored_backup() {
     let mut system = System::without_workers(&scratch);
     let flags = ["--kubeconfig", cluster.kubeconfig.to_str().unwrap()];
     let _worker = system.worker_with("a", "a", "data", &flags);
-    let file = one_failure(&cluster).set(&["suite", "binary"], json!(suite_that_waits(&scratch)));
+    let file = one_failure(&cluster)
+        .set(&["suite", "binary"], json!(suite_with_timeout_message(&scratch)));
     let run = system.submit(scratch.gated(file));
-    cluster.leave_as_a_running_spec("own", &scratch);
+    cluster.add_namespace_of_running_spec("own", &scratch);
     wait_until_seen(&cluster, "/api/v1/namespaces");
     let pod = json!({
         "spec": {"nodeName": "west-1"},
@@ -61,12 +62,12 @@ fn slow_a_cause_is_in_the_html_report_from_a_restored_backup() {
         let _ = scratch.run(["aggregator", "restore", "restored", "--from", "backup"]).expect(0);
     });
     system.replace_coordinator();
-    let (after, said) = fetch(&system, &scratch, "after");
-    assert!(!said.contains("warning"), "{said}");
+    let (after, stderr) = fetch(&system, &scratch, "after");
+    assert!(!stderr.contains("warning"), "{stderr}");
     assert!(after.read("index.html").contains(cause));
     assert_eq!(after.summary()["causes"], before.summary()["causes"]);
     assert_eq!(timeline(&after).unwrap(), timeline(&before).unwrap());
-    // It has the same files, and no copy of one.
+    // The restored results have the same files, without duplicates.
     assert_eq!(after.read("checksums.sha256"), before.read("checksums.sha256"));
     let _ = system.run(&["attach", "--json"]).expect(1);
 }
@@ -79,9 +80,9 @@ fn slow_a_worker_that_has_left_is_still_in_the_timeline_of_the_next_coordinator(
     let file = file.set(&["suite", "focus"], json!(["should get a host IP"]));
     let run = system.submit(scratch.gated(file).target("t", &["b"]));
     scratch.wait_for_a_spec("b");
-    let leaver = system.workers.pop().unwrap();
-    leaver.signal(nix::sys::signal::Signal::SIGTERM);
-    let _ = leaver.wait();
+    let leaving_worker = system.workers.pop().unwrap();
+    leaving_worker.signal(nix::sys::signal::Signal::SIGTERM);
+    let _ = leaving_worker.wait();
     scratch.open_gate();
     let _worker = system.worker("b", "b", "b-2");
     let before = system.finish(&run, 0).read("timeline.json");
@@ -100,19 +101,19 @@ fn slow_files_that_do_not_fit_in_the_ledger_are_named_when_they_are_lost() {
     let file = RunFile::new(&writing_suite(&scratch)).target("t", &["b"]);
     let path = scratch.run_file("run.yaml", file.env("COPIES", noise.to_str().unwrap()));
     let args = ["run", "--plain", "-f", path.to_str().unwrap(), "--report-dir", "out"];
-    let ended = system.run(&args).expect(0);
-    let said = ended.stdout + &ended.stderr;
-    assert!(said.contains("no space for some files of suites (3 MiB for each run"), "{said}");
+    let output = system.run(&args).expect(0);
+    let printed = output.stdout + &output.stderr;
+    assert!(printed.contains("no space for some files of suites (3 MiB for each run"), "{printed}");
     let files = |results: &Results| {
         (1..=4).filter(|n| results.path().join(format!("t/files/{n}.bin")).exists()).count()
     };
     assert_eq!(files(&scratch.results()), 4);
 
     system.replace_coordinator();
-    let (after, said) = fetch(&system, &scratch, "after");
+    let (after, printed) = fetch(&system, &scratch, "after");
     assert_eq!(files(&after), 3);
     let lost = "the ledger did not keep 1 file of workers (900 kB)";
-    assert!(said.contains(lost), "{said}");
+    assert!(printed.contains(lost), "{printed}");
     assert!(after.read("index.html").contains(lost));
     let again = system.run(&["results"]).expect(0);
     assert!(!again.stderr.contains(lost), "the first copy has all files");
@@ -127,12 +128,14 @@ fn slow_a_worker_that_leaves_during_a_takeover_tells_the_next_coordinator() {
     let run = system.submit(scratch.gated(file).target("t", &["b"]));
     scratch.wait_for_a_spec("b");
     system.kill_coordinator(0);
-    let leaver = system.workers.pop().unwrap();
-    leaver.signal(nix::sys::signal::Signal::SIGTERM);
-    wait_for("its wait", || leaver.stderr().contains("waiting for a coordinator, ").then_some(()));
+    let leaving_worker = system.workers.pop().unwrap();
+    leaving_worker.signal(nix::sys::signal::Signal::SIGTERM);
+    wait_for("its wait", || {
+        leaving_worker.stderr().contains("waiting for a coordinator, ").then_some(())
+    });
     system.restart_coordinator();
-    let said = leaver.wait().expect(0).stderr;
-    assert!(!said.contains("no coordinator could be told"), "{said}");
+    let stderr = leaving_worker.wait().expect(0).stderr;
+    assert!(!stderr.contains("no coordinator could be told"), "{stderr}");
     scratch.open_gate();
     let _worker = system.worker("b", "b", "b-2");
     let timeline = system.finish(&run, 0).read("timeline.json");
@@ -159,15 +162,15 @@ fn slow_the_grid_knows_the_clusters_and_skips_of_detached_runs() {
         let _ = system.run(&["attach", &system.submit(file)]).expect(status);
     }
     system.replace_coordinator();
-    // The second time, the nights come from the cache.
+    // The second time, the runs come from the cache.
     for _ in 0..2 {
-        let news = system.run(&["grid", "--gate", "--json"]).expect(0).stdout;
-        let news: Value = serde_json::from_str(&news).unwrap();
+        let gate_report = system.run(&["grid", "--gate", "--json"]).expect(0).stdout;
+        let gate_report: Value = serde_json::from_str(&gate_report).unwrap();
         let changes = json!([{"what": "cluster's kernel", "before": "6.1", "now": "6.8"}]);
-        assert_eq!(news["targets"][0]["changes"], changes);
+        assert_eq!(gate_report["targets"][0]["changes"], changes);
     }
-    let shown = system.run(&["grid", "--gate"]).expect(0).stdout;
-    assert!(shown.contains("host IP: it has none"), "{shown}");
+    let stdout = system.run(&["grid", "--gate"]).expect(0).stdout;
+    assert!(stdout.contains("host IP: it has none"), "{stdout}");
     let results = fetch(&system, &scratch, "last").0;
     let context: Value = serde_json::from_str(&results.read("t/context.json")).unwrap();
     assert_eq!(context["cluster"]["kernel"], json!(["6.8"]));

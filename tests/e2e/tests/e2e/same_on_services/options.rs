@@ -7,12 +7,12 @@ use crate::support::generated::{GeneratedSuite, it, ordered};
 use crate::support::plain::PlainServices;
 
 /// A generated suite with services for it.
-struct Site {
+struct SuiteOnServices {
     services: PlainServices,
     suite: GeneratedSuite,
 }
 
-impl Site {
+impl SuiteOnServices {
     fn new(nodes: &[Value]) -> Self {
         let suite = GeneratedSuite::new(nodes);
         suite.run_file(|file| file.target("t", &["east"]));
@@ -47,35 +47,35 @@ fn assert_has(text: &str, part: &str) {
 
 #[test]
 fn a_prefix_of_an_id_is_enough() {
-    let site = Site::new(&[it("waits", &["fail", "pause+hang", "pass"])]);
-    let first = site.detach("");
-    site.output(&format!("attach {}", &first[..10]), 1);
-    let second = site.detach("");
-    site.await_pause();
-    site.suite.go_on();
+    let fixture = SuiteOnServices::new(&[it("waits", &["fail", "pause+hang", "pass"])]);
+    let first = fixture.detach("");
+    fixture.output(&format!("attach {}", &first[..10]), 1);
+    let second = fixture.detach("");
+    fixture.await_pause();
+    fixture.suite.unpause();
     assert_has(
-        &site.output("status 2", 3),
+        &fixture.output("status 2", 3),
         &format!("several run ids start with 2: {first}, {second}"),
     );
-    assert_has(&site.output("cancel 1999", 3), "no run");
-    let unique = |id: &'_ str, other: &str| {
-        let same = id.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count();
-        id[..=same].to_owned()
+    assert_has(&fixture.output("cancel 1999", 3), "no run");
+    let unique_prefix = |id: &'_ str, other: &str| {
+        let common_length = id.bytes().zip(other.bytes()).take_while(|(a, b)| a == b).count();
+        id[..=common_length].to_owned()
     };
-    let start = unique(&second, &first);
-    assert_has(&site.output(&format!("status {start}"), 0), &second);
-    assert_has(&site.output(&format!("cancel {start}"), 0), &format!("cancelling {second}"));
-    let start = unique(&first, &second);
-    assert_has(&site.output(&format!("logs {start}"), 0), "failed waits");
-    site.output(&format!("results {start}"), 0);
-    assert_eq!(site.suite.results().run(), first);
-    site.output(&format!("run --rerun-failed {start}"), 0);
+    let prefix = unique_prefix(&second, &first);
+    assert_has(&fixture.output(&format!("status {prefix}"), 0), &second);
+    assert_has(&fixture.output(&format!("cancel {prefix}"), 0), &format!("cancelling {second}"));
+    let prefix = unique_prefix(&first, &second);
+    assert_has(&fixture.output(&format!("logs {prefix}"), 0), "failed waits");
+    fixture.output(&format!("results {prefix}"), 0);
+    assert_eq!(fixture.suite.results().run(), first);
+    fixture.output(&format!("run --rerun-failed {prefix}"), 0);
 }
 
 #[test]
-fn what_services_cannot_do_is_named() {
-    let site = Site::new(&[it("works", &["pass"])]);
-    site.suite.scratch.write("plugin.yaml", "");
+fn options_that_services_do_not_support_are_named() {
+    let fixture = SuiteOnServices::new(&[it("works", &["pass"])]);
+    fixture.suite.scratch.write("plugin.yaml", "");
     for (flags, name) in [
         ("--plugin plugin.yaml", "`--plugin`"),
         ("--snapshot", "`--snapshot`"),
@@ -84,103 +84,106 @@ fn what_services_cannot_do_is_named() {
         ("--target t --context c", "`--context`"),
         ("--report-dir out --detach", "`--report-dir` with `--detach`"),
     ] {
-        let said = site.output(&format!("run -f run.yaml {flags}"), 3);
-        assert_has(&said, &format!("{name} cannot be used with --endpoint"));
+        let output = fixture.output(&format!("run -f run.yaml {flags}"), 3);
+        assert_has(&output, &format!("{name} cannot be used with --endpoint"));
     }
-    assert!(!site.output("run -f run.yaml", 0).contains("no effect"));
-    assert_has(&site.output("stop", 3), "`multibeam stop` cannot be used");
+    assert!(!fixture.output("run -f run.yaml", 0).contains("no effect"));
+    assert_has(&fixture.output("stop", 3), "`multibeam stop` cannot be used");
     for flags in ["--confirm-failures", "--notes plugin.yaml"] {
-        let run = site.suite.results().run();
-        let said = site.output(&format!("run --resume {run} --detach {flags}"), 3);
-        assert_has(&said, "`--resume --detach` cannot be used");
+        let run = fixture.suite.results().run();
+        let output = fixture.output(&format!("run --resume {run} --detach {flags}"), 3);
+        assert_has(&output, "`--resume --detach` cannot be used");
     }
 
-    site.suite.run_file(|file| {
+    fixture.suite.run_file(|file| {
         let file = file.set(&["pods"], json!({"image": "example.test/suite", "suite": "/s.test"}));
         file.target("t", &["east"])
     });
-    let said = site.output("KUBE_TEST_REPO=example.test/all run -f run.yaml", 0);
-    assert_has(&said, "warning: `pods` has no effect with --endpoint");
-    assert_has(&said, "`KUBE_TEST_REPO` in your environment has no effect");
-    site.suite.run_file(|file| {
+    let output = fixture.output("KUBE_TEST_REPO=example.test/all run -f run.yaml", 0);
+    assert_has(&output, "warning: `pods` has no effect with --endpoint");
+    assert_has(&output, "`KUBE_TEST_REPO` in your environment has no effect");
+    fixture.suite.run_file(|file| {
         file.without_binary().set(&["suite", "release"], "v1.36.2").target("t", &["nowhere"])
     });
-    assert_has(&site.output("run -f run.yaml --detach", 0), "`suite.release` or");
-    let said = site.output("run --suite ./s.test --processes 3 --detach", 0);
-    assert_has(&said, "`--processes` has no effect");
+    assert_has(&fixture.output("run -f run.yaml --detach", 0), "`suite.release` or");
+    let output = fixture.output("run --suite ./s.test --processes 3 --detach", 0);
+    assert_has(&output, "`--processes` has no effect");
 }
 
 #[test]
 fn failures_of_a_detached_run_are_confirmed_with_no_client_attached() {
-    let site = Site::new(&[
+    let fixture = SuiteOnServices::new(&[
         ordered("A basket", &[it("is filled", &["pass"]), it("is paid", &["fail"])]),
         it("wavers", &["fail", "pass"]),
     ]);
-    site.suite.scratch.write("notes", "known A basket is paid\nknown wavers\n");
-    let run = site.detach("--confirm-failures --notes notes");
-    // Neither `runs` nor `results` starts tries.
+    fixture.suite.scratch.write("notes", "known A basket is paid\nknown wavers\n");
+    let run = fixture.detach("--confirm-failures --notes notes");
+    // Neither `runs` nor `results` starts the retries.
     wait_for("the end of the tries", || {
-        let listed = site.output("runs", 0);
+        let listed = fixture.output("runs", 0);
         listed.lines().any(|line| line.contains("-tries1") && line.contains("failed")).then_some(())
     });
-    let results = site.fetch();
+    let results = fixture.fetch();
     assert_eq!(results.summary()["run"], run, "the tries are not the newest run");
     let triage: Value = serde_json::from_str(&results.read("triage.json")).unwrap();
-    let of =
-        |spec| triage["alone"].as_array().unwrap().iter().find(|one| one["spec"] == spec).unwrap();
-    assert_eq!(of("wavers")["finding"], "passed alone, 3 of 3");
-    let steady = of("A basket is paid");
-    assert_eq!(steady["finding"], "fails alone, 3 of 3");
-    let log = results.read(&format!("{}/spec.log", steady["failures"][2]["dir"].as_str().unwrap()));
+    let retries_of = |spec| {
+        triage["alone"].as_array().unwrap().iter().find(|entry| entry["spec"] == spec).unwrap()
+    };
+    assert_eq!(retries_of("wavers")["finding"], "passed alone, 3 of 3");
+    let consistent = retries_of("A basket is paid");
+    assert_eq!(consistent["finding"], "fails alone, 3 of 3");
+    let log =
+        results.read(&format!("{}/spec.log", consistent["failures"][2]["dir"].as_str().unwrap()));
     assert_has(&log, "is paid");
     assert_has(&results.read("index.html"), "fails alone, 3 of 3");
-    assert_has(&site.output(&format!("attach {}", &run[..10]), 0), "fails alone, 3 of 3");
+    assert_has(&fixture.output(&format!("attach {}", &run[..10]), 0), "fails alone, 3 of 3");
     // Each of the three specs, and so the whole container, has run once and then three times.
-    assert_eq!(site.suite.runs_of("It").len(), 12);
+    assert_eq!(fixture.suite.runs_of("It").len(), 12);
 }
 
 #[test]
 fn a_resume_with_other_known_failures_reads_the_retries_of_the_coordinator() {
-    let site = Site::new(&[
+    let fixture = SuiteOnServices::new(&[
         it("breaks", &["fail"]),
         it("wavers", &["fail", "pass"]),
         it("waits", &["pause"]),
     ]);
-    // Known failures are tried last, so these files give opposite orders.
-    site.suite.scratch.write("first", "known breaks\n");
-    site.suite.scratch.write("second", "known wavers\n");
+    // Known failures are retried last, so these files give opposite orders.
+    fixture.suite.scratch.write("first", "known breaks\n");
+    fixture.suite.scratch.write("second", "known wavers\n");
     // The run is cancelled while it waits for another one, so all of its specs are left.
-    site.suite
+    fixture
+        .suite
         .run_file(|file| file.set(&["suite", "focus"], json!(["waits"])).target("t", &["east"]));
-    site.detach("");
-    site.await_pause();
-    site.suite.run_file(|file| file.target("t", &["east"]));
-    let run = site.detach("--confirm-failures --notes first");
-    site.output(&format!("cancel {run}"), 0);
-    site.output(&format!("attach {run}"), 2);
-    site.suite.go_on();
+    fixture.detach("");
+    fixture.await_pause();
+    fixture.suite.run_file(|file| file.target("t", &["east"]));
+    let run = fixture.detach("--confirm-failures --notes first");
+    fixture.output(&format!("cancel {run}"), 0);
+    fixture.output(&format!("attach {run}"), 2);
+    fixture.suite.unpause();
 
-    let refused = site.output(&format!("run --resume {run} --force --confirm-specs 1"), 3);
+    let refused = fixture.output(&format!("run --resume {run} --force --confirm-specs 1"), 3);
     assert_has(&refused, "`--confirm-timeout` with `--resume` cannot be used");
-    let resumed = site.output(&format!("run --resume {run} --force --notes second"), 1);
-    for said in [resumed, site.output(&format!("attach {run}"), 1)] {
-        assert_has(&said, "fails alone, 3 of 3");
-        assert_has(&said, "passed alone, 3 of 3");
+    let resumed = fixture.output(&format!("run --resume {run} --force --notes second"), 1);
+    for output in [resumed, fixture.output(&format!("attach {run}"), 1)] {
+        assert_has(&output, "fails alone, 3 of 3");
+        assert_has(&output, "passed alone, 3 of 3");
     }
 }
 
 #[test]
 fn a_retry_that_runs_out_of_time_has_not_failed() {
-    let site = Site::new(&[it("hangs later", &["fail", "hang"])]);
-    let said = site.output("run -f run.yaml --confirm-failures --confirm-timeout 3s", 1);
-    assert_has(&said, "no result alone: out of time");
-    assert_has(&site.output("status", 0), "no result alone: out of time");
+    let fixture = SuiteOnServices::new(&[it("hangs later", &["fail", "hang"])]);
+    let output = fixture.output("run -f run.yaml --confirm-failures --confirm-timeout 3s", 1);
+    assert_has(&output, "no result alone: out of time");
+    assert_has(&fixture.output("status", 0), "no result alone: out of time");
 }
 
 #[test]
 fn rounds_of_a_detached_run_are_counted() {
-    let site = Site::new(&[it("wavers", &["fail", "pass"])]);
-    site.detach("--repeat 3");
-    assert_has(&site.output("attach", 1), "flaky, failed 1 of 3");
-    assert_has(&site.fetch().read("index.html"), "flaky, failed 1 of 3");
+    let fixture = SuiteOnServices::new(&[it("wavers", &["fail", "pass"])]);
+    fixture.detach("--repeat 3");
+    assert_has(&fixture.output("attach", 1), "flaky, failed 1 of 3");
+    assert_has(&fixture.fetch().read("index.html"), "flaky, failed 1 of 3");
 }

@@ -11,20 +11,20 @@ use crate::support::lab::mode;
 use crate::support::system::System;
 
 /// The files at or below a path that another user could read, except for empty ones.
-fn open_files(path: &Path) -> Vec<PathBuf> {
+fn files_readable_by_others(path: &Path) -> Vec<PathBuf> {
     if mode(path) & 0o044 == 0 {
         return Vec::new();
     }
     let Ok(entries) = fs::read_dir(path) else {
         return Vec::from_iter((fs::metadata(path).unwrap().len() > 0).then(|| path.to_owned()));
     };
-    entries.flat_map(|entry| open_files(&entry.unwrap().path())).collect()
+    entries.flat_map(|entry| files_readable_by_others(&entry.unwrap().path())).collect()
 }
 
 #[test]
 fn slow_ledgers_backups_and_output_are_private_even_in_open_directories() {
     let scratch = Scratch::new();
-    // As volumes are. A worker makes `a-1` and `a-2` by itself.
+    // These directories are world-readable, like mounted volumes. Workers create `a-1` and `a-2` themselves.
     for name in ["ledger", "b-1", "volume"] {
         let path = scratch.path().join(name);
         fs::create_dir(&path).unwrap();
@@ -40,9 +40,11 @@ fn slow_ledgers_backups_and_output_are_private_even_in_open_directories() {
         let _ = scratch.run(["aggregator", "restore", directory, "--from", "backup"]).expect(0);
     }
 
-    let places = ["backup", "ledger", "new", "volume", "a-1", "a-2", "b-1", "cache"];
-    let mut open = places.map(|place| open_files(&scratch.path().join(place))).concat();
-    // These have only numbers.
-    open.retain(|file| !["FORMAT", "MARK", "MEMBERS"].iter().any(|name| file.ends_with(name)));
-    assert_eq!(open, Vec::<PathBuf>::new());
+    let paths = ["backup", "ledger", "new", "volume", "a-1", "a-2", "b-1", "cache"];
+    let mut readable = paths
+        .map(|relative_path| files_readable_by_others(&scratch.path().join(relative_path)))
+        .concat();
+    // These files contain only numbers.
+    readable.retain(|file| !["FORMAT", "MARK", "MEMBERS"].iter().any(|name| file.ends_with(name)));
+    assert_eq!(readable, Vec::<PathBuf>::new());
 }

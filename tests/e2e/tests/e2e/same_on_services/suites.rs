@@ -1,4 +1,4 @@
-//! A worker needs only a kubeconfig.
+//! A worker service needs only a kubeconfig: it fetches the suite for its cluster's release.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -10,14 +10,14 @@ use serde_json::json;
 use crate::support::lab::{Lab, shaped};
 use crate::support::system::System;
 
-/// One spec of a suite that the file does not name.
+/// A run file that selects one spec and names no suite binary.
 fn unnamed_suite() -> RunFile {
     let file = shaped(5000).without_binary();
     file.set(&["suite", "focus"], json!(["should get a host IP"])).target("t", &["a"])
 }
 
-/// Makes a directory with the suite that pretends to be Kubernetes', and with a kubectl.
-fn official(scratch: &Scratch, name: &str) {
+/// Creates a directory with a fake Kubernetes suite and a stub kubectl.
+fn create_fake_release(scratch: &Scratch, name: &str) {
     let directory = scratch.path().join(name);
     fs::create_dir(&directory).unwrap();
     std::os::unix::fs::symlink(suites::shaped(suites::KUBERNETES), directory.join("e2e.test"))
@@ -52,7 +52,7 @@ fn a_worker_asks_for_the_release_that_its_cluster_has_at_each_run() {
     first.server.objects(|objects| objects.git_version = "v1.36.5+k3s1".to_owned());
     expect_release(&system.submit(unnamed_suite()), "v1.36.5");
 
-    // The cluster is made anew at another address, and its kubeconfig arrives after the run.
+    // The cluster is recreated at another address, and its kubeconfig arrives after the run is submitted.
     let second = lab.cluster("a");
     second.server.objects(|objects| objects.git_version = "v1.37.0".to_owned());
     let old_address = first.server.url().trim_start_matches("https://").to_owned();
@@ -69,7 +69,7 @@ fn workers_with_the_suite_at_different_paths_serve_one_target_and_check_its_clus
     let cluster = lab.cluster("a");
     let system = System::without_workers(&scratch);
     let _workers = ["one", "two"].map(|name| {
-        official(&scratch, name);
+        create_fake_release(&scratch, name);
         let registry = format!("./{name}");
         let flags = ["--kubeconfig", cluster.kubeconfig.to_str().unwrap(), "--registry", &registry];
         system.worker_with("a", "a", &format!("data-{name}"), &flags)
@@ -84,6 +84,6 @@ fn workers_with_the_suite_at_different_paths_serve_one_target_and_check_its_clus
     assert!(!warnings.contains("kubectl"), "{warnings}");
 
     let _ = scratch.run(["check", "--file-only", "-f", "run.yaml"]).expect(0);
-    let here = scratch.run(["run", "-f", "run.yaml"]).expect(3);
-    assert!(here.stderr.contains("the target has no suite.binary"), "{}", here.stderr);
+    let local_run = scratch.run(["run", "-f", "run.yaml"]).expect(3);
+    assert!(local_run.stderr.contains("the target has no suite.binary"), "{}", local_run.stderr);
 }

@@ -9,7 +9,9 @@ use nix::sys::signal::Signal;
 use nix::sys::statvfs::statvfs;
 use serde_json::{Value, json};
 
-use crate::support::trio::{CLUSTERS, System, certificate, data, words};
+use crate::support::aggregator_group::{
+    CLUSTERS, System, certificate_args, data_dir_name, strings,
+};
 
 const VERSION: &str = suites::KUBERNETES;
 
@@ -24,7 +26,7 @@ fn start_run(system: &System) -> Program {
 }
 
 /// Checks that the results are the same as without faults, and that nothing ran twice.
-fn assert_whole(system: &System) {
+fn assert_complete(system: &System) {
     let results = system.scratch.results();
     let report = results.report("t");
     assert!(report.suite_succeeded);
@@ -34,9 +36,9 @@ fn assert_whole(system: &System) {
     assert_eq!(lost, 0, "the loss of an aggregator costs no attempt");
     let mut executions = 0;
     for cluster in CLUSTERS {
-        let of_cluster = trace::executions(&system.scratch.trace(cluster));
-        trace::assert_serial_alone(cluster, &of_cluster);
-        executions += of_cluster.len();
+        let cluster_executions = trace::executions(&system.scratch.trace(cluster));
+        trace::assert_serial_alone(cluster, &cluster_executions);
+        executions += cluster_executions.len();
     }
     assert_eq!(executions, 402, "every spec ran exactly once");
 }
@@ -59,23 +61,23 @@ fn any_aggregator_may_be_killed_or_hang_in_the_middle_of_a_run() {
     system.wait_for_specs(70);
     hung.signal(Signal::SIGCONT);
     let _ = run.wait().expect(0);
-    assert_whole(&system);
+    assert_complete(&system);
 }
 
-/// Disks of the same size are full at the same time. No member may end then, because all would.
+/// Disks of the same size fill up at the same time. No member may exit then, because all would.
 #[test]
 fn three_equal_disks_that_are_full_stop_a_run_only_until_they_are_enlarged() {
     let scratch = Scratch::new();
     let mut disks = Vec::new();
     for node in 1..=3 {
-        let directory = scratch.path().join(data(node));
+        let directory = scratch.path().join(data_dir_name(node));
         std::fs::create_dir(&directory).unwrap();
         let Some(disk) = SmallDisk::mount(&directory, "512m") else { return };
         disks.push(disk);
     }
     let mut system = System::start_in(scratch);
     let run = start_run(&system);
-    // What is left is less than a twentieth of the disk, but enough for everything small.
+    // The free space is less than a twentieth of the disk, but enough for small writes.
     for (node, disk) in (1..).zip(&disks) {
         let directory = system.directory(node);
         std::fs::write(directory.join("ballast"), vec![1; 64 << 20]).unwrap();
@@ -83,24 +85,28 @@ fn three_equal_disks_that_are_full_stop_a_run_only_until_they_are_enlarged() {
         let used = (used.blocks() - used.blocks_free()) * used.fragment_size();
         disk.resize(&(used + (5 << 19)).to_string());
     }
-    let says = |system: &System, text: &str| {
+    let members_that_logged = |system: &System, text: &str| {
         system.aggregators.iter().flatten().filter(|member| member.stderr().contains(text)).count()
     };
-    wait_for("full disks", || (says(&system, "the disk is nearly full") == 3).then_some(()));
+    wait_for("full disks", || {
+        (members_that_logged(&system, "the disk is nearly full") == 3).then_some(())
+    });
     let accepted = system.run(&["runs"]).expect(0);
     assert!(accepted.stdout.contains("running"), "{}", accepted.stdout);
     for disk in &disks {
         disk.resize("512m");
     }
-    wait_for("space", || (says(&system, "there is space on the disk again") == 3).then_some(()));
+    wait_for("space", || {
+        (members_that_logged(&system, "there is space on the disk again") == 3).then_some(())
+    });
     let _ = run.wait().expect(0);
-    assert_whole(&system);
-    let ended = system
+    assert_complete(&system);
+    let exited = system
         .aggregators
         .iter_mut()
         .flatten()
         .filter_map(|member| member.has_ended().then_some(()));
-    assert_eq!(ended.count(), 0, "an aggregator has ended");
+    assert_eq!(exited.count(), 0, "an aggregator has ended");
 }
 
 #[test]
@@ -110,15 +116,15 @@ fn a_member_that_has_lost_its_directory_stops() {
         system.members()?.iter().all(|member| member["alive"] == true).then_some(())
     });
     let leader = system.leader();
-    let gone = if leader == 3 { 2 } else { 3 };
-    system.kill(gone);
-    std::fs::remove_dir_all(system.directory(gone)).unwrap();
+    let follower = if leader == 3 { 2 } else { 3 };
+    system.kill(follower);
+    std::fs::remove_dir_all(system.directory(follower)).unwrap();
     // With its old number, it could vote for logs that lack entries that it has acknowledged.
-    system.start_aggregator(gone);
-    let ended = system.aggregators[gone - 1].take().unwrap().wait().expect(4);
-    assert!(ended.stderr.contains("with another directory"), "{}", ended.stderr);
+    system.start_aggregator(follower);
+    let output = system.aggregators[follower - 1].take().unwrap().wait().expect(4);
+    assert!(output.stderr.contains("with another directory"), "{}", output.stderr);
     wait_for("the group to notice its loss", || {
-        let lost = |member: &Value| member["node"] == gone && member["alive"] == true;
+        let lost = |member: &Value| member["node"] == follower && member["alive"] == true;
         (!system.members()?.iter().any(lost)).then_some(())
     });
 }
@@ -128,45 +134,45 @@ fn a_member_is_replaced_in_the_middle_of_a_run() {
     let mut system = System::start();
     let run = start_run(&system);
     let leader = system.leader();
-    let gone = if leader == 3 { 2 } else { 3 };
-    system.kill(gone);
-    let number = gone.to_string();
+    let follower = if leader == 3 { 2 } else { 3 };
+    system.kill(follower);
+    let number = follower.to_string();
     // Changes need the certificate of an aggregator, not of a user.
-    let mut args = words(&["aggregator", "remove", &number]);
-    args.extend(system.at_aggregators());
-    args.extend(certificate("user-me"));
+    let mut args = strings(&["aggregator", "remove", &number]);
+    args.extend(system.aggregator_flags());
+    args.extend(certificate_args("user-me"));
     let refused = system.scratch.run(args).expect(3);
     assert!(refused.stderr.contains("role may not call"), "{}", refused.stderr);
 
-    let said = system.change(&["aggregator", "remove", &number], 0);
-    assert!(said.contains(&format!("member {number} was removed")), "{said}");
+    let output = system.change_membership(&["aggregator", "remove", &number], 0);
+    assert!(output.contains(&format!("member {number} was removed")), "{output}");
     let url = system.urls[3].clone();
-    let used = system.change(&["aggregator", "add", &number, &url], 3);
+    let used = system.change_membership(&["aggregator", "add", &number, &url], 3);
     assert!(used.contains("is the number of a removed member"), "{used}");
-    let mut args = system.aggregator(4);
-    args.extend(words(&["--join", "--address", &url]));
+    let mut args = system.aggregator_args(4);
+    args.extend(strings(&["--join", "--address", &url]));
     let _new = system.scratch.start(args);
-    let said = system.change(&["aggregator", "add", "4", &url], 0);
-    assert!(said.contains("member 4 has caught up and votes"), "{said}");
-    let again = system.change(&["aggregator", "add", "4", &url], 3);
+    let output = system.change_membership(&["aggregator", "add", "4", &url], 0);
+    assert!(output.contains("member 4 has caught up and votes"), "{output}");
+    let again = system.change_membership(&["aggregator", "add", "4", &url], 3);
     assert!(again.contains("member 4 already exists"), "{again}");
     // With the new member, the old leader is no longer needed.
     system.kill(leader);
     let _ = run.wait().expect(0);
-    assert_whole(&system);
+    assert_complete(&system);
 }
 
 #[test]
 fn adding_a_member_that_does_not_start_explains_possible_reasons() {
     let system = System::start();
-    let nobody = system.urls[3].clone();
-    let mut args = words(&["aggregator", "add", "4", &nobody]);
-    args.extend(system.at_aggregators());
-    args.extend(certificate("aggregator-one"));
+    let unused_url = system.urls[3].clone();
+    let mut args = strings(&["aggregator", "add", "4", &unused_url]);
+    args.extend(system.aggregator_flags());
+    args.extend(certificate_args("aggregator-one"));
     let adding = system.scratch.start(args);
     let hint = "the number of a removed member cannot be used again";
     wait_for("the hint", || adding.stderr().contains(hint).then_some(()));
-    let _ = system.change(&["aggregator", "remove", "4"], 0);
-    let ended = adding.wait().expect(4);
-    assert!(ended.stderr.contains("member 4 was removed meanwhile"), "{}", ended.stderr);
+    let _ = system.change_membership(&["aggregator", "remove", "4"], 0);
+    let output = adding.wait().expect(4);
+    assert!(output.stderr.contains("member 4 was removed meanwhile"), "{}", output.stderr);
 }

@@ -10,13 +10,14 @@ use serde_json::json;
 
 use crate::support::lab::{Cluster, Lab, shaped, target};
 
-/// What a user may have set. The first ones are for kubectl, the others for logins and proxies.
-const PERSONAL: [&str; 5] =
+/// Variables that a user may have set for kubectl. Kubernetes' suite must not inherit them.
+const PERSONAL_VARIABLES: [&str; 5] =
     ["KUBERC", "KUBECTL_EXTERNAL_DIFF", "KUBE_FEATURE_WatchListClient", "LC_ALL", "KUBECTL_KYAML"];
-const NEEDED: [&str; 4] = ["HOME", "KUBECACHEDIR", "AWS_PROFILE", "NO_PROXY"];
+/// Variables for logins and proxies, which suites must inherit.
+const INHERITED_VARIABLES: [&str; 4] = ["HOME", "KUBECACHEDIR", "AWS_PROFILE", "NO_PROXY"];
 
-/// A suite that first notes how it was started, unless that is for its discovery.
-fn noting(scratch: &Scratch, suite: &Path) -> PathBuf {
+/// Wraps a suite in a script that records its arguments, environment, and libraries, except during discovery.
+fn recording_wrapper(scratch: &Scratch, suite: &Path) -> PathBuf {
     let script = format!(
         r#"#!/bin/sh
 # A suite only gets the flag num-nodes if it has that word.
@@ -32,14 +33,17 @@ exec {} "$@"
     path
 }
 
-fn noted(scratch: &Scratch) -> String {
+fn read_recording(scratch: &Scratch) -> String {
     fs::read_to_string(scratch.path().join("noted")).unwrap()
 }
 
-/// The specs of kubectl.
-fn kubernetes(scratch: &Scratch, cluster: &Cluster<'_>) -> RunFile {
+/// A run of the kubectl specs of the shaped suite.
+fn kubectl_specs(scratch: &Scratch, cluster: &Cluster<'_>) -> RunFile {
     shaped(2000)
-        .set(&["suite", "binary"], noting(scratch, &suites::shaped(suites::KUBERNETES)).to_str())
+        .set(
+            &["suite", "binary"],
+            recording_wrapper(scratch, &suites::shaped(suites::KUBERNETES)).to_str(),
+        )
         .set(&["suite", "focus"], json!(["Kubectl (diff|version)"]))
         .target_json(target("t", &[cluster]))
 }
@@ -51,28 +55,34 @@ fn run(scratch: &Scratch, file: RunFile, prepare: impl FnOnce(&mut Command)) -> 
     Program::start(command).wait()
 }
 
-fn as_a_user(command: &mut Command) {
-    command.envs(PERSONAL.iter().chain(&NEEDED).map(|name| (name, "mine")));
+fn set_user_variables(command: &mut Command) {
+    command.envs(PERSONAL_VARIABLES.iter().chain(&INHERITED_VARIABLES).map(|name| (name, "mine")));
 }
 
 #[test]
 fn only_the_suite_of_kubernetes_loses_the_settings_of_the_user() {
     let lab = Lab::new();
     let (east, scratch) = (lab.cluster("east"), Scratch::new());
-    let _ =
-        run(&scratch, kubernetes(&scratch, &east).env("KUBECTL_KYAML", "set"), as_a_user).expect(0);
-    let has = |noted: &str, name: &str| noted.contains(&format!("\n{name}=mine\n"));
-    let seen = noted(&scratch);
-    assert_eq!(PERSONAL.map(|name| has(&seen, name)), [false; 5]);
-    assert_eq!(NEEDED.map(|name| has(&seen, name)), [true; 4]);
-    assert!(seen.contains("\nKUBECTL_KYAML=set\n") && seen.contains("\nkind: Preference\n"));
+    let _ = run(
+        &scratch,
+        kubectl_specs(&scratch, &east).env("KUBECTL_KYAML", "set"),
+        set_user_variables,
+    )
+    .expect(0);
+    let has = |text: &str, name: &str| text.contains(&format!("\n{name}=mine\n"));
+    let recording = read_recording(&scratch);
+    assert_eq!(PERSONAL_VARIABLES.map(|name| has(&recording, name)), [false; 5]);
+    assert_eq!(INHERITED_VARIABLES.map(|name| has(&recording, name)), [true; 4]);
+    assert!(
+        recording.contains("\nKUBECTL_KYAML=set\n") && recording.contains("\nkind: Preference\n")
+    );
 
     let scratch = Scratch::new();
-    let other = RunFile::new(&noting(&scratch, &suites::zoo(suites::KUBERNETES)));
+    let other = RunFile::new(&recording_wrapper(&scratch, &suites::zoo(suites::KUBERNETES)));
     let other = other.set(&["suite", "focus"], json!(["Names"])).target("t", &["a"]);
     // Some of these specs fail on purpose.
-    let _ = run(&scratch, other, as_a_user).expect(1);
-    assert_eq!(PERSONAL.map(|name| has(&noted(&scratch), name)), [true; 5]);
+    let _ = run(&scratch, other, set_user_variables).expect(1);
+    assert_eq!(PERSONAL_VARIABLES.map(|name| has(&read_recording(&scratch), name)), [true; 5]);
 }
 
 #[test]
@@ -86,10 +96,10 @@ fn a_kubectl_that_accepts_no_other_kuberc_gets_none() {
         let kubectl =
             scratch.write("kubectl", &format!("#!/bin/sh\necho Client Version: {version}"));
         fs::set_permissions(kubectl, Permissions::from_mode(0o755)).unwrap();
-        let file = kubernetes(&scratch, &east)
+        let file = kubectl_specs(&scratch, &east)
             .set(&["suite", "args"], json!(["--kubectl-path=./kubectl"]));
         let _ = run(&scratch, file, |command| _ = command.env("HOME", scratch.path())).expect(0);
-        assert_eq!(noted(&scratch).contains("\nKUBERC=off\n"), is_off, "{version}");
+        assert_eq!(read_recording(&scratch).contains("\nKUBERC=off\n"), is_off, "{version}");
     }
 }
 
@@ -97,14 +107,14 @@ fn a_kubectl_that_accepts_no_other_kuberc_gets_none() {
 fn missing_programs_are_named_before_the_run() {
     let lab = Lab::new();
     let (east, scratch) = (lab.cluster("east"), Scratch::new());
-    let ended =
-        run(&scratch, kubernetes(&scratch, &east).env("PATH", "/nowhere"), |_| {}).expect(0);
+    let output =
+        run(&scratch, kubectl_specs(&scratch, &east).env("PATH", "/nowhere"), |_| {}).expect(0);
     let doctor = scratch.run(["doctor", "--json", "-f", "run.yaml"]).stdout;
-    for words in
+    for message in
         ["not found on this host: `diff`", "diffutils", "not found on this host: `kubectl`"]
     {
-        assert_eq!(ended.stderr.matches(words).count(), 1, "{}", ended.stderr);
-        assert!(doctor.contains(words), "{doctor}");
+        assert_eq!(output.stderr.matches(message).count(), 1, "{}", output.stderr);
+        assert!(doctor.contains(message), "{doctor}");
     }
 }
 
@@ -113,13 +123,14 @@ fn patched(scratch: &Scratch, program: &Path, old: &str, new: &str) -> Option<Pa
     let copy = scratch.path().join("patched");
     assert!(Command::new("strip").arg("-o").arg(&copy).arg(program).status().unwrap().success());
     let bytes = fs::read(&copy).unwrap();
-    let at = bytes.windows(old.len()).take(1 << 20).position(|window| window == old.as_bytes())?;
-    // Another program writes it: a child of this one could inherit the open file, and keep it from starting.
+    let offset =
+        bytes.windows(old.len()).take(1 << 20).position(|window| window == old.as_bytes())?;
+    // `dd` writes the copy: a child of this process could inherit the open file, and keep the copy from being executed.
     let mut dd = Command::new("dd");
     dd.arg(format!("if={}", scratch.write("name", new).display()))
         .arg(format!("of={}", copy.display()));
     assert!(
-        dd.args(["bs=1", "conv=notrunc", "status=none", &format!("seek={at}")])
+        dd.args(["bs=1", "conv=notrunc", "status=none", &format!("seek={offset}")])
             .status()
             .unwrap()
             .success()
@@ -129,15 +140,15 @@ fn patched(scratch: &Scratch, program: &Path, old: &str, new: &str) -> Option<Pa
 
 #[test]
 fn a_suite_for_another_c_library_is_refused_with_a_hint() {
-    for (old, new, said) in
+    for (old, new, message) in
         [("/ld-linux", "/ld-other", "needs the loader"), ("GLIBC_2.", "GLIBC_9.", "GLIBC_9.")]
     {
         let scratch = Scratch::new();
         let suite = patched(&scratch, Path::new("/bin/sleep"), old, new).unwrap();
         let by_file = run(&scratch, RunFile::new(&suite).target("t", &["a"]), |_| {});
-        for ended in [by_file, scratch.run(["run", "--suite", suite.to_str().unwrap()])] {
-            let text = ended.expect(3).stderr;
-            assert!(text.contains(said) && text.contains("--in-cluster"), "{text}");
+        for output in [by_file, scratch.run(["run", "--suite", suite.to_str().unwrap()])] {
+            let text = output.expect(3).stderr;
+            assert!(text.contains(message) && text.contains("--in-cluster"), "{text}");
         }
     }
 }
@@ -147,8 +158,8 @@ fn the_suite_does_not_wait_for_the_pods_of_a_lost_node() {
     let lab = Lab::new();
     let (east, scratch) = (lab.cluster("east"), Scratch::new());
     // The node is lost after the run has looked at the cluster.
-    east.server.on(|asked, objects| {
-        if asked.method == "POST" && asked.path.ends_with("/leases") {
+    east.server.on(|request, objects| {
+        if request.method == "POST" && request.path.ends_with("/leases") {
             let conditions = json!([{"type": "Ready", "status": "Unknown"}]);
             let ready = json!([{"type": "Ready", "status": "True"}]);
             objects.put("/api/v1/nodes/usable", json!({"status": {"conditions": ready}}));
@@ -158,23 +169,23 @@ fn the_suite_does_not_wait_for_the_pods_of_a_lost_node() {
         }
         None
     });
-    let file =
-        kubernetes(&scratch, &east).set(&["suite", "args"], json!(["--allowed-not-ready-nodes=1"]));
+    let file = kubectl_specs(&scratch, &east)
+        .set(&["suite", "args"], json!(["--allowed-not-ready-nodes=1"]));
     let _ = run(&scratch, file, |_| {}).expect(0);
-    assert!(noted(&scratch).contains("--minStartupPods=-1"));
+    assert!(read_recording(&scratch).contains("--minStartupPods=-1"));
 
     let scratch = Scratch::new();
-    let _ = run(&scratch, kubernetes(&scratch, &east), |_| {}).expect(0);
-    assert!(noted(&scratch).contains("--allowed-not-ready-nodes=1 --minStartupPods=-1"));
+    let _ = run(&scratch, kubectl_specs(&scratch, &east), |_| {}).expect(0);
+    assert!(read_recording(&scratch).contains("--allowed-not-ready-nodes=1 --minStartupPods=-1"));
 }
 
 /// Process 1 counts the nodes by itself, and tells no other process.
 #[test]
-fn the_other_processes_are_told_the_number_of_nodes_unless_the_user_does_that() {
+fn the_other_processes_get_num_nodes_unless_the_user_sets_it() {
     let lab = Lab::new();
     let east = lab.cluster("east");
-    east.server.on(|asked, objects| {
-        if asked.method == "POST" && asked.path.ends_with("/leases") {
+    east.server.on(|request, objects| {
+        if request.method == "POST" && request.path.ends_with("/leases") {
             let status = json!({"conditions": [{"type": "Ready", "status": "True"}]});
             for (name, is_cordoned) in [("a", false), ("b", false), ("c", true)] {
                 let node = json!({"spec": {"unschedulable": is_cordoned}, "status": status});
@@ -183,21 +194,21 @@ fn the_other_processes_are_told_the_number_of_nodes_unless_the_user_does_that() 
         }
         None
     });
-    let told = |args: &[&str]| {
+    let num_nodes_flags = |args: &[&str]| {
         let scratch = Scratch::new();
-        let file = kubernetes(&scratch, &east).set(&["suite", "args"], json!(args));
+        let file = kubectl_specs(&scratch, &east).set(&["suite", "args"], json!(args));
         let _ = run(&scratch, file, |_| {}).expect(0);
-        let noted = noted(&scratch);
-        let flags = noted.split_whitespace().filter(|word| word.starts_with("--num-nodes"));
+        let text = read_recording(&scratch);
+        let flags = text.split_whitespace().filter(|word| word.starts_with("--num-nodes"));
         flags.map(str::to_owned).collect::<Vec<_>>()
     };
-    assert_eq!(told(&[]), ["--num-nodes=2"]);
-    assert_eq!(told(&["--num-nodes=7"]), ["--num-nodes=7"; 2]);
+    assert_eq!(num_nodes_flags(&[]), ["--num-nodes=2"]);
+    assert_eq!(num_nodes_flags(&["--num-nodes=7"]), ["--num-nodes=7"; 2]);
 }
 
-/// The program needs a library that only this host has, as if its glibc were newer than that of the pods.
+/// The `multibeam` binary needs a library that only this host has, as if its glibc were newer than that of the pods.
 #[test]
-fn a_program_brings_the_libraries_that_its_pods_lack() {
+fn the_binary_brings_the_libraries_that_its_pods_lack() {
     let lab = Lab::new();
     let (east, scratch) = (lab.cluster("east"), Scratch::new());
     east.server.run_pods();
@@ -209,24 +220,24 @@ fn a_program_brings_the_libraries_that_its_pods_lack() {
     symlink(library, scratch.path().join("libnewer.so.1")).unwrap();
     assert!(!Command::new(&program).arg("--version").output().unwrap().status.success());
     scratch.set_program(&program);
-    let file = kubernetes(&scratch, &east).without_binary();
+    let file = kubectl_specs(&scratch, &east).without_binary();
     let file = file.set(&["pods"], json!({"suite": scratch.path().join("suite.test")}));
 
     // The pod's copy installs itself elsewhere, while a spec runs.
-    let again = r#"[ -z "$MULTIBEAM_CLUSTER" ] || [ -e again ] || { mkdir again && "$HOME/multibeam" install again; }"#;
+    let install_command = r#"[ -z "$MULTIBEAM_CLUSTER" ] || [ -e again ] || { mkdir again && "$HOME/multibeam" install again; }"#;
     let script = fs::read_to_string(scratch.path().join("suite.test")).unwrap();
-    scratch.write("suite.test", &script.replace("\nexec ", &format!("\n{again}\nexec ")));
+    scratch.write("suite.test", &script.replace("\nexec ", &format!("\n{install_command}\nexec ")));
     let _ =
         run(&scratch, file, |command| _ = command.env("LD_LIBRARY_PATH", scratch.path())).expect(0);
     assert_eq!(scratch.results().report("t").count("passed"), 2);
-    let seen = noted(&scratch);
-    assert!(!seen.contains("multibeam.lib") && !seen.contains("\nLD_"), "{seen}");
+    let recording = read_recording(&scratch);
+    assert!(!recording.contains("multibeam.lib") && !recording.contains("\nLD_"), "{recording}");
 
     // That copy starts itself again for a run in the background, and as a guard.
     let scratch_of_copy = Scratch::new();
     scratch_of_copy.set_program(&scratch.path().join("again/multibeam"));
     scratch_of_copy
-        .run_file("run.yaml", scratch_of_copy.gated(kubernetes(&scratch_of_copy, &east)));
+        .run_file("run.yaml", scratch_of_copy.gated(kubectl_specs(&scratch_of_copy, &east)));
     let run = scratch_of_copy.run(["run", "--detach", "-f", "run.yaml"]).expect(0).stdout;
     let attached = scratch_of_copy.start(["attach", "--plain", run.trim()]);
     attached.wait_for_output("following run");

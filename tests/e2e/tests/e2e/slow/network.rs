@@ -15,25 +15,24 @@ use crate::support::netns::{
 };
 
 /// A lease that is longer than any fault here, so that no worker is given up.
-const LONG: &str = "2m";
+const LONG_LEASE: &str = "2m";
 
 /// A lease after which a worker is given up soon.
-const SHORT: &str = "20s";
+const SHORT_LEASE: &str = "20s";
 
-/// All aggregators except for this one.
-fn others(than: &str) -> Vec<&'static str> {
-    AGGREGATORS.into_iter().filter(|host| *host != than).collect()
+fn aggregators_except(excluded: &str) -> Vec<&'static str> {
+    AGGREGATORS.into_iter().filter(|host| *host != excluded).collect()
 }
 
 #[test]
 fn the_leader_and_a_worker_are_killed() {
     let Some(mut system) = System::start() else { return };
-    let run = system.submit(Suite::Shaped, SHORT);
+    let run = system.submit(Suite::Shaped, SHORT_LEASE);
     let leader = system.leader(&AGGREGATORS);
     system.kill(leader);
     system.wait_for_specs();
     system.crash("a1");
-    system.faults(&[]);
+    system.set_faults(&[]);
     system.start_on(leader);
     system.start_on("a1");
     system.finish(&run);
@@ -42,13 +41,13 @@ fn the_leader_and_a_worker_are_killed() {
 #[test]
 fn the_leader_is_cut_off() {
     let Some(system) = System::start() else { return };
-    let run = system.submit(Suite::Shaped, LONG);
+    let run = system.submit(Suite::Shaped, LONG_LEASE);
     let leader = system.leader(&AGGREGATORS);
-    system.faults(&[Fault::Isolated(leader)]);
-    let _ = system.leader(&others(leader));
+    system.set_faults(&[Fault::Isolated(leader)]);
+    let _ = system.leader(&aggregators_except(leader));
     // All clients now use another leader, although their connections to this one were never closed.
     system.wait_for_specs();
-    system.faults(&[]);
+    system.set_faults(&[]);
     system.wait_for_all_aggregators();
     system.finish(&run);
 }
@@ -56,12 +55,12 @@ fn the_leader_is_cut_off() {
 #[test]
 fn the_leader_sends_but_receives_nothing() {
     let Some(system) = System::start() else { return };
-    let run = system.submit(Suite::Shaped, LONG);
+    let run = system.submit(Suite::Shaped, LONG_LEASE);
     let leader = system.leader(&AGGREGATORS);
-    system.faults(&[Fault::Deaf(leader)]);
-    let _ = system.leader(&others(leader));
+    system.set_faults(&[Fault::InboundBlocked(leader)]);
+    let _ = system.leader(&aggregators_except(leader));
     system.wait_for_specs();
-    system.faults(&[]);
+    system.set_faults(&[]);
     system.wait_for_all_aggregators();
     system.finish(&run);
 }
@@ -69,20 +68,20 @@ fn the_leader_sends_but_receives_nothing() {
 #[test]
 fn a_follower_comes_and_goes_and_a_worker_loses_packets() {
     let Some(system) = System::start() else { return };
-    let run = system.submit(Suite::Shaped, LONG);
-    let follower = others(system.leader(&AGGREGATORS))[0];
+    let run = system.submit(Suite::Shaped, LONG_LEASE);
+    let follower = aggregators_except(system.leader(&AGGREGATORS))[0];
     let lossy = Fault::Lossy("a1", &AGGREGATORS, 20);
-    // These sleeps wait for nothing: they are the rhythm in which the link flaps.
+    // These sleeps set the interval at which the link flaps.
     for round in 0..8 {
-        system.faults(&[lossy, Fault::Isolated(follower)]);
+        system.set_faults(&[lossy, Fault::Isolated(follower)]);
         std::thread::sleep(Duration::from_secs(1));
-        system.faults(&[lossy]);
+        system.set_faults(&[lossy]);
         std::thread::sleep(Duration::from_secs(1));
         if round == 1 {
             system.wait_for_specs();
         }
     }
-    system.faults(&[]);
+    system.set_faults(&[]);
     system.wait_for_all_aggregators();
     system.finish(&run);
 }
@@ -90,37 +89,37 @@ fn a_follower_comes_and_goes_and_a_worker_loses_packets() {
 #[test]
 fn the_active_coordinator_is_suspended_and_comes_back() {
     let Some(system) = System::start() else { return };
-    let run = system.submit(Suite::Zoo, LONG);
+    let run = system.submit(Suite::Zoo, LONG_LEASE);
     let [first, second] = COORDINATORS;
     system.signal(first, Signal::SIGSTOP);
-    system.wait_until_said(second, BECAME_ACTIVE);
+    system.wait_for_log(second, BECAME_ACTIVE);
     system.signal(first, Signal::SIGCONT);
-    system.wait_until_said(first, ON_STANDBY);
+    system.wait_for_log(first, ON_STANDBY);
     system.finish(&run);
 }
 
 #[test]
 fn the_active_coordinator_is_cut_off_from_the_workers() {
     let Some(system) = System::start() else { return };
-    let run = system.submit(Suite::Zoo, LONG);
-    let before = system.complaints();
+    let run = system.submit(Suite::Zoo, LONG_LEASE);
+    let before = system.reconnect_counts();
     // It stays active, because it still reaches the ledger.
-    system.faults(&[Fault::Apart(COORDINATORS[0], &WORKERS)]);
-    system.wait_for_complaints(&before);
-    system.faults(&[]);
+    system.set_faults(&[Fault::Partitioned(COORDINATORS[0], &WORKERS)]);
+    system.wait_for_reconnect_attempts(&before);
+    system.set_faults(&[]);
     system.finish(&run);
 }
 
 #[test]
-fn the_active_coordinator_is_cut_off_from_everybody() {
+fn the_active_coordinator_is_cut_off_from_all_hosts() {
     let Some(system) = System::start() else { return };
-    let run = system.submit(Suite::Shaped, LONG);
+    let run = system.submit(Suite::Shaped, LONG_LEASE);
     let [first, second] = COORDINATORS;
-    system.faults(&[Fault::Isolated(first)]);
-    system.wait_until_said(second, BECAME_ACTIVE);
+    system.set_faults(&[Fault::Isolated(first)]);
+    system.wait_for_log(second, BECAME_ACTIVE);
     system.wait_for_specs();
-    system.faults(&[]);
-    system.wait_until_said(first, ON_STANDBY);
+    system.set_faults(&[]);
+    system.wait_for_log(first, ON_STANDBY);
     system.finish(&run);
 }
 
@@ -131,8 +130,8 @@ fn a_worker_at_its_serial_specs_is_cut_off_from_the_coordinators() {
     let Some(mut system) = System::start() else { return };
     let run = system.submit(Suite::Serial, "10s");
     let host = system.wait_for_serial_specs("a", 2);
-    system.faults(&[Fault::Apart(host, &COORDINATORS)]);
+    system.set_faults(&[Fault::Partitioned(host, &COORDINATORS)]);
     system.wait_until_given_up(host);
-    system.faults(&[]);
+    system.set_faults(&[]);
     system.finish(&run);
 }

@@ -22,15 +22,14 @@ fn shaped() -> RunFile {
         .target("t", &["a", "b"])
 }
 
-/// How many specs have begun.
-fn begun(scratch: &Scratch) -> usize {
+fn started_specs(scratch: &Scratch) -> usize {
     ["a", "b"].iter().map(|cluster| trace::executions(&scratch.trace(cluster)).len()).sum()
 }
 
 fn wait_for_specs(scratch: &Scratch, count: usize) {
     wait_for("specs to run on both clusters", || {
         let both = ["a", "b"].iter().all(|cluster| scratch.trace(cluster).len() > 4);
-        (both && begun(scratch) >= count).then_some(())
+        (both && started_specs(scratch) >= count).then_some(())
     });
 }
 
@@ -56,27 +55,27 @@ fn assert_once(scratch: &Scratch, results: &Results) {
 }
 
 #[test]
-fn the_active_one_is_killed() {
+fn the_active_coordinator_is_killed() {
     let scratch = Scratch::new();
     let mut system = System::with_coordinators(&scratch, 2);
     let path = scratch.run_file("run.yaml", shaped());
-    let run = system.user(&["run", "--plain", "-f", path.to_str().unwrap()]);
+    let run = system.user_args(&["run", "--plain", "-f", path.to_str().unwrap()]);
     let run = scratch.start(run);
     wait_for_specs(&scratch, 10);
     let before = processes::suites(scratch.path()).len();
     system.kill_coordinator(0);
     // The view finds the coordinator that takes over, and shows the end.
-    let ended = run.wait().expect(0);
-    assert!(ended.stdout.contains("looking for the active one"), "{}", ended.stdout);
+    let output = run.wait().expect(0);
+    assert!(output.stdout.contains("looking for the active one"), "{}", output.stdout);
     assert!(before > 0);
     let results = scratch.results();
     assert_once(&scratch, &results);
     assert_eq!(results.read("t/conformance.yaml").matches("codename").count(), 402);
-    processes::wait_until_gone(scratch.path());
+    processes::wait_for_suites_to_exit(scratch.path());
 }
 
 #[test]
-fn the_active_one_is_suspended_and_comes_back() {
+fn the_active_coordinator_is_suspended_and_comes_back() {
     let scratch = Scratch::new();
     let system = System::with_coordinators(&scratch, 2);
     let run = system.submit(shaped());
@@ -85,7 +84,7 @@ fn the_active_one_is_suspended_and_comes_back() {
     wait_for("the other one to become active", || {
         system.coordinator(1).stderr().contains("became the active coordinator").then_some(())
     });
-    let so_far = begun(&scratch);
+    let so_far = started_specs(&scratch);
     system.coordinator(0).signal(Signal::SIGCONT);
     wait_for("the first one to notice it", || {
         system.coordinator(0).stderr().contains("on standby").then_some(())
@@ -102,8 +101,9 @@ fn the_active_one_is_suspended_and_comes_back() {
 fn both_are_behind_one_address_and_the_active_one_hangs() {
     let scratch = Scratch::new();
     let mut relay = None;
-    let system =
-        System::reached_by(&scratch, 2, |urls| vec![relay.insert(Relay::start(&urls)).url.clone()]);
+    let system = System::with_mapped_urls(&scratch, 2, |urls| {
+        vec![relay.insert(Relay::start(&urls)).url.clone()]
+    });
     let relay = relay.unwrap();
     let run = system.submit(shaped());
     wait_for_specs(&scratch, 10);
@@ -112,16 +112,16 @@ fn both_are_behind_one_address_and_the_active_one_hangs() {
     let next =
         scratch.run_file("next.yaml", RunFile::new(&suites::zoo(VERSION)).target("t", &["a"]));
     let args = ["run", "--detach", "-f", next.to_str().unwrap()];
-    let next = scratch.start(system.user(&args));
+    let next = scratch.start(system.user_args(&args));
     wait_for("the other one to become active", || {
         system.coordinator(1).stderr().contains("became the active coordinator").then_some(())
     });
     relay.route(1);
-    let so_far = begun(&scratch);
+    let so_far = started_specs(&scratch);
     system.coordinator(0).signal(Signal::SIGCONT);
     wait_for_specs(&scratch, so_far + 10);
     let next = next.wait().expect(0).stdout.trim().to_owned();
-    // While the first one has the cluster, so that it begins nothing.
+    // Cancel the second run while the first still has the cluster, so that it starts no spec.
     let _ = system.run(&["cancel", &next]).expect(0);
     let results = system.finish(&run, 0);
     let _ = system.run(&["attach", "--plain", &next]);
@@ -129,28 +129,28 @@ fn both_are_behind_one_address_and_the_active_one_hangs() {
 }
 
 #[test]
-fn the_active_one_shuts_down_cleanly() {
+fn the_active_coordinator_shuts_down_cleanly() {
     let scratch = Scratch::new();
     let mut system = System::with_coordinators(&scratch, 2);
     let path = scratch.run_file("run.yaml", shaped());
-    let run = system.user(&["run", "--plain", "-f", path.to_str().unwrap()]);
+    let run = system.user_args(&["run", "--plain", "-f", path.to_str().unwrap()]);
     let run = scratch.start(run);
     wait_for_specs(&scratch, 10);
     // This stream does not end before the coordinator.
-    let logs = scratch.start(system.user(&["logs", "--follow"]));
+    let logs = scratch.start(system.user_args(&["logs", "--follow"]));
     logs.wait_for_output("[sig-");
     let first = system.coordinator_programs[0].take().unwrap();
     first.signal(Signal::SIGTERM);
     let first = first.wait().expect(0);
     assert!(first.stderr.contains("drained in time"), "{}", first.stderr);
-    // Nobody has to wait until it has been silent for long enough.
+    // The standby coordinator need not wait for a timeout.
     assert!(first.stderr.contains("gave up the active role"), "{}", first.stderr);
     let followed = logs.wait();
     assert!(followed.stderr.contains("this coordinator is shutting down"), "{}", followed.stderr);
-    let ended = run.wait().expect(0);
-    assert!(ended.stdout.contains("looking for the active one"), "{}", ended.stdout);
+    let output = run.wait().expect(0);
+    assert!(output.stdout.contains("looking for the active one"), "{}", output.stdout);
     assert_once(&scratch, &scratch.results());
-    processes::wait_until_gone(scratch.path());
+    processes::wait_for_suites_to_exit(scratch.path());
 }
 
 #[test]
@@ -164,8 +164,8 @@ fn a_cancellation_outlives_its_coordinator() {
     let results = system.finish(&run, 2);
     let target = results.target("t");
     assert_eq!(target["verdict"], "incomplete");
-    assert!(begun(&scratch) < quarter::SPECS, "the run was not cancelled");
-    processes::wait_until_gone(scratch.path());
+    assert!(started_specs(&scratch) < quarter::SPECS, "the run was not cancelled");
+    processes::wait_for_suites_to_exit(scratch.path());
 }
 
 #[test]

@@ -34,7 +34,7 @@ pub(crate) struct Span {
 
 impl Span {
     /// The value of an attribute; empty if there is none.
-    pub(crate) fn text(&self, name: &str) -> &str {
+    pub(crate) fn attribute(&self, name: &str) -> &str {
         let mut matching = self.attributes.iter().filter(|(key, _)| key == name);
         let text = matching.next().map_or("", |(_, value)| value);
         assert!(matching.next().is_none(), "{name} twice in {self:?}");
@@ -46,7 +46,7 @@ impl Span {
 #[derive(Debug)]
 pub(crate) struct Collector {
     url: String,
-    kept: SpanStore,
+    store: SpanStore,
     _runtime: Runtime,
 }
 
@@ -69,14 +69,14 @@ impl Collector {
 
     fn serve(scheme: &str, mut server: Server) -> Self {
         let runtime = Runtime::new().unwrap();
-        let kept = SpanStore::default();
+        let store = SpanStore::default();
         let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
         let url = format!("{scheme}://{}", listener.local_addr().unwrap());
         let server = server
-            .add_service(TraceServiceServer::new(kept.clone()))
+            .add_service(TraceServiceServer::new(store.clone()))
             .serve_with_incoming(TcpListenerStream::new(listener));
         runtime.spawn(async move { server.await.unwrap() });
-        Self { url, kept, _runtime: runtime }
+        Self { url, store, _runtime: runtime }
     }
 
     pub(crate) fn url(&self) -> &str {
@@ -86,7 +86,7 @@ impl Collector {
     /// All spans so far. Programs wait for an answer before they end, so this includes all spans of programs
     /// that have ended.
     pub(crate) fn spans(&self) -> Vec<Span> {
-        self.kept.0.lock().unwrap().clone()
+        self.store.0.lock().unwrap().clone()
     }
 }
 
@@ -98,9 +98,9 @@ impl TraceService for SpanStore {
     ) -> Result<Response<ExportTraceServiceResponse>, Status> {
         let process = request.remote_addr().map(|address| address.to_string()).unwrap_or_default();
         for resource in request.into_inner().resource_spans {
-            let of =
+            let resource_attributes =
                 resource.resource.map(|resource| texts(resource.attributes)).unwrap_or_default();
-            let service = of.into_iter().find(|(key, _)| key == "service.name");
+            let service = resource_attributes.into_iter().find(|(key, _)| key == "service.name");
             let service = service.map(|(_, value)| value).unwrap_or_default();
             let spans = resource.scope_spans.into_iter().flat_map(|scope| scope.spans);
             self.0.lock().unwrap().extend(spans.map(|span| Span {
@@ -125,10 +125,10 @@ fn texts(attributes: Vec<KeyValue>) -> Vec<(String, String)> {
         Value::IntValue(value) => value.to_string(),
         other => format!("{other:?}"),
     };
-    let one = |pair: KeyValue| {
+    let to_pair = |pair: KeyValue| {
         (pair.key, pair.value.and_then(|any| any.value).map_or_else(String::new, text))
     };
-    attributes.into_iter().map(one).collect()
+    attributes.into_iter().map(to_pair).collect()
 }
 
 fn hex(bytes: &[u8]) -> String {

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use multibeam_e2e::Scratch;
 
-/// What a run says while its disk stalls.
+/// The message that a run prints while its disk stalls.
 pub(crate) const WAITING: &str = "waiting for the disk";
 
 /// The disk of the programs that are started with [`Self::variables`].
@@ -26,7 +26,7 @@ impl Disk {
         Self { library, stall: scratch.path().join("stall") }
     }
 
-    /// The beginning of a command line.
+    /// The variable assignments to put before a command line.
     pub(crate) fn variables(&self) -> String {
         format!("LD_PRELOAD={} DISK_STALL={}", self.library.display(), self.stall.display())
     }

@@ -1,4 +1,4 @@
-//! A directory with the generated suite as `s.test`, and a description for it.
+//! A scratch directory with the generated Ginkgo suite as `s.test`, and the JSON from which the suite builds its specs.
 
 use std::process::Command;
 
@@ -6,21 +6,21 @@ use multibeam_e2e::{Program, ProgramOutput, Results, RunFile, Scratch, suites, w
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use super::processes::{DetachedRunGuard, wait_until_gone};
+use super::processes::{DetachedRunGuard, wait_for_suites_to_exit};
 
 /// A spec. It does the first action the first time, and so on.
-pub(crate) fn it(text: &str, does: &[&str]) -> Value {
-    json!({"kind": "It", "text": text, "does": does})
+pub(crate) fn it(text: &str, actions: &[&str]) -> Value {
+    json!({"kind": "It", "text": text, "does": actions})
 }
 
-/// A node that is no spec.
-pub(crate) fn node(kind: &str, does: &[&str]) -> Value {
-    json!({"kind": kind, "does": does})
+/// A Ginkgo node other than a spec, such as `BeforeSuite`.
+pub(crate) fn node(kind: &str, actions: &[&str]) -> Value {
+    json!({"kind": kind, "does": actions})
 }
 
 /// A `ReportAfterSuite` that acts if it sees that a spec has passed.
-pub(crate) fn check_after(spec: &str, does: &str) -> Value {
-    json!({"kind": "ReportAfterSuite", "text": spec, "does": [does]})
+pub(crate) fn check_after(spec: &str, action: &str) -> Value {
+    json!({"kind": "ReportAfterSuite", "text": spec, "does": [action]})
 }
 
 pub(crate) fn ordered(text: &str, children: &[Value]) -> Value {
@@ -43,11 +43,11 @@ pub(crate) struct GeneratedSuite {
 
 impl GeneratedSuite {
     pub(crate) fn new(nodes: &[Value]) -> Self {
-        Self::described(json!({"nodes": nodes}))
+        Self::from_description(json!({"nodes": nodes}))
     }
 
     /// The nodes get their ids in the order in which they are written, from 1.
-    pub(crate) fn described(mut suite: Value) -> Self {
+    pub(crate) fn from_description(mut suite: Value) -> Self {
         fn number(nodes: &mut Value, last: &mut u32) {
             for node in nodes.as_array_mut().into_iter().flatten() {
                 *last += 1;
@@ -88,7 +88,7 @@ impl GeneratedSuite {
         self.scratch.write("run.yaml", &change(self.file()).text());
     }
 
-    /// The program with these arguments. Variables may come before them, as in a shell.
+    /// A `multibeam` command with these arguments. Variables may come before them, as in a shell.
     pub(crate) fn command(&self, line: &str) -> Command {
         let words = shlex::split(line).unwrap();
         let variables: Vec<_> = words.iter().map_while(|word| word.split_once('=')).collect();
@@ -101,30 +101,30 @@ impl GeneratedSuite {
         Program::start(self.command(line))
     }
 
-    /// All that a command prints.
+    /// Runs a command, checks its exit status, and returns its stdout followed by its stderr.
     #[track_caller]
     pub(crate) fn output(&self, line: &str, status: i32) -> String {
-        let ended = self.start(line).wait().expect(status);
-        ended.stdout + &ended.stderr
+        let output = self.start(line).wait().expect(status);
+        output.stdout + &output.stderr
     }
 
     /// Waits until a node pauses. False if the program ends before that.
-    pub(crate) fn pauses(&self, program: &mut Program) -> bool {
+    pub(crate) fn wait_for_pause(&self, program: &mut Program) -> bool {
         let is_paused = || self.scratch.path().join("suite/paused").exists();
         wait_for("a pause", || (is_paused() || program.has_ended()).then(is_paused))
     }
 
-    pub(crate) fn go_on(&self) {
+    pub(crate) fn unpause(&self) {
         self.scratch.write("suite/go-on", "");
     }
 
-    /// Sends a command a signal when a node pauses, and lets that node go on when the signal has had its effect.
+    /// Sends a command a signal when a node pauses, and unpauses that node once the signal has taken effect.
     pub(crate) fn interrupt(&self, line: &str, signal: Signal) -> ProgramOutput {
         let mut program = self.start(line);
-        if self.pauses(&mut program) {
+        if self.wait_for_pause(&mut program) {
             program.signal(signal);
             if signal == Signal::SIGKILL {
-                wait_until_gone(self.scratch.path());
+                wait_for_suites_to_exit(self.scratch.path());
             } else {
                 wait_for("the stop", || {
                     (program.has_ended()
@@ -133,7 +133,7 @@ impl GeneratedSuite {
                 });
             }
         }
-        self.go_on();
+        self.unpause();
         program.wait()
     }
 
@@ -162,7 +162,7 @@ impl GeneratedSuite {
     /// Starts a command, and waits until a node pauses.
     pub(crate) fn start_paused(&self, line: &str) -> Program {
         let mut program = self.start(line);
-        assert!(self.pauses(&mut program), "{:?}", program.wait());
+        assert!(self.wait_for_pause(&mut program), "{:?}", program.wait());
         program
     }
 }

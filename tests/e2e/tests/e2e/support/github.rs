@@ -12,14 +12,14 @@ use serde_json::Value;
 /// Values of expressions by their names, such as `matrix.shard`, or variables.
 pub(crate) type NamedValues = BTreeMap<String, String>;
 
-/// What stays between jobs.
+/// The state that persists between jobs.
 pub(crate) struct GitHub<'a> {
     pub(crate) scratch: &'a Scratch,
     /// The variables of all steps.
     pub(crate) env: NamedValues,
     /// The keys of the caches, the oldest first.
     pub(crate) caches: Vec<String>,
-    /// All that the last job has printed.
+    /// The output of the last job.
     pub(crate) log: String,
 }
 
@@ -32,7 +32,7 @@ pub(crate) fn yaml(path: &str) -> Value {
     serde_saphyr::from_str(&fs::read_to_string(root().join(path)).unwrap()).unwrap()
 }
 
-pub(crate) fn names<const N: usize>(pairs: [(&str, &str); N]) -> NamedValues {
+pub(crate) fn named_values<const N: usize>(pairs: [(&str, &str); N]) -> NamedValues {
     pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
 }
 
@@ -77,12 +77,12 @@ fn expand(map: &Value, context: &NamedValues) -> NamedValues {
         .collect()
 }
 
-/// Copies a file or a directory. Gives whether it exists.
-fn copy(from: &Path, to: &Path, hidden: bool) -> bool {
+/// Copies a file or a directory. Returns whether it exists.
+fn copy(from: &Path, to: &Path, include_hidden: bool) -> bool {
     if from.is_dir() {
         for name in fs::read_dir(from).unwrap().map(|entry| entry.unwrap().file_name()) {
-            if hidden || !name.to_string_lossy().starts_with('.') {
-                copy(&from.join(&name), &to.join(&name), hidden);
+            if include_hidden || !name.to_string_lossy().starts_with('.') {
+                copy(&from.join(&name), &to.join(&name), include_hidden);
             }
         }
     } else if from.exists() {
@@ -99,17 +99,17 @@ impl GitHub<'_> {
     }
 
     /// Empties the workspace, as for a new machine.
-    pub(crate) fn begin_job(&mut self) {
+    pub(crate) fn start_job(&mut self) {
         let _ = fs::remove_dir_all(self.workspace());
         fs::create_dir_all(self.workspace().join("temp")).unwrap();
         self.log.clear();
     }
 
-    /// Runs a job of a workflow, and gives whether it has passed. `context` has its matrix.
+    /// Runs a job of a workflow, and returns whether it has passed. `context` has its matrix.
     pub(crate) fn job(&mut self, job: &Value, mut context: NamedValues) -> bool {
-        self.begin_job();
+        self.start_job();
         let temp = self.workspace().join("temp").display().to_string();
-        context.extend(names([
+        context.extend(named_values([
             ("always()", "true"),
             ("runner.temp", &temp),
             ("github.run_id", &self.env["GITHUB_RUN_ID"]),
@@ -117,30 +117,31 @@ impl GitHub<'_> {
             ("github.action_repository", "OWNER/multibeam"),
         ]));
         let action = root().display().to_string();
-        self.env.extend(names([
+        self.env.extend(named_values([
             ("RUNNER_TEMP", &temp),
             ("GITHUB_ACTION_PATH", &action),
             ("GITHUB_WORKFLOW", "w"),
         ]));
-        self.env.extend(names([
+        self.env.extend(named_values([
             ("RUNNER_OS", "Linux"),
             ("RUNNER_ARCH", "X64"),
             ("GITHUB_STEP_SUMMARY", "summary.md"),
         ]));
-        self.env.extend(names([("GITHUB_OUTPUT", "temp/output"), ("GITHUB_PATH", "temp/path")]));
+        self.env
+            .extend(named_values([("GITHUB_OUTPUT", "temp/output"), ("GITHUB_PATH", "temp/path")]));
         self.steps(&job["steps"], &mut context)
     }
 
-    /// Runs a script in the workspace, and gives whether it has passed.
+    /// Runs a script in the workspace, and returns whether it has passed.
     pub(crate) fn shell(&mut self, script: &str, env: &NamedValues) -> bool {
         let added = fs::read_to_string(self.workspace().join("temp/path")).unwrap_or_default();
         let mut bash =
             self.scratch.multibeam_at(Path::new("bash"), ["-eo", "pipefail", "-c", script]);
         bash.current_dir(self.workspace()).envs(&self.env).envs(env);
         bash.env("PATH", added.replace('\n', ":") + &self.env["PATH"]);
-        let ended = Program::start(bash).wait();
-        self.log += &format!("{}{}", ended.stdout, ended.stderr);
-        ended.code() == 0
+        let output = Program::start(bash).wait();
+        self.log += &format!("{}{}", output.stdout, output.stderr);
+        output.code() == 0
     }
 
     fn steps(&mut self, steps: &Value, context: &mut NamedValues) -> bool {
@@ -202,14 +203,15 @@ impl GitHub<'_> {
                 if let Some(key) = newest("key").or_else(|| newest("restore-keys")) {
                     copy(&caches.join(key), &path, true);
                     let hit = (*key == with["key"]).to_string();
-                    return (true, names([("cache-hit", &hit), ("cache-matched-key", key)]));
+                    return (true, named_values([("cache-hit", &hit), ("cache-matched-key", key)]));
                 }
             }
             "actions/upload-artifact" => {
-                let hidden = with.get("include-hidden-files").is_some_and(|value| value == "true");
+                let include_hidden =
+                    with.get("include-hidden-files").is_some_and(|value| value == "true");
                 let to = artifacts.join(&with["name"]);
                 let to = if path.is_file() { to.join(path.file_name().unwrap()) } else { to };
-                copy(&path, &to, hidden);
+                copy(&path, &to, include_hidden);
                 let refused =
                     Command::new("find").arg(&to).args(["-name", "*[\":<>|*?\r\n]*"]).output();
                 assert_eq!(String::from_utf8_lossy(&refused.unwrap().stdout), "", "refused names");

@@ -11,10 +11,10 @@ use tokio::runtime::Runtime;
 
 const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/multibeam-run";
 
-/// The runtime of the stand-ins.
+/// The Tokio runtime of the fake API servers.
 pub(crate) struct Lab(Runtime);
 
-/// A cluster.
+/// A fake API server and its kubeconfig.
 pub(crate) struct Cluster<'a> {
     lab: &'a Lab,
     pub(crate) name: &'static str,
@@ -59,13 +59,13 @@ impl Cluster<'_> {
     }
 
     /// The holder of the run lock.
-    pub(crate) fn holder(&self) -> Option<String> {
+    pub(crate) fn lock_holder(&self) -> Option<String> {
         let lease = self.server.objects(|objects| objects.all.get(LEASE).cloned())?;
         Some(lease["spec"]["holderIdentity"].as_str().unwrap_or_default().to_owned())
     }
 
     /// Adds a namespace that looks as if `manager` had created it.
-    pub(crate) fn leave(&self, namespace: &str, manager: &str) {
+    pub(crate) fn add_namespace(&self, namespace: &str, manager: &str) {
         let managed = json!([{"manager": manager, "operation": "Update", "apiVersion": "v1",
             "time": "2026-01-01T00:00:00Z", "fieldsType": "FieldsV1", "fieldsV1": {}}]);
         let metadata = json!({"labels": {"e2e-run": format!("run-of-{namespace}")},
@@ -75,22 +75,22 @@ impl Cluster<'_> {
     }
 
     /// Waits for a spec that runs, and creates a namespace in the name of its process.
-    pub(crate) fn leave_as_a_running_spec(&self, namespace: &str, scratch: &Scratch) {
+    pub(crate) fn add_namespace_of_running_spec(&self, namespace: &str, scratch: &Scratch) {
         let line = wait_for("a spec that runs", || {
             let executions = trace::executions(&scratch.trace(self.name));
-            let mut open = executions.into_iter().filter(|execution| execution.end.is_none());
-            open.next().map(|execution| execution.start)
+            let mut running = executions.into_iter().filter(|execution| execution.end.is_none());
+            running.next().map(|execution| execution.start)
         });
         // The user agent that client-go derives from the name of the process.
         let arguments = std::fs::read(format!("/proc/{}/cmdline", line.pid)).unwrap();
         let name = String::from_utf8(arguments.split(|byte| *byte == 0).next().unwrap().to_vec());
         let name = name.unwrap();
         assert!(name.contains(".mb-"), "{name}");
-        self.leave(namespace, name.rsplit('/').next().unwrap());
+        self.add_namespace(namespace, name.rsplit('/').next().unwrap());
     }
 
     /// Whether a namespace exists and is not being deleted.
-    pub(crate) fn has(&self, namespace: &str) -> bool {
+    pub(crate) fn has_namespace(&self, namespace: &str) -> bool {
         let object = self.server.objects(|objects| {
             objects.all.get(&format!("/api/v1/namespaces/{namespace}")).cloned()
         });
@@ -98,17 +98,17 @@ impl Cluster<'_> {
     }
 
     /// Records when a namespace is deleted, in nanoseconds since 1970.
-    pub(crate) fn note_deletion(&self, namespace: &'static str) -> Arc<Mutex<Option<i64>>> {
-        let noted = Arc::new(Mutex::new(None));
-        let note = Arc::clone(&noted);
+    pub(crate) fn record_deletion(&self, namespace: &'static str) -> Arc<Mutex<Option<i64>>> {
+        let deleted_at = Arc::new(Mutex::new(None));
+        let recorder = Arc::clone(&deleted_at);
         self.server.on(move |request, _| {
             if request.method == "DELETE" && request.path.ends_with(namespace) {
                 let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_nanos();
-                note.lock().unwrap().get_or_insert(i64::try_from(now).unwrap());
+                recorder.lock().unwrap().get_or_insert(i64::try_from(now).unwrap());
             }
             None
         });
-        noted
+        deleted_at
     }
 }
 

@@ -9,7 +9,7 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use super::generated::GeneratedSuite;
-use super::processes::wait_until_gone;
+use super::processes::wait_for_suites_to_exit;
 
 /// The specs. The first one may have a build number in its name.
 pub(crate) const SPECS: [&str; 14] = [
@@ -17,8 +17,8 @@ pub(crate) const SPECS: [&str; 14] = [
     "kilo", "lima", "mike", "november",
 ];
 
-/// The specs from here on are in an Ordered container.
-pub(crate) const ORDERED: usize = 11;
+/// The specs from this index on are in an Ordered container.
+pub(crate) const FIRST_ORDERED: usize = 11;
 
 /// One night.
 #[derive(Clone, Debug, Default)]
@@ -26,7 +26,7 @@ pub(crate) struct NightlyRun {
     /// The cells of the run file, with a letter for each spec: `P` passes, `F` fails, `S` skips itself, `H` is held
     /// back, `f` is filtered out, `-` is not in the suite. A job that leaves nothing has no letters.
     pub(crate) cells: BTreeMap<&'static str, Vec<u8>>,
-    pub(crate) known: BTreeSet<usize>,
+    pub(crate) known_failures: BTreeSet<usize>,
     pub(crate) build: Option<usize>,
     /// Whether one job runs all cells, and is killed.
     pub(crate) is_killed: bool,
@@ -38,8 +38,8 @@ pub(crate) struct NightlyRun {
 
 impl NightlyRun {
     /// A night of the cells `iptables` and `ipvs`, or only the first. The last letter of each is repeated.
-    pub(crate) fn of(cells: &[&str]) -> Self {
-        let all = |letters: &&str| {
+    pub(crate) fn from_letters(cells: &[&str]) -> Self {
+        let pad = |letters: &&str| {
             letters
                 .bytes()
                 .chain(letters.bytes().last().into_iter().cycle())
@@ -47,13 +47,13 @@ impl NightlyRun {
                 .collect()
         };
         Self {
-            cells: ["iptables", "ipvs"].into_iter().zip(cells.iter().map(all)).collect(),
+            cells: ["iptables", "ipvs"].into_iter().zip(cells.iter().map(pad)).collect(),
             ..Self::default()
         }
     }
 
     pub(crate) fn notes(&self) -> String {
-        self.known.iter().flat_map(|spec| ["known ", SPECS[*spec], "\n"]).collect()
+        self.known_failures.iter().flat_map(|spec| ["known ", SPECS[*spec], "\n"]).collect()
     }
 
     fn name(&self, spec: usize) -> String {
@@ -88,25 +88,25 @@ impl NightlyRun {
             let run = suite.start_paused("run -f run.yaml --results history");
             run.signal(Signal::SIGKILL);
             let _ = run.wait();
-            wait_until_gone(suite.scratch.path());
+            wait_for_suites_to_exit(suite.scratch.path());
             return None;
         }
         let merge = || suite.start("merge artifacts -f run.yaml --results history").wait().code();
-        for (at, (cell, letters)) in self.jobs().into_iter().enumerate() {
-            if self.has_late_job && at + 1 == self.jobs().len() {
+        for (index, (cell, letters)) in self.jobs().into_iter().enumerate() {
+            if self.has_late_job && index + 1 == self.jobs().len() {
                 assert!(merge() > 1);
             }
             self.describe(suite, letters);
-            let ended =
+            let output =
                 suite.start(&format!("run -f run.yaml --target {cell} --results artifacts")).wait();
-            assert!(ended.code() <= 1, "{}{}", ended.stdout, ended.stderr);
+            assert!(output.code() <= 1, "{}{}", output.stdout, output.stderr);
         }
         (0..=self.repeats).map(|_| merge()).max()
     }
 
     fn describe(&self, suite: &GeneratedSuite, letters: &[u8]) {
-        let spec = |at: usize| {
-            let does = match letters[at] {
+        let spec = |index: usize| {
+            let action = match letters[index] {
                 b'-' => return None,
                 b'F' => "fail",
                 b'S' => "skip",
@@ -114,19 +114,19 @@ impl NightlyRun {
                 _ => "pass",
             };
             Some(
-                json!({"id": at + 1, "line": at + 1, "kind": "It", "text": self.name(at), "does": [does]}),
+                json!({"id": index + 1, "line": index + 1, "kind": "It", "text": self.name(index), "does": [action]}),
             )
         };
-        let steps = Vec::from_iter((ORDERED..SPECS.len()).filter_map(spec));
+        let steps = Vec::from_iter((FIRST_ORDERED..SPECS.len()).filter_map(spec));
         let ordered = json!({"id": 99, "kind": "Describe", "text": "upgrade", "marks": ["Ordered"], "children": steps});
-        let nodes = Vec::from_iter((0..ORDERED).filter_map(spec).chain([ordered]));
+        let nodes = Vec::from_iter((0..FIRST_ORDERED).filter_map(spec).chain([ordered]));
         suite.scratch.write("suite.json", &json!({"nodes": nodes}).to_string());
     }
 
     /// Writes what [`Self::run`] would leave in `history`, as night `number` of at most 100.
     pub(crate) fn write(&self, suite: &GeneratedSuite, number: usize) {
-        let begun = Timestamp::now() - SignedDuration::from_mins(100 - number as i64);
-        let (jobs, started) = (self.jobs(), begun.to_string());
+        let start_time = Timestamp::now() - SignedDuration::from_mins(100 - number as i64);
+        let (jobs, started) = (self.jobs(), start_time.to_string());
         let early = jobs.split_last().filter(|_| self.has_late_job).map(|(_, others)| others);
         let repeats = if self.is_killed { 0 } else { self.repeats };
         for (merge, jobs) in (0..).zip(early.into_iter().chain(vec![&jobs[..]; repeats + 1])) {
@@ -135,14 +135,14 @@ impl NightlyRun {
                 drop(suite.scratch.write(&format!("history/{id}/{name}"), &json.to_string()))
             };
             let targets = self.cells.keys().map(|cell| {
-                let own =
+                let cell_jobs =
                     jobs.iter().filter(|job| job.0 == *cell).map(|_| format!("{number}-{cell}"));
-                (cell, json!({"labels": {}, "jobs": Vec::from_iter(own)}))
+                (cell, json!({"labels": {}, "jobs": Vec::from_iter(cell_jobs)}))
             });
             write(
                 "expected.json",
                 json!({
-                    "format": 1, "created": (begun + SignedDuration::from_secs(merge)).to_string(),
+                    "format": 1, "created": (start_time + SignedDuration::from_secs(merge)).to_string(),
                     "scope": if self.is_killed { "whole" } else { "merged" },
                     "runFile": {"name": "nightly", "file": "run.yaml", "targets": Vec::from_iter(self.cells.keys())},
                     "targets": BTreeMap::from_iter(targets), "notes": self.notes(),
@@ -154,16 +154,16 @@ impl NightlyRun {
             let verdict = |has_failed| if has_failed { "failed" } else { "passed" };
             let targets = jobs.iter().map(|(cell, letters)| {
                 write(&format!("{cell}/report.json"), self.report(letters));
-                let failed = (0..SPECS.len()).filter(|at| letters[*at] == b'F');
-                let failures = Vec::from_iter(failed.map(|at| json!({"spec": self.name(at), "state": "failed"})));
-                with(target(cell, "v1.36.0"), json!({"started": started, "verdict": verdict(!failures.is_empty()), "failures": failures}))
+                let failed = (0..SPECS.len()).filter(|index| letters[*index] == b'F');
+                let failures = Vec::from_iter(failed.map(|index| json!({"spec": self.name(index), "state": "failed"})));
+                merge_objects(target(cell, "v1.36.0"), json!({"started": started, "verdict": verdict(!failures.is_empty()), "failures": failures}))
             });
             let has_failed = jobs.iter().any(|job| job.1.contains(&b'F'));
             let verdict =
                 if jobs.len() < self.cells.len() { "incomplete" } else { verdict(has_failed) };
             write(
                 "run.json",
-                with(
+                merge_objects(
                     run_json(),
                     json!({"run": id, "started": started, "verdict": verdict, "targets": Vec::from_iter(targets)}),
                 ),
@@ -172,8 +172,8 @@ impl NightlyRun {
     }
 
     fn report(&self, letters: &[u8]) -> Value {
-        let specs = (0..SPECS.len()).filter_map(|at| {
-            let (state, message) = match letters[at] {
+        let specs = (0..SPECS.len()).filter_map(|index| {
+            let (state, message) = match letters[index] {
                 b'P' => ("passed", None),
                 b'F' => ("failed", Some("no answer")),
                 b'S' => ("skipped", Some("needs two nodes")),
@@ -182,7 +182,7 @@ impl NightlyRun {
                 _ => return None,
             };
             Some(json!({
-                "LeafNodeType": "It", "LeafNodeText": self.name(at), "LeafNodeLocation": {"FileName": "s_test.go", "LineNumber": at},
+                "LeafNodeType": "It", "LeafNodeText": self.name(index), "LeafNodeLocation": {"FileName": "s_test.go", "LineNumber": index},
                 "State": state, "Failure": message.map(|message| json!({"Message": message})),
             }))
         });
@@ -193,7 +193,7 @@ impl NightlyRun {
     }
 }
 
-fn with(mut object: Value, mut keys: Value) -> Value {
+fn merge_objects(mut object: Value, mut keys: Value) -> Value {
     object.as_object_mut().unwrap().append(keys.as_object_mut().unwrap());
     object
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 
-/// What a command prints into a small pipe that does not block, and that is full at first. The pauses cannot make a
-/// correct program fail.
+/// Returns what a command prints into a small non-blocking pipe that starts out full. The sleeps cannot make a correct
+/// command fail.
 pub(crate) fn read_slowly(mut command: Command, status: i32) -> String {
     let (mut reader, mut writer) = io::pipe().unwrap();
     let size = fcntl(&writer, FcntlArg::F_SETPIPE_SZ(1)).unwrap() as usize;

@@ -4,7 +4,7 @@ use multibeam_e2e::{Program, Scratch, wait_for};
 
 /// An aggregator, a coordinator, and workers without kubeconfigs. They end when this is dropped.
 pub(crate) struct PlainServices {
-    /// What a user's command needs.
+    /// The flags that connect a command to these services.
     pub(crate) flags: String,
     _programs: Vec<Program>,
 }
@@ -16,8 +16,10 @@ impl PlainServices {
         let mut start = |line: String| {
             programs.push(scratch.start(line.split_whitespace().chain(["--plaintext"])));
         };
-        let mut serve = |role: &str, more: &str| {
-            start(format!("{role} --listen 127.0.0.1:0 --address-file {role}.address {more}"));
+        let mut serve = |role: &str, extra_flags: &str| {
+            start(format!(
+                "{role} --listen 127.0.0.1:0 --address-file {role}.address {extra_flags}"
+            ));
             let file = scratch.path().join(format!("{role}.address"));
             format!("http://{}", wait_for(role, || std::fs::read_to_string(&file).ok()).trim())
         };

@@ -25,7 +25,7 @@ impl Process {
     }
 
     /// Whether it belongs to a cluster.
-    pub(crate) fn is_of(&self, cluster: &str) -> bool {
+    pub(crate) fn belongs_to(&self, cluster: &str) -> bool {
         self.has(&format!("MULTIBEAM_CLUSTER={cluster}"))
     }
 
@@ -66,8 +66,8 @@ fn all(directory: &Path) -> Vec<Process> {
 /// The suite processes that take part in a run, without those of a discovery.
 pub(crate) fn suites(directory: &Path) -> Vec<Process> {
     let takes_part = |process: &Process| {
-        let own = process.args.first().is_some_and(|name| name.contains(".test"));
-        own && process.takes_part()
+        let is_suite = process.args.first().is_some_and(|name| name.contains(".test"));
+        is_suite && process.takes_part()
     };
     all(directory).into_iter().filter(takes_part).collect()
 }
@@ -91,26 +91,26 @@ impl Drop for DetachedRunGuard<'_> {
     }
 }
 
-/// The program of a detached run.
+/// The process of a detached run.
 pub(crate) fn background(directory: &Path) -> Option<Process> {
     let mut all = all(directory).into_iter();
     all.find(|process| process.args.get(1).is_some_and(|arg| arg == "in-background"))
 }
 
 /// Waits until no suite process of a test is alive.
-pub(crate) fn wait_until_gone(directory: &Path) {
+pub(crate) fn wait_for_suites_to_exit(directory: &Path) {
     wait_for("the end of all suite processes", || suites(directory).is_empty().then_some(()));
 }
 
-/// Who gets a signal.
+/// The processes that receive a signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SignalScope {
     Process,
-    /// Its process group, as from a terminal.
+    /// The process group, as from a terminal.
     Group,
-    /// It and all its descendants, as from systemd.
+    /// The process and all its descendants, as from systemd.
     Tree,
-    /// The same with the children first, as from Jenkins.
+    /// The process and all its descendants, children first, as from Jenkins.
     TreeFromBelow,
 }
 
@@ -135,6 +135,6 @@ fn tree(pid: i32) -> Vec<i32> {
     let children: String = threads
         .filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok())
         .collect();
-    let below = children.split_whitespace().flat_map(|child| tree(child.parse().unwrap()));
-    [pid].into_iter().chain(below).collect()
+    let descendants = children.split_whitespace().flat_map(|child| tree(child.parse().unwrap()));
+    [pid].into_iter().chain(descendants).collect()
 }

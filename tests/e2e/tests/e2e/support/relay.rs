@@ -9,7 +9,7 @@ use std::thread;
 
 pub(crate) struct Relay {
     pub(crate) url: String,
-    to: Arc<AtomicUsize>,
+    active_server: Arc<AtomicUsize>,
 }
 
 impl Relay {
@@ -31,12 +31,12 @@ impl Relay {
                 }
             }
         });
-        Self { url, to }
+        Self { url, active_server: to }
     }
 
     /// Sends new connections to this server from now on.
     pub(crate) fn route(&self, server: usize) {
-        self.to.store(server, Ordering::Relaxed);
+        self.active_server.store(server, Ordering::Relaxed);
     }
 }
 

@@ -112,9 +112,9 @@ impl Storage {
         for (path, mode) in [(root, 0o755), (&root.join("out"), 0o777)] {
             fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
         }
-        let own = suite.command(line);
-        let mut command = suite.scratch.multibeam_at(&copy, own.get_args());
-        command.envs(own.get_envs().filter_map(|(name, value)| Some((name, value?))));
+        let original = suite.command(line);
+        let mut command = suite.scratch.multibeam_at(&copy, original.get_args());
+        command.envs(original.get_envs().filter_map(|(name, value)| Some((name, value?))));
         command.env("XDG_CACHE_HOME", root.join("out/cache")).uid(NOBODY).gid(NOBODY);
         Program::start(command)
     }

@@ -11,12 +11,12 @@ use serde_json::{Value, json};
 use crate::support::system::strings;
 
 /// The directory in which the stored runs expect their suite.
-pub(crate) const PLACE: &str = "/tmp/multibeam-stored";
+pub(crate) const SUITE_DIR: &str = "/tmp/multibeam-stored";
 
 /// A copy of the data of one release, because programs write to it.
 pub(crate) struct StoredReleaseData {
     pub(crate) scratch: Scratch,
-    folder: PathBuf,
+    directory: PathBuf,
     expected: Value,
 }
 
@@ -27,21 +27,22 @@ pub(crate) fn every_release() -> Vec<StoredReleaseData> {
 
 /// Copies of the data of a release, and of all later ones that have a `data.tar.zst`.
 pub(crate) fn releases_since(first: &str) -> Vec<StoredReleaseData> {
-    let folders = fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().path());
-    let mut folders = Vec::from_iter(folders.filter(|path| path.join("data.tar.zst").exists()));
-    folders.sort();
-    let first = folders.iter().position(|path| path.ends_with(first)).expect(first);
-    folders.into_iter().skip(first).map(StoredReleaseData::copy).collect()
+    let directories = fs::read_dir(stored_data_dir()).unwrap().map(|entry| entry.unwrap().path());
+    let mut directories =
+        Vec::from_iter(directories.filter(|path| path.join("data.tar.zst").exists()));
+    directories.sort();
+    let first = directories.iter().position(|path| path.ends_with(first)).expect(first);
+    directories.into_iter().skip(first).map(StoredReleaseData::copy).collect()
 }
 
-fn folder() -> PathBuf {
+fn stored_data_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../compatibility/stored").canonicalize().unwrap()
 }
 
 /// Copies a suite to where the stored runs expect it.
-fn place_suite(name: &str) {
-    let (from, to) = (folder().join(name), Path::new(PLACE).join(name));
-    fs::create_dir_all(PLACE).unwrap();
+fn install_suite(name: &str) {
+    let (from, to) = (stored_data_dir().join(name), Path::new(SUITE_DIR).join(name));
+    fs::create_dir_all(SUITE_DIR).unwrap();
     if fs::read(&to).ok() != Some(fs::read(&from).unwrap()) {
         // Other tests may be about to start it, so it is replaced atomically.
         let new = to.with_extension(fastrand::u64(..).to_string());
@@ -53,20 +54,23 @@ fn place_suite(name: &str) {
 // === impl StoredReleaseData ===
 
 impl StoredReleaseData {
-    fn copy(folder: PathBuf) -> Self {
-        place_suite("suite");
-        place_suite("suite-with-secrets");
-        let expected = fs::read(folder.join("expected.json"));
+    fn copy(directory: PathBuf) -> Self {
+        install_suite("suite");
+        install_suite("suite-with-secrets");
+        let expected = fs::read(directory.join("expected.json"));
         let expected = expected.map_or(Value::Null, |text| serde_json::from_slice(&text).unwrap());
-        let stored = Self { scratch: Scratch::new(), folder, expected };
+        let stored = Self { scratch: Scratch::new(), directory, expected };
         stored.unpack("data.tar.zst");
         stored
     }
 
     /// A copy of one further archive of a release, without its other data.
     pub(crate) fn from_archive(release: &str, name: &str) -> Self {
-        let stored =
-            Self { scratch: Scratch::new(), folder: folder().join(release), expected: Value::Null };
+        let stored = Self {
+            scratch: Scratch::new(),
+            directory: stored_data_dir().join(release),
+            expected: Value::Null,
+        };
         stored.unpack(name);
         stored
     }
@@ -77,9 +81,9 @@ impl StoredReleaseData {
         tar::Archive::new(archive).unpack(self.scratch.path()).unwrap();
     }
 
-    /// The only run in a folder of the copy.
-    pub(crate) fn only_run(&self, place: &str) -> Results {
-        let entries = fs::read_dir(self.scratch.path().join(place)).unwrap();
+    /// The only run in a directory of the copy.
+    pub(crate) fn only_run(&self, location: &str) -> Results {
+        let entries = fs::read_dir(self.scratch.path().join(location)).unwrap();
         let runs = entries
             .map(|entry| entry.unwrap().path())
             .filter(|path| path.join("run.json").exists());
@@ -89,7 +93,7 @@ impl StoredReleaseData {
 
     /// A file next to the archive.
     pub(crate) fn file(&self, name: &str) -> PathBuf {
-        self.folder.join(name)
+        self.directory.join(name)
     }
 
     pub(crate) fn command(&self, args: &[&str]) -> Command {
@@ -98,39 +102,40 @@ impl StoredReleaseData {
         command
     }
 
-    /// Runs the program to its end.
+    /// Runs `multibeam` until it exits.
     pub(crate) fn run(&self, args: &[&str]) -> ProgramOutput {
         Program::start(self.command(args)).wait()
     }
 
-    /// Runs the program, and returns the JSON that it prints.
+    /// Runs `multibeam`, and returns the JSON that it prints.
     pub(crate) fn json(&self, args: &[&str]) -> Value {
-        let ended = self.run(args).expect(0);
-        serde_json::from_str(&ended.stdout).unwrap_or_else(|error| panic!("{error}: {ended:?}"))
+        let output = self.run(args).expect(0);
+        serde_json::from_str(&output.stdout).unwrap_or_else(|error| panic!("{error}: {output:?}"))
     }
 
-    /// Compares all runs of one location with their results from when they were stored. `more` has the
-    /// arguments that select the location.
-    pub(crate) fn assert_runs(&self, place: &str, more: &[&str]) {
-        let runs = self.json(&[&["runs", "--json"], more].concat());
+    /// Compares all runs of one location with their results from when they were stored. `extra_args` selects the
+    /// location.
+    pub(crate) fn assert_runs(&self, location: &str, extra_args: &[&str]) {
+        let runs = self.json(&[&["runs", "--json"], extra_args].concat());
         let mut runs: Vec<_> = runs.as_array().unwrap().iter().collect();
         // A run that has not ended comes first: it changes when the leases of its workers expire.
         runs.sort_by_key(|run| !run["verdict"].is_null());
         let runs = runs.into_iter().map(|run| run["run"].as_str().unwrap());
-        let actual = runs.map(|run| (run.to_owned(), self.outcome(run, more)));
+        let actual = runs.map(|run| (run.to_owned(), self.outcome(run, extra_args)));
         let actual = Value::Object(actual.collect());
-        if std::env::var_os("UPDATE").is_some() && self.expected[place].is_null() {
-            self.expect_from_now_on(place, &actual);
+        if std::env::var_os("UPDATE").is_some() && self.expected[location].is_null() {
+            self.record_expected(location, &actual);
             return;
         }
-        assert_eq!(actual, self.expected[place], "{place} of {}", self.folder.display());
+        assert_eq!(actual, self.expected[location], "{location} of {}", self.directory.display());
     }
 
     /// The outcome of a run: its name, verdict, counts, and the full text of every spec by state.
-    fn outcome(&self, run: &str, more: &[&str]) -> Value {
+    fn outcome(&self, run: &str, extra_args: &[&str]) -> Value {
         let to = self.scratch.path().join("outcomes").join(run);
-        let _ =
-            self.run(&[&["results", run, "--to", to.to_str().unwrap()], more].concat()).expect(0);
+        let _ = self
+            .run(&[&["results", run, "--to", to.to_str().unwrap()], extra_args].concat())
+            .expect(0);
         let results = Results::at(to);
         let (summary, target) = (results.summary(), results.target("v1.34"));
         let mut specs = json!({});
@@ -151,14 +156,14 @@ impl StoredReleaseData {
         })
     }
 
-    /// Records the expected results of a new folder.
-    fn expect_from_now_on(&self, place: &str, actual: &Value) {
+    /// Records the expected results of a new location.
+    fn record_expected(&self, location: &str, actual: &Value) {
         let path = self.file("expected.json");
-        let known =
+        let expected =
             fs::read(&path).map_or(json!({}), |text| serde_json::from_slice(&text).unwrap());
-        let mut known: Value = known;
-        known[place] = actual.clone();
-        fs::write(path, serde_json::to_string_pretty(&known).unwrap() + "\n").unwrap();
+        let mut expected: Value = expected;
+        expected[location] = actual.clone();
+        fs::write(path, serde_json::to_string_pretty(&expected).unwrap() + "\n").unwrap();
     }
 
     /// Starts a service without TLS, and returns its URL. It listens on any free port unless `args` contains

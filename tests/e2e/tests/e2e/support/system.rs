@@ -13,7 +13,7 @@ pub(crate) struct System<'a> {
     pub(crate) coordinators: Vec<String>,
     aggregator: String,
     pub(crate) workers: Vec<Program>,
-    /// The coordinators, without those that were killed.
+    /// The coordinator processes. A killed one is `None`.
     pub(crate) coordinator_programs: Vec<Option<Program>>,
     pub(crate) aggregator_program: Program,
 }
@@ -29,44 +29,44 @@ impl<'a> System<'a> {
     }
 
     pub(crate) fn with_coordinators(scratch: &'a Scratch, count: usize) -> Self {
-        Self::reached_by(scratch, count, |urls| urls)
+        Self::with_mapped_urls(scratch, count, |urls| urls)
     }
 
-    /// Workers and users reach the coordinators through the URLs that `reached_by` returns for theirs.
-    pub(crate) fn reached_by(
+    /// Starts a system whose workers and users reach the coordinators through the URLs that `map_urls` returns.
+    pub(crate) fn with_mapped_urls(
         scratch: &'a Scratch,
         count: usize,
-        reached_by: impl FnOnce(Vec<String>) -> Vec<String>,
+        map_urls: impl FnOnce(Vec<String>) -> Vec<String>,
     ) -> Self {
-        let mut this = Self::servers(scratch, count);
-        this.coordinators = reached_by(this.coordinators);
+        let mut system = Self::servers(scratch, count);
+        system.coordinators = map_urls(system.coordinators);
         for (cluster, data) in [("a", "a-1"), ("a", "a-2"), ("b", "b-1")] {
-            let worker = this.worker(cluster, cluster, data);
-            this.workers.push(worker);
+            let worker = system.worker(cluster, cluster, data);
+            system.workers.push(worker);
         }
-        this
+        system
     }
 
     fn servers(scratch: &'a Scratch, count: usize) -> Self {
         scratch.certificates(&[]);
-        let (first, aggregator) = serve(scratch, "aggregator", &[]);
-        let more = strings(&["--aggregator", &aggregator]);
-        let mut this = Self {
+        let (aggregator_program, aggregator) = serve(scratch, "aggregator", &[]);
+        let extra_args = strings(&["--aggregator", &aggregator]);
+        let mut system = Self {
             scratch,
             coordinators: Vec::new(),
             aggregator,
             workers: Vec::new(),
             coordinator_programs: Vec::new(),
-            aggregator_program: first,
+            aggregator_program,
         };
         for _ in 0..count {
-            let (program, url) = serve(scratch, "coordinator", &more);
-            this.coordinator_programs.push(Some(program));
-            this.coordinators.push(url);
+            let (program, url) = serve(scratch, "coordinator", &extra_args);
+            system.coordinator_programs.push(Some(program));
+            system.coordinators.push(url);
             // The first one is active now, so the next one will be on standby.
-            let _ = this.run(&["runs"]).expect(0);
+            let _ = system.run(&["runs"]).expect(0);
         }
-        this
+        system
     }
 
     /// The coordinator with this number.
@@ -90,8 +90,9 @@ impl<'a> System<'a> {
     /// Starts a coordinator in place of the killed one.
     pub(crate) fn restart_coordinator(&mut self) {
         let address = self.coordinators[0].trim_start_matches("https://").to_owned();
-        let more = ["--aggregator", &self.aggregator, "--listen", &address, "--take-over"];
-        self.coordinator_programs[0] = Some(serve(self.scratch, "coordinator", &strings(&more)).0);
+        let extra_args = ["--aggregator", &self.aggregator, "--listen", &address, "--take-over"];
+        self.coordinator_programs[0] =
+            Some(serve(self.scratch, "coordinator", &strings(&extra_args)).0);
     }
 
     /// Kills the aggregator, and starts it again with the ledger in this directory.
@@ -99,11 +100,12 @@ impl<'a> System<'a> {
         self.aggregator_program.signal(Signal::SIGKILL);
         wait_for("the end of the aggregator", || self.aggregator_program.has_ended().then_some(()));
         meanwhile();
-        let more = ["--listen", self.aggregator.trim_start_matches("https://"), "--data", data];
-        self.aggregator_program = serve(self.scratch, "aggregator", &strings(&more)).0;
+        let extra_args =
+            ["--listen", self.aggregator.trim_start_matches("https://"), "--data", data];
+        self.aggregator_program = serve(self.scratch, "aggregator", &strings(&extra_args)).0;
     }
 
-    /// Starts a worker for a cluster, possibly with the certificate of another one.
+    /// Starts a worker for `cluster` with the certificate of the cluster `holder`, which may differ.
     pub(crate) fn worker(&self, cluster: &str, holder: &str, data: &str) -> Program {
         self.worker_with(cluster, holder, data, &[])
     }
@@ -113,35 +115,35 @@ impl<'a> System<'a> {
         cluster: &str,
         holder: &str,
         data: &str,
-        more: &[&str],
+        extra_args: &[&str],
     ) -> Program {
         let mut args = strings(&["worker", "--cluster", cluster, "--data", data]);
-        if !more.contains(&"--processes") {
+        if !extra_args.contains(&"--processes") {
             args.extend(strings(&["--processes", "2"]));
         }
-        args.extend(strings(more));
+        args.extend(strings(extra_args));
         for coordinator in &self.coordinators {
             args.extend(strings(&["--coordinator", coordinator]));
         }
         args.extend(strings(&["--aggregator", &self.aggregator]));
-        args.extend(certificate(&format!("worker-{holder}")));
+        args.extend(certificate_args(&format!("worker-{holder}")));
         self.scratch.start(args)
     }
 
     /// The arguments for a user's command with this system.
-    pub(crate) fn user(&self, args: &[&str]) -> Vec<String> {
-        self.holder("user-me", args)
+    pub(crate) fn user_args(&self, args: &[&str]) -> Vec<String> {
+        self.args_as("user-me", args)
     }
 
-    pub(crate) fn holder(&self, holder: &str, args: &[&str]) -> Vec<String> {
+    pub(crate) fn args_as(&self, holder: &str, args: &[&str]) -> Vec<String> {
         let mut args = strings(args);
         args.extend(strings(&["--endpoint", &self.coordinators.join(",")]));
-        args.extend(certificate(holder));
+        args.extend(certificate_args(holder));
         args
     }
 
     pub(crate) fn run(&self, args: &[&str]) -> ProgramOutput {
-        self.scratch.run(self.user(args))
+        self.scratch.run(self.user_args(args))
     }
 
     /// Submits a run, and returns its id.
@@ -152,8 +154,8 @@ impl<'a> System<'a> {
     }
 
     pub(crate) fn status(&self, run: &str) -> Value {
-        let ended = self.run(&["status", "--json", run]).expect(0);
-        serde_json::from_str(&ended.stdout).unwrap()
+        let output = self.run(&["status", "--json", run]).expect(0);
+        serde_json::from_str(&output.stdout).unwrap()
     }
 
     /// Waits for the end of a run, and downloads its results.
@@ -165,20 +167,20 @@ impl<'a> System<'a> {
     }
 }
 
-/// Starts a service, and returns its URL. It listens on any free port unless `more` contains an address.
-pub(crate) fn serve(scratch: &Scratch, role: &str, more: &[String]) -> (Program, String) {
+/// Starts a service, and returns its process and URL. It listens on any free port unless `extra_args` has an address.
+pub(crate) fn serve(scratch: &Scratch, role: &str, extra_args: &[String]) -> (Program, String) {
     let file = format!("{role}.address");
     let mut args = strings(&[role, "--address-file", &file]);
-    if !more.iter().any(|arg| arg == "--listen") {
+    if !extra_args.iter().any(|arg| arg == "--listen") {
         args.extend(strings(&["--listen", "127.0.0.1:0"]));
     }
-    args.extend_from_slice(more);
-    args.extend(certificate(&format!("{role}-one")));
+    args.extend_from_slice(extra_args);
+    args.extend(certificate_args(&format!("{role}-one")));
     let path = scratch.path().join(&file);
     // There may be an old file of an earlier service.
     let _ = std::fs::remove_file(&path);
     let service = scratch.start(args);
-    let url = wait_for("a service", || address(&path));
+    let url = wait_for("a service", || read_url(&path));
     (service, url)
 }
 
@@ -186,12 +188,12 @@ pub(crate) fn strings(texts: &[&str]) -> Vec<String> {
     texts.iter().map(|text| (*text).to_owned()).collect()
 }
 
-pub(crate) fn certificate(holder: &str) -> Vec<String> {
+pub(crate) fn certificate_args(holder: &str) -> Vec<String> {
     let (cert, key) = (format!("pki/{holder}.pem"), format!("pki/{holder}.key"));
     strings(&["--ca", "pki/ca.pem", "--cert", &cert, "--key", &key])
 }
 
-fn address(file: &Path) -> Option<String> {
+fn read_url(file: &Path) -> Option<String> {
     let address = std::fs::read_to_string(file).ok()?;
     Some(format!("https://{}", address.trim()))
 }

@@ -24,7 +24,7 @@ pub(crate) fn tests_of(minor: u16, patch: u16) -> Vec<String> {
     rows.filter(|row| row[0].split(',').any(includes)).map(|row| row[2].to_owned()).collect()
 }
 
-/// A build of the suite, and how it fares on the vendor's product.
+/// A build of the suite, and its results on the vendor's product.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Build {
     pub(crate) version: String,
@@ -57,7 +57,7 @@ impl Vendor {
     /// Writes a script that starts a build, as `DIRECTORY/e2e.test`.
     pub(crate) fn install(&self, directory: &str, build: &Build) -> String {
         let tests = self.0.write(&format!("{directory}/tests"), &build.tests.join("\n"));
-        let only = |text: &Option<String>| {
+        let exact_pattern = |text: &Option<String>| {
             let pattern = text.as_ref().map(|text| format!(r"^\Q{text}\E$")).unwrap_or_default();
             shlex::try_quote(&pattern).unwrap().into_owned()
         };
@@ -65,8 +65,8 @@ impl Vendor {
             "#!/bin/sh\nexport SHAPED_VERSION={} SHAPED_TESTS={} SHAPED_FAIL={} SHAPED_SKIP={}\nexec {} \"$@\"\n",
             build.version,
             tests.display(),
-            only(&build.fails),
-            only(&build.skips),
+            exact_pattern(&build.fails),
+            exact_pattern(&build.skips),
             suites::shaped(suites::KUBERNETES).display()
         );
         let source = self.0.write(&format!("{directory}/script"), &script);
@@ -82,9 +82,9 @@ impl Vendor {
         let file =
             file.set(&["certified"], true).set(&["suite", "focus"], json!([r"\[Conformance\]"]));
         let runs = self.0.runs().len();
-        targets.iter().enumerate().fold(file, |file, (at, (name, build))| {
-            let binary = self.install(&format!("build-{runs}-{at}"), build);
-            let clusters = json!([{"name": format!("c{at}")}]);
+        targets.iter().enumerate().fold(file, |file, (index, (name, build))| {
+            let binary = self.install(&format!("build-{runs}-{index}"), build);
+            let clusters = json!([{"name": format!("c{index}")}]);
             file.target_json(
                 json!({"name": name, "suite": {"binary": binary}, "clusters": clusters}),
             )
@@ -92,16 +92,16 @@ impl Vendor {
     }
 
     /// Runs a run file to its end.
-    pub(crate) fn run(&self, file: &RunFile, more: &[&str]) -> (ProgramOutput, Results) {
+    pub(crate) fn run(&self, file: &RunFile, extra_args: &[&str]) -> (ProgramOutput, Results) {
         let before = Vec::from_iter(self.0.runs().iter().map(Results::run));
         self.0.write("run.yaml", &file.text());
-        let ended = self.0.run([&["run", "--plain", "-f", "run.yaml"], more].concat());
+        let output = self.0.run([&["run", "--plain", "-f", "run.yaml"], extra_args].concat());
         let results = self.0.runs().into_iter().find(|run| !before.contains(&run.run()));
-        let results = results.unwrap_or_else(|| panic!("{}{}", ended.stdout, ended.stderr));
-        (ended, results)
+        let results = results.unwrap_or_else(|| panic!("{}{}", output.stdout, output.stderr));
+        (output, results)
     }
 
-    /// Fetches a suite from a directory as that of its release, which fills the cache.
+    /// Fills the cache with `build` as the suite of its release, using `directory` as the registry.
     pub(crate) fn fetch(&self, directory: &str, build: &Build) -> ProgramOutput {
         self.install(directory, build);
         let file = RunFile::new(&suites::shaped(suites::KUBERNETES)).without_binary();
@@ -114,10 +114,10 @@ impl Vendor {
     }
 
     /// Runs `bundle` with all runs.
-    pub(crate) fn bundle(&self, more: &[&str]) -> ProgramOutput {
+    pub(crate) fn bundle(&self, extra_args: &[&str]) -> ProgramOutput {
         let entries = fs::read_dir(self.0.path().join("results")).unwrap();
         let runs = entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir());
-        let mut command = self.0.multibeam([&["bundle"], more].concat());
+        let mut command = self.0.multibeam([&["bundle"], extra_args].concat());
         command.args(runs);
         Program::start(command).wait()
     }

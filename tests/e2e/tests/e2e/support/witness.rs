@@ -9,7 +9,7 @@ use multibeam_e2e::{Program, ProgramOutput, Scratch, program_path};
 
 pub(crate) struct Witness {
     pub(crate) scratch: Scratch,
-    /// Go's cache, which would otherwise move with Multibeam's.
+    /// Go's build cache. It is set explicitly, or it would follow Multibeam's cache into the scratch directory.
     go_cache: String,
 }
 
@@ -17,19 +17,19 @@ impl Witness {
     pub(crate) fn new(version: &str) -> Self {
         let scratch = Scratch::new();
         let suites = Path::new(env!("CARGO_MANIFEST_DIR")).join("../suites");
-        let at = |name: &str| scratch.path().join(name);
-        ["unit", "bin"].into_iter().for_each(|name| fs::create_dir(at(name)).unwrap());
+        let path_of = |name: &str| scratch.path().join(name);
+        ["unit", "bin"].into_iter().for_each(|name| fs::create_dir(path_of(name)).unwrap());
         for file in fs::read_dir(suites.join("witness")).unwrap().flatten() {
-            fs::copy(file.path(), at("unit").join(file.file_name())).unwrap();
+            fs::copy(file.path(), path_of("unit").join(file.file_name())).unwrap();
         }
         for kind in ["mod", "sum"] {
             fs::copy(
                 suites.join(format!("versions/ginkgo-v{version}.{kind}")),
-                at(&format!("go.{kind}")),
+                path_of(&format!("go.{kind}")),
             )
             .unwrap();
         }
-        symlink(program_path(), at("bin/multibeam")).unwrap();
+        symlink(program_path(), path_of("bin/multibeam")).unwrap();
         let go_cache = Command::new("go").args(["env", "GOCACHE"]).output().unwrap().stdout;
         Self { scratch, go_cache: String::from_utf8(go_cache).unwrap().trim().to_owned() }
     }

@@ -7,13 +7,13 @@ use std::net::TcpListener;
 use multibeam_e2e::{ProgramOutput, Scratch, program_path};
 use serde_json::json;
 
-use super::{prepared, sh};
+use super::{scratch_with_tools, sh};
 use crate::support::lab::{Cluster, Lab};
 
 const RUN: &str = "sonobuoy run -p e2e --mode quick --wait";
 
-/// Makes it another cluster at the same address.
-fn replace(cluster: &Cluster<'_>, uid: &str) {
+/// Changes the cluster's UID, so that it looks like a new cluster at the same address.
+fn set_cluster_uid(cluster: &Cluster<'_>, uid: &str) {
     let system = json!({"metadata": {"uid": uid}});
     cluster.server.objects(|objects| objects.put("/api/v1/namespaces/kube-system", system));
 }
@@ -27,9 +27,9 @@ fn assert_no_run(scratch: &Scratch, cluster: &Cluster<'_>, command: &str) {
 fn slow_a_new_cluster_does_not_get_the_run_of_the_old_one() {
     let lab = Lab::new();
     let east = lab.cluster("east");
-    let scratch = prepared(&east);
+    let scratch = scratch_with_tools(&east);
     let _ = sh(&scratch, &east, &format!("{RUN}; cp -a state/multibeam/current links")).expect(0);
-    replace(&east, "another");
+    set_cluster_uid(&east, "another");
     let restore = "cp -a links/* state/multibeam/current";
     for command in ["status", "status --json", "wait", "logs", "retrieve"] {
         assert_no_run(&scratch, &east, &format!("{restore}; sonobuoy {command}"));
@@ -37,16 +37,16 @@ fn slow_a_new_cluster_does_not_get_the_run_of_the_old_one() {
     // Runs of earlier releases have only their snapshot.
     let _ = sh(&scratch, &east, "rm state/multibeam/results/*/.*/cluster-uid").expect(0);
     assert_no_run(&scratch, &east, &format!("{restore}; sonobuoy status"));
-    replace(&east, "uid-of-east");
+    set_cluster_uid(&east, "uid-of-east");
     let stderr = sh(&scratch, &east, &format!("{restore}; sonobuoy status")).expect(0).stderr;
     assert_eq!(stderr, "");
 }
 
 #[test]
-fn slow_the_run_of_a_cluster_is_shown_while_that_is_down_but_not_if_it_refuses_the_user() {
+fn slow_a_run_is_shown_if_its_cluster_is_down_but_not_if_access_is_denied() {
     let lab = Lab::new();
     let mut east = lab.cluster("east");
-    let scratch = prepared(&east);
+    let scratch = scratch_with_tools(&east);
     let _ = sh(&scratch, &east, RUN).expect(0);
     east.refuse_all();
     assert_eq!(sh(&scratch, &east, "sonobuoy status").expect(1).stdout, "");
@@ -60,7 +60,7 @@ fn slow_the_run_of_a_cluster_is_shown_while_that_is_down_but_not_if_it_refuses_t
 fn slow_a_refused_run_does_not_get_the_results_of_the_last_one() {
     let lab = Lab::new();
     let east = lab.cluster("east");
-    let scratch = prepared(&east);
+    let scratch = scratch_with_tools(&east);
     let script = format!(
         "{RUN}; cp -a state/multibeam/current links
         sonobuoy run -n other --new-switch || sonobuoy status --new-switch || sonobuoy status"
@@ -79,7 +79,7 @@ fn slow_a_refused_run_does_not_get_the_results_of_the_last_one() {
 fn slow_a_dry_run_neither_proves_conformance_nor_adds_timing_history() {
     let lab = Lab::new();
     let east = lab.cluster("east");
-    let scratch = prepared(&east);
+    let scratch = scratch_with_tools(&east);
     let script = r#"
         export MULTIBEAM_TRACE=$PWD/trace MULTIBEAM_RESULTS=$PWD/results
         hydrophone --conformance --dry-run -o one >&2
@@ -119,7 +119,7 @@ fn slow_a_dry_run_neither_proves_conformance_nor_adds_timing_history() {
 fn slow_a_plugin_comes_from_a_url_and_really_runs_beside_a_dry_suite() {
     let lab = Lab::new();
     let east = lab.cluster("east");
-    let scratch = prepared(&east);
+    let scratch = scratch_with_tools(&east);
     east.server.run_pods();
     scratch.write("word", "data\n");
     let generate = "sonobuoy gen plugin -n mine -i i -c sh -a=-c --configmap word \
@@ -162,10 +162,10 @@ fn slow_a_plugin_comes_from_a_url_and_really_runs_beside_a_dry_suite() {
 fn slow_delete_waits_until_the_namespaces_of_its_runs_are_deleted() {
     let lab = Lab::new();
     let east = lab.cluster("east");
-    let scratch = prepared(&east);
+    let scratch = scratch_with_tools(&east);
     let script = format!("{RUN} >&2; basename $(readlink state/multibeam/current/*)");
     let run = sh(&scratch, &east, &script).expect(0).stdout;
-    // As if the run had been killed. The run of somebody else is stuck.
+    // Simulate the leftovers of a killed run, and a stuck namespace of another run.
     east.server.objects(|objects| {
         objects.linger = 6;
         for (name, run, phase) in
@@ -179,7 +179,7 @@ fn slow_delete_waits_until_the_namespaces_of_its_runs_are_deleted() {
     });
     let exists = || east.server.objects(|objects| objects.has("/api/v1/namespaces/ours"));
     let _ = sh(&scratch, &east, "sonobuoy delete").expect(0);
-    assert!(exists() && !east.has("ours"), "it should be terminating");
+    assert!(exists() && !east.has_namespace("ours"), "it should be terminating");
     let _ = sh(&scratch, &east, "sonobuoy delete --wait").expect(0);
     assert!(!exists());
 }

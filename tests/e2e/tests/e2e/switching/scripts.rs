@@ -7,18 +7,18 @@ use std::process::Command;
 use multibeam_e2e::{ProgramOutput, program_path};
 use serde_json::Value;
 
-use super::{prepared, sh};
+use super::{scratch_with_tools, sh};
 use crate::support::lab::Lab;
 
-/// Runs a script on a new cluster, and gives its output.
+/// Runs a script on a new cluster, and returns its stdout.
 fn replay(script: &str) -> String {
     let lab = Lab::new();
     let east = lab.cluster("east");
-    sh(&prepared(&east), &east, script).expect(0).stdout
+    sh(&scratch_with_tools(&east), &east, script).expect(0).stdout
 }
 
 #[test]
-fn slow_minikube_passes_a_flag_of_the_log() {
+fn slow_minikube_passes_a_logging_flag() {
     let stdout = replay(
         r#"
         sonobuoy run --plugin-env=e2e.E2E_EXTRA_ARGS="--ginkgo.v" --mode=certified-conformance --wait --alsologtostderr >&2
@@ -48,7 +48,7 @@ fn slow_rancher_looks_for_the_word_deleted() {
 fn slow_bottlerocket_generates_the_plugins_of_its_workloads() {
     let lab = Lab::new();
     let east = lab.cluster("east");
-    let scratch = prepared(&east);
+    let scratch = scratch_with_tools(&east);
     east.server.run_pods();
     let workload = scratch.write("run.sh", "#!/bin/sh\necho data > $SONOBUOY_RESULTS_DIR/out\n");
     fs::set_permissions(&workload, Permissions::from_mode(0o755)).unwrap();
@@ -88,7 +88,7 @@ fn slow_sovereign_cloud_stack_tries_its_pipeline_with_a_dry_run() {
 fn slow_metalk8s_runs_on_a_machine_that_cannot_get_the_suite() {
     let lab = Lab::new();
     let east = lab.cluster("east");
-    let scratch = prepared(&east);
+    let scratch = scratch_with_tools(&east);
     east.server.run_pods();
     east.server.provide("/usr/local/bin/e2e.test", &scratch.path().join("bin/e2e.test"));
     // Without symbols, there is less to copy into the pod.
@@ -114,7 +114,7 @@ fn slow_metalk8s_runs_on_a_machine_that_cannot_get_the_suite() {
         stderr.contains("the suite runs in pods, because this machine cannot get it"),
         "{stderr}"
     );
-    let asked = east.server.log();
-    let images = asked.iter().map(|asked| &asked.body["spec"]["containers"][0]["image"]);
+    let logged = east.server.log();
+    let images = logged.iter().map(|logged| &logged.body["spec"]["containers"][0]["image"]);
     assert_eq!(images.filter(|image| *image == "127.0.0.1:1/k8s/conformance:v1.36.2").count(), 1);
 }

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{RUN, assert_has, tally, triage};
+use super::{RUN, assert_contains, tally, triage};
 use crate::support::generated::{GeneratedSuite, it, marked, ordered};
 
 #[test]
@@ -12,17 +12,17 @@ fn a_note_with_a_whole_name_covers_no_other_spec() {
         it("[sig-shop] keeps an item after a restart [Conformance]", &["fail"]),
     ]);
     suite.scratch.write("notes", "known [sig-shop] keeps an item [Conformance]");
-    assert_has(&suite.output(&format!("{RUN} --notes notes"), 1), "Known failures that pass");
+    assert_contains(&suite.output(&format!("{RUN} --notes notes"), 1), "Known failures that pass");
 }
 
 #[test]
-fn a_note_may_have_labels_and_one_without_a_spec_is_named() {
+fn a_note_may_have_labels_and_an_unmatched_note_is_reported() {
     let suite = GeneratedSuite::new(&[marked("Label=post", it("sends a letter", &["fail"]))]);
     suite.scratch.write("notes", "known sends a letter [post]\nknown sends a fax\n");
-    assert_has(&suite.output(&format!("{RUN} --notes notes"), 0), "sends a fax");
+    assert_contains(&suite.output(&format!("{RUN} --notes notes"), 0), "sends a fax");
     let unmatched = &triage(&suite.results())["notes"]["unmatched"];
     assert_eq!(json!([unmatched[0]["line"], unmatched[1]]), json!([2, null]));
-    assert_has(&suite.output("logs --spec 'sends a letter [post]'", 0), "node 1 fails");
+    assert_contains(&suite.output("logs --spec 'sends a letter [post]'", 0), "node 1 fails");
 }
 
 #[test]
@@ -56,9 +56,9 @@ fn a_spec_runs_again_with_its_ordered_container() {
         "An order",
         &[it("is placed", &["pass"]), it("is paid", &["fail", "needs=2"])],
     )]);
-    assert_has(&suite.output(&format!("{RUN} --confirm-failures"), 1), "passed alone, 3 of 3");
+    assert_contains(&suite.output(&format!("{RUN} --confirm-failures"), 1), "passed alone, 3 of 3");
     let rerun = format!("run --rerun-failed {}", suite.results().run());
-    assert_has(&suite.output(&format!("{rerun} --repeat 3"), 0), "passed, 3 of 3");
+    assert_contains(&suite.output(&format!("{rerun} --repeat 3"), 0), "passed, 3 of 3");
     suite.output(&format!("{rerun} --spec 'An order is paid'"), 0);
 }
 
@@ -68,6 +68,6 @@ fn a_name_that_changes_does_not_prevent_retries_of_other_specs() {
         marked("RandomName", it("makes a queue", &["fail"])),
         it("lists queues", &["fail"]),
     ]);
-    assert_has(&suite.output(&format!("{RUN} --confirm-failures"), 1), "its name changes");
+    assert_contains(&suite.output(&format!("{RUN} --confirm-failures"), 1), "its name changes");
     assert_eq!(tally(&suite.results(), "alone", "lists queues")["finding"], "fails alone, 3 of 3");
 }

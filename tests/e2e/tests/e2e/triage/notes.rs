@@ -3,7 +3,7 @@
 use multibeam_e2e::Scratch;
 use serde_json::json;
 
-use super::{FAILS, PASSES, assert_has, focused, job_summary, new_run, output, shell, triage};
+use super::{FAILS, PASSES, assert_contains, focused, job_summary, new_run, output, shell, triage};
 
 #[test]
 fn slow_known_failures_are_shown_and_do_not_fail_the_job() {
@@ -20,14 +20,14 @@ fn slow_known_failures_are_shown_and_do_not_fail_the_job() {
     assert_eq!(notes["passing"], json!([{"target": "t", "spec": PASSES, "line": 3, "reason": ""}]));
     let job = job_summary(&scratch, &run);
     assert!(job.contains("::warning") && !job.contains("::error"), "{job}");
-    for shown in [printed, run.read("index.html"), job] {
-        assert_has(&shown, "waits for a kernel");
-        assert_has(&shown, "Known failures that pass");
+    for text in [printed, run.read("index.html"), job] {
+        assert_contains(&text, "waits for a kernel");
+        assert_contains(&text, "Known failures that pass");
     }
     output(&scratch, "merge results --results merged", 1);
 
     scratch.write("notes", "known target=other States fails");
-    assert_has(
+    assert_contains(
         &output(&scratch, "run -f run.yaml --notes notes", 1),
         "1 failed spec is not a known failure",
     );
@@ -38,12 +38,16 @@ fn slow_known_failures_are_shown_and_do_not_fail_the_job() {
 
 #[test]
 fn slow_notes_cover_nothing_but_failed_specs() {
-    let with = |other: &str| focused(&format!("States fails$|{other}"));
-    for (file, status, why) in [
-        (with("States passes").env("ZOO_AFTERSUITE_FAIL", "1"), 1, "a suite node failed"),
-        (with("Ordered failing in the middle"), 1, "from running, which is not listed as known"),
-        (with("Dangerous is killed").env("ZOO_KILL", "1"), 2, "the run is incomplete"),
-        (with("Serial takes its time").set(&["failFast"], true), 2, "the run is incomplete"),
+    let failure_and = |other: &str| focused(&format!("States fails$|{other}"));
+    for (file, status, reason) in [
+        (failure_and("States passes").env("ZOO_AFTERSUITE_FAIL", "1"), 1, "a suite node failed"),
+        (
+            failure_and("Ordered failing in the middle"),
+            1,
+            "from running, which is not listed as known",
+        ),
+        (failure_and("Dangerous is killed").env("ZOO_KILL", "1"), 2, "the run is incomplete"),
+        (failure_and("Serial takes its time").set(&["failFast"], true), 2, "the run is incomplete"),
         (
             focused("hangs and listens")
                 .env("ZOO_HANG_POLITE", "1")
@@ -56,7 +60,7 @@ fn slow_notes_cover_nothing_but_failed_specs() {
         scratch.write("notes", "known fails\nknown Dangerous\nknown Suite\nknown Serial");
         scratch.run_file("run.yaml", file.target("t", &["a"]));
         for command in ["run -f run.yaml", "merge results"] {
-            assert_has(&output(&scratch, &format!("{command} --notes notes"), status), why);
+            assert_contains(&output(&scratch, &format!("{command} --notes notes"), status), reason);
         }
     }
 }
@@ -77,8 +81,9 @@ fn slow_a_merge_with_notes_needs_all_shards_and_no_error_of_a_job() {
     output(&scratch, "merge jobs --notes notes --targets 2", 2);
 
     shell(&scratch, "mkdir -p reports/junit_01.xml/occupied");
-    let job = scratch
-        .run(super::words("run -f run.yaml --notes notes --results other --report-dir reports"));
+    let job = scratch.run(super::split_args(
+        "run -f run.yaml --notes notes --results other --report-dir reports",
+    ));
     assert!(job.code() > 2, "{job:?}");
     output(&scratch, "merge other --notes notes", 4);
 }
@@ -91,8 +96,8 @@ fn slow_a_certified_run_takes_no_notes() {
         "run.yaml",
         focused("States fails$").set(&["certified"], true).target("t", &["a"]),
     );
-    assert_has(&output(&scratch, "run -f run.yaml --notes notes", 3), "takes no --notes");
+    assert_contains(&output(&scratch, "run -f run.yaml --notes notes", 3), "takes no --notes");
     assert!(scratch.runs().is_empty());
     output(&scratch, "run -f run.yaml", 1);
-    assert_has(&output(&scratch, "merge results --notes notes", 3), "takes no --notes");
+    assert_contains(&output(&scratch, "merge results --notes notes", 3), "takes no --notes");
 }

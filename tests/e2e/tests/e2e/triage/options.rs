@@ -3,7 +3,7 @@
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use super::{RUN, assert_has, shell};
+use super::{RUN, assert_contains, shell};
 use crate::support::generated::{GeneratedSuite, it};
 use crate::support::system::System;
 
@@ -19,21 +19,21 @@ fn a_resumed_run_keeps_its_original_options() {
         .interrupt(&format!("{RUN} --notes notes --confirm-failures"), Signal::SIGTERM)
         .expect(2);
     std::fs::remove_file(notes).unwrap();
-    assert_has(&suite.output("run --resume --repeat 2", 3), "--repeat");
-    assert_has(&suite.output("run --resume", 0), "fails alone, 3 of 3");
+    assert_contains(&suite.output("run --resume --repeat 2", 3), "--repeat");
+    assert_contains(&suite.output("run --resume", 0), "fails alone, 3 of 3");
 }
 
 #[test]
 fn a_resumed_run_asks_for_the_version_if_it_did_so_at_first() {
-    let suite = GeneratedSuite::described(
+    let suite = GeneratedSuite::from_description(
         json!({"version": "v2.1.0", "nodes": [it("works", &["pause+hang", "pass"])]}),
     );
     suite.run_file(|file| file.target("t", &["a"]));
     let _ = suite.interrupt("MULTIBEAM_ASK_VERSION=1 run -f run.yaml", Signal::SIGTERM).expect(2);
-    // Earlier releases did not write it.
+    // Earlier releases did not write options.json.
     shell(&suite.scratch, "rm results/*/.multibeam/options.json");
     suite.output("run --resume", 0);
-    assert_has(&suite.results().read("run.json"), "v2.1.0");
+    assert_contains(&suite.results().read("run.json"), "v2.1.0");
 }
 
 #[test]
@@ -42,12 +42,12 @@ fn a_saved_run_has_all_options() {
     suite.scratch.write("notes", "known works");
     let flags =
         "--seed 5 --notes notes --confirm-failures --report-dir reports --no-probe --results first";
-    assert_has(&suite.output(&format!("{RUN} {flags} --save run.yaml"), 0), "--results");
-    assert_has(&suite.read("run.yaml"), "probe:");
+    assert_contains(&suite.output(&format!("{RUN} {flags} --save run.yaml"), 0), "--results");
+    assert_contains(&suite.read("run.yaml"), "probe:");
     shell(&suite.scratch, "rm -r reports");
-    assert_has(&suite.output("run -f run.yaml", 0), "fails alone, 3 of 3");
+    assert_contains(&suite.output("run -f run.yaml", 0), "fails alone, 3 of 3");
     assert_eq!(suite.results().summary()["seed"], 5);
-    assert_has(&suite.read("reports/junit_01.xml"), "node 1 fails");
+    assert_contains(&suite.read("reports/junit_01.xml"), "node 1 fails");
 }
 
 #[test]
@@ -56,12 +56,12 @@ fn attach_ends_with_the_files_and_the_conclusion_of_the_run() {
     suite.scratch.write("notes", "known ships");
     suite.output(&format!("{RUN} --detach --notes notes --confirm-failures"), 0);
     let mut attached = suite.start("attach --json");
-    assert!(suite.pauses(&mut attached));
+    assert!(suite.wait_for_pause(&mut attached));
     attached.wait_for_output("\"format\"");
-    suite.go_on();
+    suite.unpause();
     let first = conclusion(&attached.wait().expect(0).stdout);
-    assert_has(&suite.results().read("checksums.sha256"), "triage.json");
-    assert_has(&suite.results().read("index.html"), "fails alone, 3 of 3");
+    assert_contains(&suite.results().read("checksums.sha256"), "triage.json");
+    assert_contains(&suite.results().read("index.html"), "fails alone, 3 of 3");
     assert_eq!(
         json!([first["passed"], first["verdict"], first["alone"][0]["finding"]]),
         json!([true, "failed", "fails alone, 3 of 3"])
@@ -79,10 +79,10 @@ fn slow_a_service_keeps_the_notes_of_a_run() {
     let notes = suite.scratch.write("notes", "known ships");
     let run = system.run(&["run", "-f", "run.yaml", "--detach"]).expect(0).stdout;
     std::fs::remove_file(notes).unwrap();
-    assert_has(&system.finish(run.trim(), 0).read("index.html"), "Known failures");
+    assert_contains(&system.finish(run.trim(), 0).read("index.html"), "Known failures");
     assert_eq!(system.status(run.trim())["conclusion"]["passed"], true);
 
     suite.scratch.write("notes", "known ships");
     let followed = system.run(&["run", "-f", "run.yaml"]).expect(0);
-    assert_has(&followed.stdout, "cannot tell whether a TestMain would fail");
+    assert_contains(&followed.stdout, "cannot tell whether a TestMain would fail");
 }

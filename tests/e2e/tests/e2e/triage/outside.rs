@@ -3,7 +3,7 @@
 use nix::sys::signal::Signal;
 use serde_json::json;
 
-use super::{RUN, assert_has};
+use super::{RUN, assert_contains};
 use crate::support::generated::{GeneratedSuite, check_after, it, marked, node, ordered};
 
 #[test]
@@ -11,7 +11,7 @@ fn slow_no_note_covers_a_crash() {
     let suite =
         GeneratedSuite::new(&[it("imports", &["goroutine"]), node("AfterSuite", &["fail"])]);
     suite.scratch.write("notes", "known imports");
-    assert_has(&suite.output(&format!("{RUN} --notes notes"), 1), "The job fails");
+    assert_contains(&suite.output(&format!("{RUN} --notes notes"), 1), "The job fails");
 }
 
 #[test]
@@ -20,7 +20,8 @@ fn slow_a_known_failure_does_not_hide_the_status_of_test_main() {
         [("pass", "", 0), ("leak", "", 1), ("skip", "leak", 1), ("pass", "fail", 1)]
     {
         let nodes = [it("imports", &["fail"]), it("exports", &[other])];
-        let suite = GeneratedSuite::described(json!({"main": {"after": after}, "nodes": nodes}));
+        let suite =
+            GeneratedSuite::from_description(json!({"main": {"after": after}, "nodes": nodes}));
         suite.scratch.write("notes", "known imports");
         suite.output(&format!("{RUN} --notes notes"), status);
         suite.output("status --watch", status);
@@ -47,7 +48,7 @@ fn slow_a_spec_that_cannot_run_without_a_known_failure_proves_nothing() {
     let suite = GeneratedSuite::new(&[it("imports", &["fail"]), it("imports", &["leak"])]);
     suite.scratch.write("notes", "known imports");
     for line in [&format!("{RUN} --shard 1/1 --results jobs"), "merge jobs"] {
-        assert_has(&suite.output(&format!("{line} --notes notes"), 1), "cannot tell");
+        assert_contains(&suite.output(&format!("{line} --notes notes"), 1), "cannot tell");
     }
 }
 
@@ -58,7 +59,7 @@ fn slow_a_data_race_outlasts_a_stop() {
         marked("Serial", it("waits", &["pause+hang", "pass"])),
     ]);
     let _ = suite.interrupt(RUN, Signal::SIGINT).expect(2);
-    assert_has(&suite.output("run --resume", 1), "race");
+    assert_contains(&suite.output("run --resume", 1), "race");
 }
 
 #[test]
@@ -66,7 +67,7 @@ fn slow_an_after_suite_that_was_killed_runs_again() {
     for spec in [it("works", &["pass"]), marked("Serial", it("works", &["pass"]))] {
         let suite = GeneratedSuite::new(&[spec, node("AfterSuite", &["pause+fail"])]);
         let _ = suite.interrupt(RUN, Signal::SIGKILL);
-        assert_has(&suite.output("run --resume", 1), "node 2 fails");
+        assert_contains(&suite.output("run --resume", 1), "node 2 fails");
     }
 }
 
@@ -79,7 +80,7 @@ fn slow_a_rerun_has_the_specs_that_a_failure_kept_from_running() {
     ];
     let suite = GeneratedSuite::new(&[ordered("A backup", &backup)]);
     suite.output(RUN, 1);
-    assert_has(
+    assert_contains(
         &suite.output(&format!("run --rerun-failed {}", suite.results().run()), 1),
         "node 4 fails",
     );
@@ -89,7 +90,7 @@ fn slow_a_rerun_has_the_specs_that_a_failure_kept_from_running() {
         marked("Serial", it("is restored", &["fail"])),
     ]);
     suite.output(&format!("{RUN} --fail-fast"), 2);
-    assert_has(
+    assert_contains(
         &suite.output(&format!("run --rerun-failed {}", suite.results().run()), 1),
         "node 2 fails",
     );
@@ -105,24 +106,24 @@ fn slow_another_command_does_not_replace_a_failed_shard() {
                 .wait();
         }
     }
-    assert_has(&suite.output("merge results --results merged", 2), "MULTIBEAM_NAME");
+    assert_contains(&suite.output("merge results --results merged", 2), "MULTIBEAM_NAME");
 }
 
 #[test]
-fn slow_the_last_node_of_each_cluster_sees_the_specs_of_all() {
+fn slow_report_after_suite_sees_the_specs_of_all_clusters() {
     let specs = ["asks for the check", "works"].map(|text| it(text, &["meet=east,west"]));
     let suite = GeneratedSuite::new(
         &[&specs[..], &[check_after("asks for the check", "fail-on=east")]].concat(),
     );
     suite.run_file(|file| file.target("t", &["east", "west"]));
     suite.output("run -f run.yaml", 1);
-    let seen: Vec<_> =
+    let reported_counts: Vec<_> =
         suite.runs_of("ReportAfterSuite").iter().map(|run| run["note"].clone()).collect();
-    assert_eq!(seen, ["2 passed, 0 failed"; 2]);
+    assert_eq!(reported_counts, ["2 passed, 0 failed"; 2]);
 }
 
 #[test]
-fn slow_the_last_node_sees_the_specs_of_all_workers_once() {
+fn slow_report_after_suite_sees_the_specs_of_all_workers_once() {
     let specs = (0..12).map(|step| it(&format!("step {step}"), &["slow"]));
     let nodes: Vec<_> = specs
         .chain([marked("Serial", it("is alone", &["pass"])), check_after("step 0", "fail")])

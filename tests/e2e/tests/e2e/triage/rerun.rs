@@ -3,12 +3,12 @@
 use multibeam_e2e::{Scratch, suites};
 use serde_json::json;
 
-use super::{FAILS, FLAKY, assert_has, focused, new_run, output, shell, tally, three_specs};
+use super::{FAILS, FLAKY, assert_contains, focused, new_run, output, shell, tally, three_specs};
 use crate::in_cluster::with_launcher;
 use crate::support::lab::{Lab, shaped, target};
 
 #[test]
-fn slow_failures_run_again_from_any_results_which_also_have_logs() {
+fn slow_rerun_failed_and_logs_accept_results_in_any_format() {
     let scratch = Scratch::new();
     scratch.run_file("run.yaml", three_specs(&scratch).target("t", &["a"]));
     output(&scratch, "run -f run.yaml --results jobs --confirm-failures", 1);
@@ -25,14 +25,14 @@ fn slow_failures_run_again_from_any_results_which_also_have_logs() {
         assert_eq!(again.summary()["rerunOf"], source);
         assert_eq!(again.target("t")["specs"]["states"], json!({"passed": 1, "failed": 1}));
         let log = output(&scratch, &format!("logs {source} --failed"), 0);
-        assert_has(&log, &format!("] failed {FAILS} ["));
+        assert_contains(&log, &format!("] failed {FAILS} ["));
         assert_eq!(log.lines().filter(|line| line.starts_with('[')).count(), 2, "{log}");
     }
     assert_eq!(
         output(&scratch, &format!("logs {merged} --target t --spec 'States fails'"), 0),
         output(&scratch, "logs --results jobs --spec 'States fails'", 0)
     );
-    assert_has(&output(&scratch, "run --rerun-failed artifact.tgz", 3), "expected a cluster");
+    assert_contains(&output(&scratch, "run --rerun-failed artifact.tgz", 3), "expected a cluster");
 
     let line = format!(
         "run --rerun-failed artifact.tgz --repeat 5 --suite {} --env ZOO_CRASH_ONCE={}/anew",
@@ -49,15 +49,15 @@ fn slow_a_rerun_does_not_pass_by_leaving_out_a_failed_spec() {
     let scratch = Scratch::new();
     let file = focused("States").set(&["suite", "skip"], json!(["panics"]));
     scratch.run_file("run.yaml", file.target("t", &["a"]));
-    let failed = |other: &str| {
+    let write_junit = |other: &str| {
         let cases = ["passes [Conformance]", other]
             .map(|name| format!(r#"<testcase name="[It] [sig-zoo] States {name}" status="failed"><failure message="no"/></testcase>"#));
         scratch.write("junit.xml", &format!("<testsuite>{}</testsuite>", cases.concat()));
     };
     for name in ["is gone", "is pending", "panics"] {
-        failed(name);
+        write_junit(name);
         let refused = output(&scratch, "run --rerun-failed junit.xml -f run.yaml", 3);
-        assert_has(
+        assert_contains(
             &refused,
             &format!("lacks or leaves out 1 failed spec: \"[sig-zoo] States {name}\""),
         );
@@ -73,12 +73,18 @@ fn slow_a_rerun_does_not_pass_by_leaving_out_a_failed_spec() {
         suites::zoo(suites::KUBERNETES).display()
     );
     for filter in ["--skip panics", "--focus passes"] {
-        assert_has(&output(&scratch, &format!("{flags} {filter}"), 0), "the filters leave out 1");
+        assert_contains(
+            &output(&scratch, &format!("{flags} {filter}"), 0),
+            "the filters leave out 1",
+        );
     }
-    assert_has(&output(&scratch, &format!("{flags} --skip States"), 3), "select none");
-    failed("skips itself");
-    assert_has(&output(&scratch, &flags, 0), "this run has skipped 1 failed spec");
-    assert_has(&output(&scratch, &format!("{flags} --spec skips"), 3), "this run shows nothing");
+    assert_contains(&output(&scratch, &format!("{flags} --skip States"), 3), "select none");
+    write_junit("skips itself");
+    assert_contains(&output(&scratch, &flags, 0), "this run has skipped 1 failed spec");
+    assert_contains(
+        &output(&scratch, &format!("{flags} --spec skips"), 3),
+        "this run shows nothing",
+    );
 }
 
 #[test]
@@ -97,7 +103,7 @@ fn slow_a_ledger_from_elsewhere_gives_only_names_and_a_run_file_says_where_its_r
         "run --rerun-failed download/{id} --suite {}",
         suites::zoo(suites::KUBERNETES).display()
     );
-    assert_has(&output(&scratch, &line, 1), "only the names of specs are taken");
+    assert_contains(&output(&scratch, &line, 1), "only the names of specs are taken");
 }
 
 #[test]
@@ -106,7 +112,7 @@ fn slow_one_new_cluster_does_not_stand_for_several_targets() {
     scratch.run_file("run.yaml", focused("States fails$").target("t", &["a"]).target("u", &["b"]));
     let (first, new) = (new_run(&scratch, "run -f run.yaml", 1).1.run(), lab.cluster("new"));
     let line = format!("run --rerun-failed {first} --kubeconfig {}", new.kubeconfig.display());
-    assert_has(&output(&scratch, &line, 3), "several targets, which had different clusters");
+    assert_contains(&output(&scratch, &line, 3), "several targets, which had different clusters");
 }
 
 #[test]
@@ -123,11 +129,11 @@ fn slow_flags_replace_the_cluster_of_a_run_and_keep_its_other_settings() {
         "run --rerun-failed {first} --kubeconfig {} --processes 1",
         new.kubeconfig.display()
     );
-    assert_has(&output(&scratch, &line, 1), "SHAPED_FAIL asks for a failure");
-    let (_, mended) =
+    assert_contains(&output(&scratch, &line, 1), "SHAPED_FAIL asks for a failure");
+    let (_, fixed) =
         new_run(&scratch, &format!("{line} --env SHAPED_FAIL=nothing --label try=2"), 0);
-    assert_eq!(mended.target("t")["labels"], json!({"try": "2"}));
-    assert_eq!(mended.target("t")["specs"]["states"], json!({"passed": 1}));
+    assert_eq!(fixed.target("t")["labels"], json!({"try": "2"}));
+    assert_eq!(fixed.target("t")["specs"]["states"], json!({"passed": 1}));
 }
 
 #[test]
@@ -141,7 +147,10 @@ fn slow_pods_confirm_failures_and_show_a_missing_spec_at_the_end() {
     scratch
         .run_file("run.yaml", with_launcher(&scratch, file).target_json(target("t", &[&cluster])));
     let (printed, _) = new_run(&scratch, "run -f run.yaml --confirm-failures --confirm-specs 1", 1);
-    assert_has(&printed, "fails alone, 3 of 3");
+    assert_contains(&printed, "fails alone, 3 of 3");
     shell(&scratch, "sed 's/States panics/States is gone/' results/*/t/junit_01.xml >junit.xml");
-    assert_has(&output(&scratch, "run -f run.yaml --rerun-failed junit.xml", 3), "States is gone");
+    assert_contains(
+        &output(&scratch, "run -f run.yaml --rerun-failed junit.xml", 3),
+        "States is gone",
+    );
 }

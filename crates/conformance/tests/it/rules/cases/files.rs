@@ -1,10 +1,10 @@
 //! Files that are missing, superfluous, or in the wrong directory.
 
-use multibeam_conformance::qualifying_with;
+use multibeam_conformance::certifiable_releases;
 use multibeam_conformance::rules::Rule;
 
 use super::Case;
-use crate::rules::spoil::{add, changed, empty, link, put, remove, rename};
+use crate::rules::mistakes::{add, empty, link, put, remove, rename, set_changed_files};
 
 pub(super) const CASES: &[Case] = &[
     (Rule::FilesPresent, "no readme", |s| remove(s, "README.md"), "README.md is missing"),
@@ -32,20 +32,25 @@ pub(super) const CASES: &[Case] = &[
     (
         Rule::FilesOnly,
         "a changed file",
-        |s| changed(s, &["v1.36/turbo/e2e.log", "v1.36/turbo/x"]),
+        |s| set_changed_files(s, &["v1.36/turbo/e2e.log", "v1.36/turbo/x"]),
         "x does not belong",
     ),
-    (Rule::FilesFolder, "no release", |s| s.folder = "turbo".into(), "the directory is not called"),
+    (
+        Rule::FilesFolder,
+        "no release",
+        |s| s.directory = "turbo".into(),
+        "the directory is not called",
+    ),
     (
         Rule::FilesFolder,
         "release with patch",
-        |s| s.folder = "v1.36.2/turbo".into(),
+        |s| s.directory = "v1.36.2/turbo".into(),
         "the directory is not called",
     ),
     (
         Rule::FilesFolder,
         "a changed file",
-        |s| changed(s, &["v1.36/e2e.log"]),
+        |s| set_changed_files(s, &["v1.36/e2e.log"]),
         "v1.36/e2e.log is not in",
     ),
     (
@@ -57,7 +62,7 @@ pub(super) const CASES: &[Case] = &[
     (
         Rule::ReleaseSupported,
         "too old",
-        |s| s.request.qualifying = qualifying_with("v1.39".parse().unwrap()),
+        |s| s.request.qualifying = certifiable_releases("v1.39".parse().unwrap()),
         "v1.36 is not one of the releases that qualify: v1.37, v1.38, v1.39",
     ),
     (

@@ -4,7 +4,7 @@ use multibeam_conformance::rules::Rule;
 use serde_json::json;
 
 use super::Case;
-use crate::rules::spoil::{OTHER, append, cut, move_first, put, rerun, without_dropped};
+use crate::rules::mistakes::{OTHER, append, move_first, put, remove_case, rerun, without_dropped};
 
 pub(super) const CASES: &[Case] = &[
     (Rule::JunitReadable, "no XML", |s| put(s, "junit_01.xml", "<testsuites>"), "not well-formed"),
@@ -23,7 +23,7 @@ pub(super) const CASES: &[Case] = &[
     (
         Rule::JunitCounters,
         "an unselected case",
-        |s| cut(s, "[It] [sig-zoo] Ungulates should graze 3\""),
+        |s| remove_case(s, "[It] [sig-zoo] Ungulates should graze 3\""),
         "<testsuites> says tests=",
     ),
     (

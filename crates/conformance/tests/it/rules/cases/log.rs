@@ -3,7 +3,7 @@
 use multibeam_conformance::rules::Rule;
 
 use super::Case;
-use crate::rules::spoil::{OTHER, SPEC, append, cut_line, dots, rerun, utf16};
+use crate::rules::mistakes::{OTHER, SPEC, append, cut_line, make_log_non_verbose, rerun, utf16};
 
 pub(super) const CASES: &[Case] = &[
     (Rule::LogReadable, "UTF-16", |s| utf16(s, "e2e.log"), "the encoding is UTF-16"),
@@ -62,7 +62,12 @@ pub(super) const CASES: &[Case] = &[
         |s| s.replace("e2e.log", "0 Pending", "1 Flaked | 0 Pending"),
         "1 specs passed only",
     ),
-    (Rule::LogVerbose, "dots", dots, "the log names none of the 446 conformance tests that passed"),
+    (
+        Rule::LogVerbose,
+        "dots",
+        make_log_non_verbose,
+        "the log names none of the 446 conformance tests that passed",
+    ),
     (
         Rule::JunitInLog,
         "not in the log",

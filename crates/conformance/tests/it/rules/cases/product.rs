@@ -4,7 +4,7 @@ use multibeam_conformance::UrlAnswer;
 use multibeam_conformance::rules::Rule;
 
 use super::Case;
-use crate::rules::spoil::{answer, product};
+use crate::rules::mistakes::{product, set_docs_response};
 
 pub(super) const CASES: &[Case] = &[
     (Rule::ProductMapping, "a list", |s| product(s, "- a\n"), "expected a mapping"),
@@ -83,25 +83,25 @@ pub(super) const CASES: &[Case] = &[
     (
         Rule::ProductContentType,
         "a PDF",
-        |s| answer(s, UrlAnswer::ContentType("application/pdf".into())),
+        |s| set_docs_response(s, UrlAnswer::ContentType("application/pdf".into())),
         "documentation_url: is served as",
     ),
     (
         Rule::ProductContentType,
         "no page, and that in JSON",
-        |s| answer(s, refused("application/json")),
+        |s| set_docs_response(s, refused("application/json")),
         "documentation_url: is served as",
     ),
     (
         Rule::ProductReachable,
         "no page",
-        |s| answer(s, refused("text/html")),
+        |s| set_docs_response(s, refused("text/html")),
         "documentation_url: cannot be reached: 404",
     ),
     (
         Rule::ProductReachable,
         "no content type",
-        |s| answer(s, UrlAnswer::ContentType(String::new())),
+        |s| set_docs_response(s, UrlAnswer::ContentType(String::new())),
         "documentation_url: is served without",
     ),
     (
@@ -113,7 +113,7 @@ pub(super) const CASES: &[Case] = &[
     (
         Rule::ProductReachable,
         "no answer",
-        |s| answer(s, UrlAnswer::Failed("timed out".into())),
+        |s| set_docs_response(s, UrlAnswer::Failed("timed out".into())),
         "documentation_url: cannot be reached",
     ),
     (

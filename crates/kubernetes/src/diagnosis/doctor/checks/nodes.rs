@@ -1,5 +1,5 @@
-//! The doctor's checks of nodes: whether there are enough, and whether the suite's wait would time
-//! out.
+//! The node checks of `multibeam doctor`: whether enough nodes can run test pods, and whether the suite would time out
+//! waiting for nodes to become ready.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -22,12 +22,12 @@ impl ClusterChecker<'_> {
         let Some(nodes) = self.observed.nodes.as_deref() else { return };
         self.check_node_count(nodes);
         // Nodes that are still starting get a separate finding.
-        let starting = self.startup.starting_nodes(self.observed.waited);
-        let is_settled =
+        let starting = self.startup.starting_nodes(self.observed.time_waited);
+        let is_past_startup =
             |node: &&NodeView| starting.iter().all(|(other, _)| other.name != node.name);
-        let settled: Vec<NodeView> = nodes.iter().filter(is_settled).cloned().collect();
-        self.check_node_readiness(&settled);
-        self.check_taints(&settled);
+        let started_nodes: Vec<NodeView> = nodes.iter().filter(is_past_startup).cloned().collect();
+        self.check_node_readiness(&started_nodes);
+        self.check_taints(&started_nodes);
         self.check_pressure(nodes);
         self.check_platforms(nodes);
         self.check_addresses(nodes);
@@ -86,9 +86,10 @@ impl ClusterChecker<'_> {
     }
 
     fn check_pressure(&mut self, nodes: &[NodeView]) {
-        let under_pressure = nodes.iter().filter(|node| node.ready && !node.pressure.is_empty());
+        let under_pressure =
+            nodes.iter().filter(|node| node.ready && !node.pressure_conditions.is_empty());
         let under_pressure: Vec<String> = under_pressure
-            .map(|node| format!("{} ({})", node.name, node.pressure.join(", ")))
+            .map(|node| format!("{} ({})", node.name, node.pressure_conditions.join(", ")))
             .collect();
         if !under_pressure.is_empty() {
             let summary = format!(
@@ -180,41 +181,42 @@ impl ClusterChecker<'_> {
         }
     }
 
+    /// Warns about nodes with almost no free pod capacity, CPU, or memory.
     fn check_capacity(&mut self, nodes: &[NodeView]) {
         let Some(pods) = self.observed.pods.as_deref() else { return };
         let mut used: BTreeMap<&str, (f64, f64, f64)> = BTreeMap::new();
         for pod in pods.iter().filter(|pod| !pod.is_terminated()) {
             let Some(node) = &pod.node else { continue };
             let used = used.entry(node).or_default();
-            *used = (used.0 + 1.0, used.1 + pod.cpu, used.2 + pod.memory);
+            *used = (used.0 + 1.0, used.1 + pod.requested_cpus, used.2 + pod.requested_memory);
         }
         let mut full = Vec::new();
-        for node in nodes.iter().filter(|node| node.is_usable() && node.pods > 0.0) {
+        for node in nodes.iter().filter(|node| node.is_usable() && node.allocatable_pods > 0.0) {
             let (pods, cpu, memory) = used.get(node.name.as_str()).copied().unwrap_or_default();
             let scarce = [
-                ("pods", node.pods - pods < MIN_FREE_PODS),
-                ("CPU", node.cpu - cpu < MIN_FREE_CPUS),
-                ("memory", node.memory - memory < MIN_FREE_BYTES),
+                ("pods", node.allocatable_pods - pods < MIN_FREE_PODS),
+                ("CPU", node.allocatable_cpus - cpu < MIN_FREE_CPUS),
+                ("memory", node.allocatable_memory - memory < MIN_FREE_BYTES),
             ];
             let scarce: Vec<&str> = scarce
                 .into_iter()
                 .filter(|(_, scarce)| *scarce)
-                .map(|(summary, _)| summary)
+                .map(|(description, _)| description)
                 .collect();
             if !scarce.is_empty() {
                 full.push(format!("{} ({})", node.name, scarce.join(", ")));
             }
         }
         if !full.is_empty() {
-            let summary = format!("almost no capacity is left on {}", abbreviated_list(&full));
+            let description = format!("almost no capacity is left on {}", abbreviated_list(&full));
             let impact = "test pods stay pending until their specs time out";
             let fix = "remove other workloads, or add a node".to_owned();
-            self.add_finding("room", Severity::Warning, (summary, impact, fix));
+            self.add_finding("room", Severity::Warning, (description, impact, fix));
         }
     }
 }
 
-/// `1 node is`, `2 nodes are`.
+/// Formats a count with its noun and verb, such as `1 node is` or `2 nodes are`.
 fn count_is_or_are(number: usize, noun: &str) -> String {
     format!("{} {}", count(number, noun), multibeam_text::plural(number, "is", "are"))
 }

@@ -1,4 +1,4 @@
-//! The doctor's checks for pods that keep the suite or its scheduler specs waiting.
+//! The pod checks of `multibeam doctor`. They find pods that would block the suite's startup or its scheduler specs.
 
 use jiff::SignedDuration;
 
@@ -78,7 +78,7 @@ impl ClusterChecker<'_> {
     }
 }
 
-/// `1 pod has`, `2 pods have`.
+/// Formats a count with its noun and verb, such as `1 pod has` or `2 pods have`.
 fn count_has_or_have(number: usize, noun: &str) -> String {
     format!("{} {}", count(number, noun), multibeam_text::plural(number, "has", "have"))
 }

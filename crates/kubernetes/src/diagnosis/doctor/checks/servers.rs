@@ -1,16 +1,17 @@
-//! The doctor's checks of the user's rights, the API server, and the services that it depends on.
+//! Checks of `multibeam doctor` for the user's permissions, the API server's version and clock, other runs, API
+//! services, webhooks, and DNS.
 
 use std::collections::BTreeSet;
 
 use jiff::SignedDuration;
-use multibeam_text::release::Minor;
+use multibeam_text::release::MinorRelease;
 
 use super::super::Severity;
 use super::super::collect::ObservedCluster;
 use super::{ClusterChecker, abbreviated_list, count};
 
-/// The tolerated clock difference to the API server. Specs generate certificates that are valid from the current time,
-/// and use them a few seconds later.
+/// The tolerated difference between this host's clock and the API server's. Specs generate certificates whose validity
+/// starts at this host's current time, and the API server rejects them if its clock lags further behind.
 const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_secs(5);
 
 impl ClusterChecker<'_> {
@@ -20,7 +21,7 @@ impl ClusterChecker<'_> {
             let impact = "specs create roles, webhooks, and custom resources, and change nodes";
             let fix = "use an administrator: `kubectl auth can-i '*' '*'` must say yes".to_owned();
             self.add_finding("rights", Severity::Error, (summary, impact, fix));
-        } else if self.observed.can_read_urls == Some(false) {
+        } else if self.observed.can_read_non_resource_urls == Some(false) {
             let summary = "the kubeconfig's user cannot read all non-resource URLs".to_owned();
             let impact = "some specs read /metrics or /openapi, or grant access to them";
             let fix = "use an administrator: `kubectl auth can-i get '*'` must say yes".to_owned();
@@ -39,8 +40,8 @@ impl ClusterChecker<'_> {
         }
         let Some(suite) = &self.requirements.release else { return };
         if let Some((served, _)) = version
-            .served_release()
-            .zip(Minor::parse(suite))
+            .api_release()
+            .zip(MinorRelease::parse(suite))
             .filter(|(served, suite)| served != suite)
         {
             let summary = format!("the cluster runs {version}, but the suite is {suite}");
@@ -59,14 +60,14 @@ impl ClusterChecker<'_> {
             return;
         }
         let seconds = ahead.abs().as_secs();
-        let (side, impact, severity) = if ahead.is_positive() {
+        let (direction, impact, severity) = if ahead.is_positive() {
             let impact = "the API server rejects the certificates that specs generate as not yet valid, so webhook specs fail";
             ("ahead of", impact, self.spec_failure_severity())
         } else {
             ("behind", "specs compare times of both clocks", Severity::Warning)
         };
         let summary =
-            format!("the clock of this host is {seconds} s {side} that of the API server");
+            format!("the clock of this host is {seconds} s {direction} that of the API server");
         let fix = "synchronize both clocks, for example with NTP".to_owned();
         self.add_finding("clock", severity, (summary, impact, fix));
     }
@@ -93,9 +94,9 @@ impl ClusterChecker<'_> {
     }
 
     pub(super) fn check_api_services(&mut self) {
-        let broken = self.observed.broken_apis.iter().map(|(name, _)| name.clone());
+        let broken = self.observed.unavailable_apis.iter().map(|(name, _)| name.clone());
         let broken: Vec<String> = broken.collect();
-        if let Some((_, message)) = self.observed.broken_apis.first() {
+        if let Some((_, message)) = self.observed.unavailable_apis.first() {
             let summary = format!("API services are not available: {}", abbreviated_list(&broken));
             let impact =
                 "meanwhile no namespace can be deleted completely, and specs wait for that";
@@ -108,9 +109,12 @@ impl ClusterChecker<'_> {
 
     pub(super) fn check_webhooks(&mut self) {
         let is_dead = |backend| self.observed.backend_ready.get(backend) == Some(&false);
-        let (dead, alive): (Vec<_>, Vec<_>) =
-            self.observed.hooks.iter().partition(|hook| hook.backend.as_ref().is_some_and(is_dead));
-        let names = |hooks: Vec<&super::super::hook::BlockingWebhook>| {
+        let (dead, alive): (Vec<_>, Vec<_>) = self
+            .observed
+            .webhooks
+            .iter()
+            .partition(|hook| hook.backend.as_ref().is_some_and(is_dead));
+        let names = |hooks: Vec<&super::super::webhook::BlockingWebhook>| {
             Vec::from_iter(BTreeSet::from_iter(hooks.iter().map(|hook| hook.configuration.clone())))
         };
         let (dead, alive) = (names(dead), names(alive));
@@ -137,7 +141,7 @@ impl ClusterChecker<'_> {
     pub(super) fn check_dns(&mut self) {
         let unavailable = self
             .observed
-            .dns
+            .dns_services
             .iter()
             .filter(|dns| self.observed.backend_ready.get(*dns) == Some(&false));
         let unavailable: Vec<String> = unavailable.map(|(_, name)| name.clone()).collect();

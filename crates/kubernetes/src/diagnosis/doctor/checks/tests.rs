@@ -4,9 +4,9 @@ use jiff::{SignedDuration, Timestamp};
 
 use multibeam_text::version::ClusterVersion;
 
-use super::super::hook::BlockingWebhook;
 use super::super::node::{CONTROL_PLANE_TAINT, NodeView};
 use super::super::pod::PodView;
+use super::super::webhook::BlockingWebhook;
 use super::*;
 
 fn node(name: &str) -> NodeView {
@@ -15,9 +15,9 @@ fn node(name: &str) -> NodeView {
         ready: true,
         os: "linux".to_owned(),
         arch: "amd64".to_owned(),
-        pods: 110.0,
-        cpu: 2.0,
-        memory: 4e9,
+        allocatable_pods: 110.0,
+        allocatable_cpus: 2.0,
+        allocatable_memory: 4e9,
         ips: vec!["10.0.0.1".parse().unwrap()],
         ..NodeView::default()
     }
@@ -27,7 +27,7 @@ fn tainted(name: &str, key: &str) -> NodeView {
     NodeView { taints: vec![key.to_owned()], ..node(name) }
 }
 
-fn lost(name: &str) -> NodeView {
+fn not_ready(name: &str) -> NodeView {
     NodeView { ready: false, ..node(name) }
 }
 
@@ -48,7 +48,7 @@ fn healthy() -> ObservedCluster {
         version: ClusterVersion::parse("v1.36.2-gke.100"),
         now: Timestamp::from_second(1_700_000_000).unwrap(),
         is_admin: Some(true),
-        can_read_urls: Some(true),
+        can_read_non_resource_urls: Some(true),
         nodes: Some(vec![tainted("main", CONTROL_PLANE_TAINT), node("a"), node("b")]),
         pods: Some(vec![pod("dns", Some("a"))]),
         ip_families: vec!["IPv4".to_owned()],
@@ -60,24 +60,27 @@ fn certified() -> RunRequirements {
     RunRequirements { release: Some("v1.36.4".to_owned()), certified: true }
 }
 
-/// The checks that found something, with how bad it is.
-fn found(seen: &ObservedCluster, wanted: &RunRequirements) -> Vec<(&'static str, Severity)> {
-    let findings = run_all(seen, wanted).findings;
+/// The check name and severity of each finding.
+fn findings_of(
+    cluster: &ObservedCluster,
+    requirements: &RunRequirements,
+) -> Vec<(&'static str, Severity)> {
+    let findings = run_all(cluster, requirements).findings;
     for finding in &findings {
         println!("{finding:#?}");
     }
     findings.into_iter().map(|finding| (finding.check, finding.severity)).collect()
 }
 
-fn with(change: impl FnOnce(&mut ObservedCluster)) -> ObservedCluster {
-    let mut seen = healthy();
-    change(&mut seen);
-    seen
+fn cluster_with(change: impl FnOnce(&mut ObservedCluster)) -> ObservedCluster {
+    let mut cluster = healthy();
+    change(&mut cluster);
+    cluster
 }
 
 #[test]
 fn a_healthy_cluster_has_no_findings() {
-    assert_eq!(found(&healthy(), &certified()), []);
+    assert_eq!(findings_of(&healthy(), &certified()), []);
     let Diagnosis { facts, suite_flags, .. } = run_all(&healthy(), &certified());
     assert_eq!((facts.nodes, facts.usable_nodes), (Some(3), vec!["a".to_owned(), "b".to_owned()]));
     assert_eq!(suite_flags, [""; 0]);
@@ -91,46 +94,63 @@ fn each_problem_is_found() {
         backend: Some(("policy".to_owned(), backend.to_owned())),
     };
     let dns = || ("kube-system".to_owned(), "kube-dns".to_owned());
-    let clock = |seconds| with(|seen| seen.clock_ahead = SignedDuration::from_secs(seconds));
-    let nodes = |nodes: Vec<NodeView>| with(|seen| seen.nodes = Some(nodes));
+    let clock =
+        |seconds| cluster_with(|cluster| cluster.clock_ahead = SignedDuration::from_secs(seconds));
+    let nodes = |nodes: Vec<NodeView>| cluster_with(|cluster| cluster.nodes = Some(nodes));
     let cases = [
-        (with(|seen| seen.is_admin = Some(false)), "rights", Error),
-        (with(|seen| seen.can_read_urls = Some(false)), "rights", Warning),
-        (with(|seen| seen.version = ClusterVersion::parse("v1.35.9")), "release", Error),
+        (cluster_with(|cluster| cluster.is_admin = Some(false)), "rights", Error),
         (
-            with(|seen| seen.version = ClusterVersion::parse("v1.37.3+emulating.v1.36")),
+            cluster_with(|cluster| cluster.can_read_non_resource_urls = Some(false)),
+            "rights",
+            Warning,
+        ),
+        (
+            cluster_with(|cluster| cluster.version = ClusterVersion::parse("v1.35.9")),
+            "release",
+            Error,
+        ),
+        (
+            cluster_with(|cluster| {
+                cluster.version = ClusterVersion::parse("v1.37.3+emulating.v1.36")
+            }),
             "release",
             Error,
         ),
         (clock(60), "clock", Error),
         (clock(-60), "clock", Warning),
-        (with(|seen| seen.active_runs = vec!["a run".to_owned()]), "in-use", Warning),
-        (with(|seen| seen.leftovers = vec!["pods-1".to_owned()]), "leftovers", Warning),
+        (cluster_with(|cluster| cluster.active_runs = vec!["a run".to_owned()]), "in-use", Warning),
         (
-            with(|seen| seen.broken_apis = vec![("v1.x".to_owned(), "gone".to_owned())]),
+            cluster_with(|cluster| cluster.leftovers = vec!["pods-1".to_owned()]),
+            "leftovers",
+            Warning,
+        ),
+        (
+            cluster_with(|cluster| {
+                cluster.unavailable_apis = vec![("v1.x".to_owned(), "gone".to_owned())]
+            }),
             "api-services",
             Error,
         ),
-        (with(|seen| seen.hooks = vec![hook("a")]), "webhooks", Info),
+        (cluster_with(|cluster| cluster.webhooks = vec![hook("a")]), "webhooks", Info),
         (
-            with(|seen| {
-                seen.hooks = vec![hook("a")];
-                seen.backend_ready = [(("policy".to_owned(), "a".to_owned()), false)].into();
+            cluster_with(|cluster| {
+                cluster.webhooks = vec![hook("a")];
+                cluster.backend_ready = [(("policy".to_owned(), "a".to_owned()), false)].into();
             }),
             "webhooks",
             Error,
         ),
         (
-            with(|seen| {
-                seen.dns = vec![dns()];
-                seen.backend_ready = [(dns(), false)].into();
+            cluster_with(|cluster| {
+                cluster.dns_services = vec![dns()];
+                cluster.backend_ready = [(dns(), false)].into();
             }),
             "dns",
             Error,
         ),
         (nodes(vec![node("a")]), "nodes", Error),
         (nodes(vec![]), "nodes", Error),
-        (nodes(vec![node("a"), node("b"), lost("c")]), "not-ready-nodes", Warning),
+        (nodes(vec![node("a"), node("b"), not_ready("c")]), "not-ready-nodes", Warning),
         (nodes(vec![node("a"), node("b"), tainted("c", "gpu")]), "taints", Warning),
         (
             nodes(vec![node("a"), node("b"), tainted("c", "kubernetes.io/e2e-evict")]),
@@ -147,61 +167,71 @@ fn each_problem_is_found() {
             "architectures",
             Info,
         ),
-        (nodes(vec![node("a"), NodeView { cpu: 0.1, ..node("b") }]), "room", Warning),
+        (nodes(vec![node("a"), NodeView { allocatable_cpus: 0.1, ..node("b") }]), "room", Warning),
         (
             nodes(vec![
                 node("a"),
-                NodeView { pressure: vec!["DiskPressure".to_owned()], ..node("b") },
+                NodeView { pressure_conditions: vec!["DiskPressure".to_owned()], ..node("b") },
             ]),
             "pressure",
             Warning,
         ),
-        (with(|seen| seen.ip_families = vec!["IPv6".to_owned()]), "ip-families", Error),
-        (with(|seen| seen.pods = Some(vec![pod("p", None)])), "pending-pods", Error),
         (
-            with(|seen| seen.pods = Some(vec![PodView { ready: false, ..pod("p", Some("a")) }])),
+            cluster_with(|cluster| cluster.ip_families = vec!["IPv6".to_owned()]),
+            "ip-families",
+            Error,
+        ),
+        (cluster_with(|cluster| cluster.pods = Some(vec![pod("p", None)])), "pending-pods", Error),
+        (
+            cluster_with(|cluster| {
+                cluster.pods = Some(vec![PodView { ready: false, ..pod("p", Some("a")) }])
+            }),
             "system-pods",
             Error,
         ),
         (
-            with(|seen| {
+            cluster_with(|cluster| {
                 let phase = "Failed".to_owned();
-                seen.pods = Some(vec![PodView { ready: false, phase, ..pod("p", Some("a")) }]);
+                cluster.pods = Some(vec![PodView { ready: false, phase, ..pod("p", Some("a")) }]);
             }),
             "system-pods",
             Warning,
         ),
-        (with(|seen| seen.read_errors = vec![("pods", "no".to_owned())]), "unseen", Warning),
+        (
+            cluster_with(|cluster| cluster.read_errors = vec![("pods", "no".to_owned())]),
+            "unseen",
+            Warning,
+        ),
     ];
-    for (seen, check, severity) in cases {
-        assert_eq!(found(&seen, &certified()), [(check, severity)]);
-        // What only the certificate needs is no error for others.
-        let others = found(&seen, &RunRequirements { certified: false, ..certified() });
+    for (cluster, check, severity) in cases {
+        assert_eq!(findings_of(&cluster, &certified()), [(check, severity)]);
+        // A problem is never more severe for a run that is not for certification.
+        let others = findings_of(&cluster, &RunRequirements { certified: false, ..certified() });
         assert!(others[0].0 == check && others[0].1 >= severity, "{others:?}");
     }
 }
 
 #[test]
 fn findings_are_sorted_by_severity() {
-    let seen = with(|seen| {
-        seen.can_read_urls = Some(false);
-        seen.nodes = Some(vec![node("a"), lost("b")]);
+    let cluster = cluster_with(|cluster| {
+        cluster.can_read_non_resource_urls = Some(false);
+        cluster.nodes = Some(vec![node("a"), not_ready("b")]);
     });
     use Severity::{Error, Warning};
     let expected = [("nodes", Error), ("rights", Warning), ("not-ready-nodes", Warning)];
-    assert_eq!(found(&seen, &certified()), expected);
+    assert_eq!(findings_of(&cluster, &certified()), expected);
 }
 
 #[test]
 fn pods_get_a_moment_to_start() {
     let since = |seconds| {
-        with(|seen| {
-            let since = seen.now.checked_sub(SignedDuration::from_secs(seconds)).ok();
-            seen.pods = Some(vec![PodView { changed_at: since, ..pod("p", None) }]);
+        cluster_with(|cluster| {
+            let since = cluster.now.checked_sub(SignedDuration::from_secs(seconds)).ok();
+            cluster.pods = Some(vec![PodView { changed_at: since, ..pod("p", None) }]);
         })
     };
-    assert_eq!(found(&since(5), &certified()), []);
-    assert_eq!(found(&since(500), &certified()).len(), 1);
+    assert_eq!(findings_of(&since(5), &certified()), []);
+    assert_eq!(findings_of(&since(500), &certified()).len(), 1);
 }
 
 #[test]
@@ -221,28 +251,31 @@ fn the_suite_gets_flags_for_nodes_that_it_would_wait_for() {
         flags(vec![gpu(), tainted("d", "db"), gpu()], vec![]),
         [format!("{default},db,gpu")]
     );
-    // The suite ignores cordoned nodes here, and the taints of suites go away with a clean-up.
+    // The suite ignores cordoned nodes here, and a clean-up removes the taints that suites set.
     let cordoned = NodeView { cordoned: true, ..gpu() };
     assert_eq!(flags(vec![cordoned, tainted("e", "kubernetes.io/e2e-x")], vec![]), [""; 0]);
-    // But it wants cordoned nodes to be ready after each spec.
-    let cordoned = NodeView { cordoned: true, ..lost("b") };
-    assert_eq!(flags(vec![lost("a"), cordoned], vec![]), ["--allowed-not-ready-nodes=2"]);
+    // The suite does require cordoned nodes to be ready after each spec.
+    let cordoned = NodeView { cordoned: true, ..not_ready("b") };
+    assert_eq!(flags(vec![not_ready("a"), cordoned], vec![]), ["--allowed-not-ready-nodes=2"]);
     let stranded = ["proxy", "network", "dns"].map(|name| pod(name, Some("a")));
     let elsewhere = pod("other", Some("b"));
     let pods = stranded.into_iter().chain([elsewhere]).collect();
     let no_wait = "--minStartupPods=-1";
-    assert_eq!(flags(vec![lost("a"), node("b")], pods), ["--allowed-not-ready-nodes=3", no_wait]);
-    let one = "--allowed-not-ready-nodes=1";
-    assert_eq!(flags(vec![lost("a")], vec![pod("replacement", None)]), [one, no_wait]);
-    assert_eq!(flags(vec![lost("a"), node("b")], vec![pod("dns", Some("b"))]), [one]);
+    assert_eq!(
+        flags(vec![not_ready("a"), node("b")], pods),
+        ["--allowed-not-ready-nodes=3", no_wait]
+    );
+    let allow_one = "--allowed-not-ready-nodes=1";
+    assert_eq!(flags(vec![not_ready("a")], vec![pod("replacement", None)]), [allow_one, no_wait]);
+    assert_eq!(flags(vec![not_ready("a"), node("b")], vec![pod("dns", Some("b"))]), [allow_one]);
     assert_eq!(flags(vec![node("b")], vec![pod("starting", None)]), [""; 0]);
-    // People have taints with such names, too.
+    // Users may give their own taints such names.
     assert_eq!(flags(vec![tainted("c", "e2e-only")], vec![]), [format!("{default},e2e-only")]);
 }
 
 const CILIUM: &str = "node.cilium.io/agent-not-ready";
 
-/// A node that has been as it is for so many minutes.
+/// A node that last changed `minutes` ago.
 fn aged(minutes: i64, node: NodeView) -> NodeView {
     NodeView { changed_at: Some(healthy().now - SignedDuration::from_mins(minutes)), ..node }
 }
@@ -252,10 +285,13 @@ fn agent_on(node: &str) -> PodView {
 }
 
 /// How many minutes a run still waits, and the flags that the suite gets if it does not.
-fn start(nodes: &[NodeView], pods: &[PodView], own: &UserWaitFlags) -> (u64, String) {
-    let start =
-        StartupState { nodes, pods, now: healthy().now, user_flags: own, last_progress: None };
-    match start.pending(Duration::ZERO) {
+fn startup_decision(
+    nodes: &[NodeView],
+    pods: &[PodView],
+    user_flags: &UserWaitFlags,
+) -> (u64, String) {
+    let start = StartupState { nodes, pods, now: healthy().now, user_flags, last_progress: None };
+    match start.still_starting(Duration::ZERO) {
         Some(starting) => (starting.remaining.as_secs() / 60, String::new()),
         None => (0, start.suite_flags().join(" ").replace(CONTROL_PLANE_TAINT, "main")),
     }
@@ -263,73 +299,85 @@ fn start(nodes: &[NodeView], pods: &[PodView], own: &UserWaitFlags) -> (u64, Str
 
 #[test]
 fn a_cluster_that_may_be_starting_is_waited_for_and_a_lasting_taint_is_not() {
-    let of = |nodes: &[NodeView], pods: &[PodView]| start(nodes, pods, &UserWaitFlags::default());
+    let decide = |nodes: &[NodeView], pods: &[PodView]| {
+        startup_decision(nodes, pods, &UserWaitFlags::default())
+    };
     let waits = |minutes| (minutes, String::new());
-    let goes_on = |flags: &str| (0, flags.to_owned());
+    let starts_with_flags = |flags: &str| (0, flags.to_owned());
     let beside_two = |third| [node("a"), node("b"), third];
     for key in [CILIUM, "example.com/unknown"] {
-        assert_eq!(of(&[aged(0, tainted("a", key))], &[]), waits(30), "no node would be left");
+        assert_eq!(decide(&[aged(0, tainted("a", key))], &[]), waits(30), "no node would be left");
     }
-    assert_eq!(of(&[aged(1, lost("a")), aged(1, lost("b"))], &[]), waits(30));
-    assert_eq!(of(&[node("a"), aged(1, tainted("b", CILIUM))], &[]), waits(9));
+    assert_eq!(decide(&[aged(1, not_ready("a")), aged(1, not_ready("b"))], &[]), waits(30));
+    assert_eq!(decide(&[node("a"), aged(1, tainted("b", CILIUM))], &[]), waits(9));
     for key in
         ["node.cloudprovider.kubernetes.io/uninitialized", "node.kubernetes.io/disk-pressure"]
     {
-        assert_eq!(of(&beside_two(aged(1, tainted("c", key))), &[]), waits(4));
+        assert_eq!(decide(&beside_two(aged(1, tainted("c", key))), &[]), waits(4));
         let flags = format!("--non-blocking-taints=main,{key}");
-        assert_eq!(of(&beside_two(aged(6, tainted("c", key))), &[]), goes_on(&flags));
+        assert_eq!(decide(&beside_two(aged(6, tainted("c", key))), &[]), starts_with_flags(&flags));
     }
     let dedicated = beside_two(aged(0, tainted("c", "gpu")));
-    assert_eq!(of(&dedicated, &[]), goes_on("--non-blocking-taints=main,gpu"));
-    assert_eq!(of(&dedicated, &[agent_on("c")]), waits(5), "its agent may remove the taint");
-    let silent =
-        |minutes| beside_two(aged(minutes, NodeView { has_stopped_reporting: true, ..lost("c") }));
-    assert_eq!(of(&silent(1), &[]), waits(1));
-    assert_eq!(of(&silent(3), &[]), goes_on("--allowed-not-ready-nodes=1"));
-    assert_eq!(of(&[node("a")], &[agent_on("a")]), waits(5));
+    assert_eq!(decide(&dedicated, &[]), starts_with_flags("--non-blocking-taints=main,gpu"));
+    assert_eq!(decide(&dedicated, &[agent_on("c")]), waits(5), "its agent may remove the taint");
+    let silent = |minutes| {
+        beside_two(aged(minutes, NodeView { has_stopped_reporting: true, ..not_ready("c") }))
+    };
+    assert_eq!(decide(&silent(1), &[]), waits(1));
+    assert_eq!(decide(&silent(3), &[]), starts_with_flags("--allowed-not-ready-nodes=1"));
+    assert_eq!(decide(&[node("a")], &[agent_on("a")]), waits(5));
 }
 
 #[test]
 fn a_node_that_becomes_usable_restarts_the_wait_for_the_others() {
-    let (now, own) = (healthy().now, &UserWaitFlags::default());
+    let (now, user_flags) = (healthy().now, &UserWaitFlags::default());
     let minutes = |nodes: &[NodeView], progress| {
-        let starting =
-            StartupState { nodes, pods: &[], now, user_flags: own, last_progress: progress }
-                .pending(Duration::from_mins(11));
+        let starting = StartupState { nodes, pods: &[], now, user_flags, last_progress: progress }
+            .still_starting(Duration::from_mins(11));
         starting.map_or(0, |starting| starting.remaining.as_secs() / 60)
     };
-    assert_eq!(minutes(&[aged(20, node("a")), aged(20, lost("b"))], None), 0);
-    assert_eq!(minutes(&[aged(0, node("a")), aged(20, lost("b"))], None), 10);
+    assert_eq!(minutes(&[aged(20, node("a")), aged(20, not_ready("b"))], None), 0);
+    assert_eq!(minutes(&[aged(0, node("a")), aged(20, not_ready("b"))], None), 10);
     assert_eq!(minutes(&[aged(20, node("a")), aged(20, tainted("b", CILIUM))], Some(now)), 10);
     assert_eq!(minutes(&[aged(20, node("a")), aged(20, tainted("b", "unknown"))], Some(now)), 1);
 }
 
 #[test]
 fn a_cluster_that_has_long_had_no_usable_node_is_not_starting() {
-    let mut seen =
-        with(|seen| seen.nodes = Some(vec![aged(90, lost("a")), aged(90, tainted("b", CILIUM))]));
-    let diagnosis = run_all(&seen, &certified());
+    let mut cluster = cluster_with(|cluster| {
+        cluster.nodes = Some(vec![aged(90, not_ready("a")), aged(90, tainted("b", CILIUM))])
+    });
+    let diagnosis = run_all(&cluster, &certified());
     assert!(!diagnosis.is_starting() && diagnosis.has_errors() && diagnosis.suite_flags.is_empty());
-    seen.pods = Some(vec![agent_on("a")]);
-    assert!(run_all(&seen, &certified()).is_starting(), "somebody has just installed a network");
+    cluster.pods = Some(vec![agent_on("a")]);
+    assert!(run_all(&cluster, &certified()).is_starting(), "somebody has just installed a network");
 }
 
 #[test]
 fn a_run_never_waits_where_the_flags_of_its_user_let_the_suite_start() {
     let nodes = [node("a"), tainted("b", CILIUM)];
-    let of = |own| start(&nodes, &[], &own).0;
-    assert_eq!(of(UserWaitFlags::default()), 10);
+    let wait_minutes = |user_flags| startup_decision(&nodes, &[], &user_flags).0;
+    assert_eq!(wait_minutes(UserWaitFlags::default()), 10);
     assert_eq!(
-        of(UserWaitFlags { timeout: Some(Duration::from_mins(2)), ..UserWaitFlags::default() }),
+        wait_minutes(UserWaitFlags {
+            timeout: Some(Duration::from_mins(2)),
+            ..UserWaitFlags::default()
+        }),
         2
     );
     assert_eq!(
-        of(UserWaitFlags { taints: Some(format!("x,{CILIUM}")), ..UserWaitFlags::default() }),
+        wait_minutes(UserWaitFlags {
+            non_blocking_taints: Some(format!("x,{CILIUM}")),
+            ..UserWaitFlags::default()
+        }),
         0
     );
     for allowed in [1, -1] {
         assert_eq!(
-            of(UserWaitFlags { allowed_nodes: Some(allowed), ..UserWaitFlags::default() }),
+            wait_minutes(UserWaitFlags {
+                allowed_not_ready_nodes: Some(allowed),
+                ..UserWaitFlags::default()
+            }),
             0
         );
     }
@@ -340,7 +388,7 @@ fn a_wait_that_cannot_succeed_is_skipped() {
     let cordoned = NodeView { cordoned: true, ..node("a") };
     for nodes in [
         [cordoned, tainted("b", CONTROL_PLANE_TAINT)],
-        [lost("a"), tainted("b", "kubernetes.io/e2e-x")],
+        [not_ready("a"), tainted("b", "kubernetes.io/e2e-x")],
     ] {
         let start = StartupState {
             nodes: &nodes,
@@ -350,21 +398,21 @@ fn a_wait_that_cannot_succeed_is_skipped() {
             last_progress: None,
         };
         assert!(start.permanent_blocker().is_some());
-        assert_eq!((start.pending(Duration::ZERO), start.suite_flags()), (None, Vec::new()));
+        assert_eq!((start.still_starting(Duration::ZERO), start.suite_flags()), (None, Vec::new()));
     }
 }
 
 #[test]
 fn startup_symptoms_are_not_errors_until_the_wait_is_over() {
-    let mut seen = with(|seen| {
+    let mut cluster = cluster_with(|cluster| {
         let dns = ("kube-system".to_owned(), "kube-dns".to_owned());
-        seen.nodes = Some(vec![tainted("a", CILIUM), tainted("b", CILIUM)]);
-        (seen.dns, seen.backend_ready) = (vec![dns.clone()], [(dns, false)].into());
+        cluster.nodes = Some(vec![tainted("a", CILIUM), tainted("b", CILIUM)]);
+        (cluster.dns_services, cluster.backend_ready) = (vec![dns.clone()], [(dns, false)].into());
     });
-    let diagnosis = run_all(&seen, &certified());
+    let diagnosis = run_all(&cluster, &certified());
     assert!(diagnosis.is_starting() && !diagnosis.has_errors() && diagnosis.suite_flags.is_empty());
-    seen.waited = Duration::MAX;
-    let diagnosis = run_all(&seen, &certified());
+    cluster.time_waited = Duration::MAX;
+    let diagnosis = run_all(&cluster, &certified());
     assert!(!diagnosis.is_starting() && diagnosis.has_errors());
 }
 

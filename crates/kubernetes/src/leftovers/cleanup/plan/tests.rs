@@ -7,12 +7,12 @@ fn mark(text: &str) -> SuiteMark {
     SuiteMark::new(text).unwrap()
 }
 
-fn object(uid: &str, manager: &str) -> Object {
-    Object {
+fn object(uid: &str, manager: &str) -> ObjectOrigin {
+    ObjectOrigin {
         uid: uid.into(),
         creator: Some(manager.to_owned()).filter(|m| !m.is_empty()),
-        marks: SuiteMark::of_manager(manager).into_iter().collect(),
-        made_by_marked: SuiteMark::of_manager(manager).is_some(),
+        marks: SuiteMark::from_field_manager(manager).into_iter().collect(),
+        made_by_marked: SuiteMark::from_field_manager(manager).is_some(),
     }
 }
 
@@ -20,20 +20,20 @@ fn namespace(uid: &str, e2e_run: &str, manager: &str) -> SuiteNamespace {
     SuiteNamespace { object: object(uid, manager), e2e_run: e2e_run.into(), made: None }
 }
 
-fn dead(marks: &[&str]) -> Scope {
-    Scope { dead: marks.iter().map(|m| mark(m)).collect(), ..Scope::default() }
+fn scope_with_dead(marks: &[&str]) -> CleanupScope {
+    CleanupScope { dead: marks.iter().map(|m| mark(m)).collect(), ..CleanupScope::default() }
 }
 
-fn alone() -> Scope {
-    Scope { alone: true, ..Scope::default() }
+fn idle_scope() -> CleanupScope {
+    CleanupScope { alone: true, ..CleanupScope::default() }
 }
 
 fn names(plan: &Plan) -> Vec<String> {
     plan.steps.iter().map(|step| step.action.name()).collect()
 }
 
-fn nothing() -> Baseline {
-    Baseline::of(Snapshot::default())
+fn empty_baseline() -> Baseline {
+    Baseline::from_snapshot(Snapshot::default())
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn only_the_dead_process_loses_its_namespaces() {
     now.namespaces.insert("a-1".into(), namespace("1", "run-a", "e2e.test.mb-aaaa"));
     now.namespaces.insert("a-2".into(), namespace("2", "run-a", "e2e.test.mb-aaaa"));
     now.namespaces.insert("b-1".into(), namespace("3", "run-b", "e2e.test.mb-bbbb"));
-    let plan = plan(&nothing(), &now, &dead(&["aaaa"]));
+    let plan = plan(&empty_baseline(), &now, &scope_with_dead(&["aaaa"]));
     assert_eq!(names(&plan), ["a-1", "a-2"]);
     assert_eq!(plan.steps[0].why, LeftoverEvidence::MadeBy(mark("aaaa")));
     assert!(plan.kept.is_empty(), "a running process's namespace is not reported: {:?}", plan.kept);
@@ -54,7 +54,8 @@ fn a_marked_namespace_identifies_those_of_test_programs_with_its_id() {
     now.namespaces.insert("a-1".into(), namespace("1", ID, "e2e.test.mb-aaaa"));
     now.namespaces.insert("a-2".into(), namespace("2", ID, "helper.test"));
     now.namespaces.insert("copy".into(), namespace("3", ID, "kubectl-create"));
-    let plan = plan(&nothing(), &now, &Scope { alone: true, ..dead(&["aaaa"]) });
+    let plan =
+        plan(&empty_baseline(), &now, &CleanupScope { alone: true, ..scope_with_dead(&["aaaa"]) });
     assert_eq!(names(&plan), ["a-1", "a-2"]);
     assert_eq!(plan.steps[1].why, LeftoverEvidence::E2eRun(ID.into()));
     assert_eq!(plan.kept[0].name, "copy");
@@ -64,32 +65,33 @@ fn a_marked_namespace_identifies_those_of_test_programs_with_its_id() {
 fn a_namespace_of_another_suite_is_kept() {
     let mut now = Snapshot::default();
     now.namespaces.insert("x".into(), namespace("1", ID, "e2e.test"));
-    for scope in [dead(&["aaaa"]), alone()] {
-        let kept = plan(&nothing(), &now, &scope);
+    for scope in [scope_with_dead(&["aaaa"]), idle_scope()] {
+        let kept = plan(&empty_baseline(), &now, &scope);
         assert!(kept.steps.is_empty());
-        assert_eq!((kept.kept[0].kind, kept.kept[0].name.as_str()), (Kind::Namespace, "x"));
+        assert_eq!((kept.kept[0].kind, kept.kept[0].name.as_str()), (LeftoverKind::Namespace, "x"));
     }
-    let known = Scope { dead_e2e_runs: BTreeSet::from([ID.into()]), ..Scope::default() };
-    assert_eq!(names(&plan(&nothing(), &now, &known)), ["x"]);
+    let with_dead_run =
+        CleanupScope { dead_e2e_runs: BTreeSet::from([ID.into()]), ..CleanupScope::default() };
+    assert_eq!(names(&plan(&empty_baseline(), &now, &with_dead_run)), ["x"]);
 }
 
 #[test]
 fn objects_that_people_create_during_a_run_are_kept() {
-    let changed = Object { marks: [mark("aaaa")].into(), ..object("1", "helm") };
-    let mut own = node("1");
-    label(&mut own, "example.com/e2e-pool", "a", "kubectl-label");
-    own.taints = [taint("e2e-only"), taint("maintenance")].into();
+    let changed = ObjectOrigin { marks: [mark("aaaa")].into(), ..object("1", "helm") };
+    let mut user_node = node("1");
+    label(&mut user_node, "example.com/e2e-pool", "a", "kubectl-label");
+    user_node.taints = [taint("e2e-only"), taint("maintenance")].into();
     // A spec has added a taint and removed it again.
-    own.taints_owner = Some("e2e.test.mb-aaaa".into());
-    let mut now = one_node(own);
+    user_node.taints_owner = Some("e2e.test.mb-aaaa".into());
+    let mut now = one_node(user_node);
     now.namespaces.insert("shop".into(), namespace("2", "nightly", "kubectl-create"));
     let patched = SuiteNamespace { object: changed.clone(), e2e_run: ID.into(), made: None };
     now.namespaces.insert("team".into(), patched);
     now.custom_resources.insert("widgets.vendor.io".into(), changed);
     now.validating_webhooks.insert("policy".into(), object("3", "kubectl-client-side-apply"));
     now.api_services.insert("v1.vendor.io".into(), object("4", "operator.test"));
-    let before = Baseline::of(one_node(node("1")));
-    let planned = plan(&before, &now, &Scope { alone: true, ..dead(&["aaaa"]) });
+    let before = Baseline::from_snapshot(one_node(node("1")));
+    let planned = plan(&before, &now, &CleanupScope { alone: true, ..scope_with_dead(&["aaaa"]) });
     assert_eq!(planned.steps, []);
     assert_eq!(planned.kept.len(), 8, "{:#?}", planned.kept);
 }
@@ -98,8 +100,11 @@ fn objects_that_people_create_during_a_run_are_kept() {
 fn a_running_process_protects_its_namespaces_even_if_their_id_is_listed_as_dead() {
     let mut now = Snapshot::default();
     now.namespaces.insert("b-1".into(), namespace("1", "run-b", "e2e.test.mb-bbbb"));
-    let scope = Scope { dead_e2e_runs: BTreeSet::from(["run-b".into()]), ..dead(&["aaaa"]) };
-    assert_eq!(plan(&nothing(), &now, &scope), Plan::default());
+    let scope = CleanupScope {
+        dead_e2e_runs: BTreeSet::from(["run-b".into()]),
+        ..scope_with_dead(&["aaaa"])
+    };
+    assert_eq!(plan(&empty_baseline(), &now, &scope), Plan::default());
 }
 
 #[test]
@@ -108,10 +113,13 @@ fn baseline_objects_are_kept_unless_they_were_recreated() {
     before.namespaces.insert("old".into(), namespace("1", "run-o", "e2e.test"));
     before.validating_webhooks.insert("vendor".into(), object("2", "helm"));
     let mut now = before.clone();
-    assert_eq!(plan(&Baseline::of(before.clone()), &now, &alone()), Plan::default());
+    assert_eq!(
+        plan(&Baseline::from_snapshot(before.clone()), &now, &idle_scope()),
+        Plan::default()
+    );
 
     now.namespaces.insert("old".into(), namespace("9", "run-n", "e2e.test.mb-aaaa"));
-    assert_eq!(names(&plan(&Baseline::of(before), &now, &alone())), ["old"]);
+    assert_eq!(names(&plan(&Baseline::from_snapshot(before), &now, &idle_scope())), ["old"]);
 }
 
 #[test]
@@ -123,11 +131,11 @@ fn webhooks_and_api_services_are_removed_first_and_by_owner() {
     now.mutating_webhooks.insert("m-helm".into(), object("4", "helm"));
     now.api_services.insert("v1.a".into(), object("5", "e2e.test.mb-aaaa"));
 
-    let one = plan(&nothing(), &now, &dead(&["aaaa"]));
-    assert_eq!(names(&one), ["v-a", "v1.a", "a-1"]);
-    assert_eq!(one.kept.iter().map(|k| k.name.as_str()).collect::<Vec<_>>(), ["m-helm"]);
+    let dead_only = plan(&empty_baseline(), &now, &scope_with_dead(&["aaaa"]));
+    assert_eq!(names(&dead_only), ["v-a", "v1.a", "a-1"]);
+    assert_eq!(dead_only.kept.iter().map(|k| k.name.as_str()).collect::<Vec<_>>(), ["m-helm"]);
 
-    let all = plan(&nothing(), &now, &alone());
+    let all = plan(&empty_baseline(), &now, &idle_scope());
     assert_eq!(names(&all), ["v-a", "v-b", "v1.a", "a-1"]);
     assert!(all.kept[0].why.contains("helm"), "{:?}", all.kept);
 }
@@ -138,8 +146,8 @@ fn an_object_that_a_living_process_also_wrote_to_stays() {
     let mut both = object("1", "e2e.test.mb-aaaa");
     both.marks.insert(mark("bbbb"));
     now.validating_webhooks.insert("v".into(), both);
-    assert_eq!(plan(&nothing(), &now, &dead(&["aaaa"])), Plan::default());
-    assert_eq!(names(&plan(&nothing(), &now, &dead(&["aaaa", "bbbb"]))), ["v"]);
+    assert_eq!(plan(&empty_baseline(), &now, &scope_with_dead(&["aaaa"])), Plan::default());
+    assert_eq!(names(&plan(&empty_baseline(), &now, &scope_with_dead(&["aaaa", "bbbb"]))), ["v"]);
 }
 
 fn node(uid: &str) -> NodeState {
@@ -166,7 +174,7 @@ fn label(node: &mut NodeState, key: &str, value: &str, owner: &str) {
 
 #[test]
 fn labels_are_restored_by_owner() {
-    let before = Baseline::of(one_node(node("1")));
+    let before = Baseline::from_snapshot(one_node(node("1")));
     let mut changed = node("1");
     label(&mut changed, "zone", "b", "e2e.test.mb-aaaa");
     label(&mut changed, "kubernetes.io/e2e-1", "42", "e2e.test.mb-aaaa");
@@ -174,7 +182,7 @@ fn labels_are_restored_by_owner() {
     label(&mut changed, "os", "linux2", "kubelet");
     let now = one_node(changed);
 
-    let plan_one = plan(&before, &now, &dead(&["aaaa"]));
+    let plan_one = plan(&before, &now, &scope_with_dead(&["aaaa"]));
     let restored: Vec<Action> = plan_one.steps.into_iter().map(|step| step.action).collect();
     let restore = |key: &str, value: Option<&str>| Action::RestoreLabel {
         node: "n1".into(),
@@ -183,13 +191,13 @@ fn labels_are_restored_by_owner() {
     };
     assert_eq!(restored, [restore("kubernetes.io/e2e-1", None), restore("zone", Some("a"))]);
 
-    let all = plan(&before, &now, &alone());
+    let all = plan(&before, &now, &idle_scope());
     assert_eq!(names(&all), ["n1 kubernetes.io/e2e-1", "n1 kubernetes.io/e2e-2", "n1 zone"]);
 }
 
 #[test]
 fn taints_of_controllers_and_components_stay() {
-    let before = Baseline::of(one_node(node("1")));
+    let before = Baseline::from_snapshot(one_node(node("1")));
     let mut changed = node("1");
     changed.taints = [
         "node.kubernetes.io/not-ready",
@@ -202,15 +210,15 @@ fn taints_of_controllers_and_components_stay() {
     changed.taints_owner = Some("kube-controller-manager".into());
     let now = one_node(changed.clone());
 
-    let unknown = plan(&before, &now, &dead(&["aaaa"]));
+    let unknown = plan(&before, &now, &scope_with_dead(&["aaaa"]));
     assert!(unknown.steps.is_empty());
     assert_eq!(unknown.kept[0].name, "n1 kubernetes.io/e2e-evict-taint-key=v:NoSchedule");
-    let one = plan(&before, &now, &alone());
-    assert_eq!(names(&one), ["n1 kubernetes.io/e2e-evict-taint-key=v:NoSchedule"]);
-    assert_eq!(one.kept[0].name, "n1 node.cilium.io/agent-not-ready=v:NoSchedule");
+    let when_idle = plan(&before, &now, &idle_scope());
+    assert_eq!(names(&when_idle), ["n1 kubernetes.io/e2e-evict-taint-key=v:NoSchedule"]);
+    assert_eq!(when_idle.kept[0].name, "n1 node.cilium.io/agent-not-ready=v:NoSchedule");
 
     changed.taints_owner = Some("e2e.test.mb-aaaa".into());
-    let by_process = plan(&before, &one_node(changed), &dead(&["aaaa"]));
+    let by_process = plan(&before, &one_node(changed), &scope_with_dead(&["aaaa"]));
     // Only serial specs set such taints, so no running process has one.
     assert_eq!(names(&by_process), ["n1 kubernetes.io/e2e-evict-taint-key=v:NoSchedule"]);
     assert_eq!(by_process.kept, [], "the others may be a living process's");
@@ -218,7 +226,7 @@ fn taints_of_controllers_and_components_stay() {
 
 #[test]
 fn a_cordon_is_undone_only_by_its_owner() {
-    let before = Baseline::of(one_node(node("1")));
+    let before = Baseline::from_snapshot(one_node(node("1")));
     let cordoned = |owner: &str| {
         let mut node = node("1");
         node.unschedulable = true;
@@ -226,29 +234,29 @@ fn a_cordon_is_undone_only_by_its_owner() {
         one_node(node)
     };
     let uncordon = Action::Uncordon { node: "n1".into() };
-    let steps = |now: &Snapshot, scope: &Scope| -> Vec<Action> {
+    let steps = |now: &Snapshot, scope: &CleanupScope| -> Vec<Action> {
         plan(&before, now, scope).steps.into_iter().map(|step| step.action).collect()
     };
     assert_eq!(
-        steps(&cordoned("e2e.test.mb-aaaa"), &dead(&["aaaa"])),
+        steps(&cordoned("e2e.test.mb-aaaa"), &scope_with_dead(&["aaaa"])),
         std::slice::from_ref(&uncordon)
     );
-    assert!(steps(&cordoned("e2e.test.mb-bbbb"), &dead(&["aaaa"])).is_empty());
-    assert!(steps(&cordoned("kubectl-cordon"), &dead(&["aaaa"])).is_empty());
-    assert!(steps(&cordoned("kubectl-cordon"), &alone()).is_empty(), "no spec does that");
-    assert_eq!(steps(&cordoned("e2e.test.mb-bbbb"), &alone()), [uncordon]);
-    assert!(steps(&cordoned("cluster-autoscaler"), &alone()).is_empty());
+    assert!(steps(&cordoned("e2e.test.mb-bbbb"), &scope_with_dead(&["aaaa"])).is_empty());
+    assert!(steps(&cordoned("kubectl-cordon"), &scope_with_dead(&["aaaa"])).is_empty());
+    assert!(steps(&cordoned("kubectl-cordon"), &idle_scope()).is_empty(), "no spec does that");
+    assert_eq!(steps(&cordoned("e2e.test.mb-bbbb"), &idle_scope()), [uncordon]);
+    assert!(steps(&cordoned("cluster-autoscaler"), &idle_scope()).is_empty());
 }
 
 #[test]
 fn nodes_that_joined_later_are_left_alone() {
-    let before = Baseline::of(one_node(node("1")));
+    let before = Baseline::from_snapshot(one_node(node("1")));
     let mut other = node("2");
     other.unschedulable = true;
     other.unschedulable_owner = Some("e2e.test.mb-aaaa".into());
     let mut now = one_node(other.clone());
     now.nodes.insert("n2".into(), other);
-    assert_eq!(plan(&before, &now, &dead(&["aaaa"])), Plan::default());
+    assert_eq!(plan(&before, &now, &scope_with_dead(&["aaaa"])), Plan::default());
 }
 
 #[test]
@@ -257,17 +265,18 @@ fn a_custom_resource_is_removed_only_if_it_is_marked() {
     now.custom_resources.insert("dead.example.com".into(), object("1", "e2e.test.mb-aaaa"));
     now.custom_resources.insert("lives.example.com".into(), object("2", "e2e.test.mb-bbbb"));
     now.custom_resources.insert("vendor.example.com".into(), object("3", "kubectl-create"));
-    let planned = plan(&nothing(), &now, &dead(&["aaaa"]));
+    let planned = plan(&empty_baseline(), &now, &scope_with_dead(&["aaaa"]));
     assert_eq!(names(&planned), ["dead.example.com"]);
     assert_eq!(planned.steps[0].why, LeftoverEvidence::MadeBy(mark("aaaa")));
-    // If a definition that somebody made with kubectl were removed by mistake, all its objects would be lost.
-    let planned = plan(&nothing(), &now, &Scope { alone: true, ..dead(&["aaaa"]) });
+    // Removing a user's CRD by mistake would delete all its objects.
+    let planned =
+        plan(&empty_baseline(), &now, &CleanupScope { alone: true, ..scope_with_dead(&["aaaa"]) });
     assert_eq!(names(&planned), ["dead.example.com", "lives.example.com"]);
     assert_eq!(planned.kept.len(), 1, "{:?}", planned.kept);
     assert_eq!(planned.kept[0].name, "vendor.example.com");
 }
 
-/// The worker that would have cleaned up was replaced, and the new one has read the state after that.
+/// The worker that would have cleaned up was replaced, so its successor's baseline contains the leftovers.
 #[test]
 fn marked_leftovers_in_the_baseline_are_removed() {
     let mut dirty = node("1");
@@ -284,22 +293,26 @@ fn marked_leftovers_in_the_baseline_are_removed() {
     now.namespaces.insert("old".into(), namespace("4", "run-o", "e2e.test"));
     now.custom_resources.insert("a.example.com".into(), object("5", "e2e.test.mb-aaaa"));
     now.custom_resources.insert("vendor.example.com".into(), object("6", "helm"));
-    // A dead process has only changed this one.
-    let changed = Object { made_by_marked: false, ..object("7", "e2e.test.mb-aaaa") };
+    // A dead process changed this webhook, but did not create it.
+    let changed = ObjectOrigin { made_by_marked: false, ..object("7", "e2e.test.mb-aaaa") };
     now.mutating_webhooks.insert("vendor".into(), changed);
-    let baseline = Baseline::of(now.clone());
-    let planned = plan(&baseline, &now, &dead(&["aaaa"]));
-    let left = [
+    let baseline = Baseline::from_snapshot(now.clone());
+    let planned = plan(&baseline, &now, &scope_with_dead(&["aaaa"]));
+    let leftovers = [
         "a.example.com",
         "n1 daemonset-color",
         "n1 kubernetes.io/e2e-evict-taint-key=v:NoSchedule",
         "n1",
         "a-1",
     ];
-    assert_eq!(names(&planned), left, "a label that somebody copied is no proof");
+    assert_eq!(names(&planned), leftovers, "a label that somebody copied is no proof");
     assert_eq!(planned.kept, []);
     let removed =
         Action::RestoreLabel { node: "n1".into(), key: "daemonset-color".into(), value: None };
     assert_eq!(planned.steps[1].action, removed);
-    assert_eq!(plan(&baseline, &now, &alone()), Plan::default(), "without marks it is the proof");
+    assert_eq!(
+        plan(&baseline, &now, &idle_scope()),
+        Plan::default(),
+        "without marks it is the proof"
+    );
 }

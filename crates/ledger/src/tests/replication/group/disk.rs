@@ -6,7 +6,8 @@ use std::error::Error;
 use std::rc::Rc;
 
 use crate::node::disk::{
-    CompactedSnapshot, DiskContents, HardState, Install, LogEntry, ReadLog, Start, Write,
+    CompactedSnapshot, DiskContents, HardState, LogEntry, LogStart, LogWrite, ReadLog,
+    SnapshotInstall,
 };
 
 #[derive(Clone, Debug, Default)]
@@ -21,7 +22,7 @@ struct Content {
 pub(crate) struct Disk(Rc<RefCell<Content>>);
 
 impl Disk {
-    pub(crate) fn founded(recovered: DiskContents) -> Self {
+    pub(crate) fn with_contents(recovered: DiskContents) -> Self {
         Self(Rc::new(RefCell::new(Content { recovered, ..Content::default() })))
     }
 
@@ -37,7 +38,7 @@ impl Disk {
         recovered
     }
 
-    pub(crate) fn write(&self, write: &Write) {
+    pub(crate) fn write(&self, write: &LogWrite) {
         let mut content = self.0.borrow_mut();
         if let Some(first) = write.entries.first() {
             content.log.retain(|index, _| *index < first.index);
@@ -53,9 +54,11 @@ impl Disk {
         content.recovered.base = compact.base.clone();
         content.recovered.state.clone_from(&compact.state);
         content.recovered.start = compact.start;
-        let behind = content.log.split_off(&compact.start.first);
-        let gone = std::mem::replace(&mut content.log, behind);
-        content.kept.extend(gone.into_iter().filter(|(index, _)| compact.keep.contains(index)));
+        let remaining = content.log.split_off(&compact.start.first);
+        let compacted = std::mem::replace(&mut content.log, remaining);
+        content
+            .kept
+            .extend(compacted.into_iter().filter(|(index, _)| compact.keep.contains(index)));
     }
 
     pub(crate) fn forget(&self, payloads: &[u64]) {
@@ -74,7 +77,7 @@ impl Disk {
         self.0.borrow_mut().staged.clear();
     }
 
-    pub(crate) fn install(&self, install: &Install) {
+    pub(crate) fn install(&self, install: &SnapshotInstall) {
         let mut content = self.0.borrow_mut();
         let old = std::mem::take(&mut content.log);
         content.kept.extend(old);
@@ -82,16 +85,16 @@ impl Disk {
         content.kept.extend(staged);
         let base = install.base.clone();
         content.recovered.hard = install.hard;
-        content.recovered.start = Start { first: base.index + 1, before: base.term };
+        content.recovered.start = LogStart { first: base.index + 1, before: base.term };
         content.recovered.state.clone_from(&install.state);
         content.recovered.base = base;
     }
 
-    pub(crate) fn hard(&self) -> HardState {
+    pub(crate) fn hard_state(&self) -> HardState {
         self.0.borrow().recovered.hard
     }
 
-    /// How many entries the log has, and how many are kept besides.
+    /// The number of entries in the log, and of compacted entries that are kept for their payloads.
     pub(crate) fn sizes(&self) -> (usize, usize) {
         let content = self.0.borrow();
         (content.log.len(), content.kept.len())

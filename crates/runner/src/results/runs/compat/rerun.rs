@@ -6,7 +6,7 @@ use multibeam_model::run::RunSpec;
 use multibeam_model::spec_id::{NameSource, SpecId, SpecList};
 use multibeam_results::RunJson;
 
-use crate::results::runs::earlier::{focus_regex, load_spec_and_summary};
+use crate::results::runs::earlier_run::{focus_regex, load_spec_and_summary};
 use crate::support::error::Error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
@@ -37,7 +37,8 @@ pub async fn failures_of(
     Ok((spec, summary))
 }
 
-/// Keeps only the failure with exactly this name, or else all failures that match it as a search.
+/// Keeps only the failure whose name is exactly `name_filter`. If there is none, keeps all failures whose names contain
+/// it.
 fn retain_failures(name_filter: &str, summary: &mut RunJson) {
     let failures = summary.targets.iter().flat_map(|target| &target.failures);
     let matching = failures
@@ -49,14 +50,14 @@ fn retain_failures(name_filter: &str, summary: &mut RunJson) {
     }
 }
 
-/// Selects the failures of a run; `None` when there are none.
+/// Changes `spec` so that it runs only the specs that failed in `summary`. Returns `None` if no spec failed.
 fn select_failures(mut spec: RunSpec, summary: &RunJson) -> Option<RunSpec> {
     let mut targets = Vec::new();
     for (mut target, result) in spec.targets.into_iter().zip(&summary.targets) {
         if result.failures.is_empty() {
             continue;
         }
-        // The suite may have been fixed in the meantime.
+        // Accept a different suite binary, because the suite may have been fixed since the earlier run.
         target.suite_digest = None;
         target.suite.focus =
             result.failures.iter().map(|failure| focus_regex(&failure.spec)).collect();

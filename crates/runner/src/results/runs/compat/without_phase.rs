@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use multibeam_results::layout::RunDirectory;
-use multibeam_state::{Owner, Step, observe_phase};
+use multibeam_state::{FinishingStep, RunDirOwner, observe_phase};
 
 use crate::results::page::{self, HtmlReport};
 use crate::results::runs::access::RunAccess;
@@ -49,11 +49,11 @@ pub fn socket(directory: &RunDirectory) -> PathBuf {
 
 /// Whether the run's plugins are running. No coordinator serves the run then.
 pub async fn are_running(directory: &RunDirectory) -> bool {
-    observe_phase(directory) == Step::Plugins.into()
+    observe_phase(directory) == FinishingStep::Plugins.into()
 }
 
 /// Writes the HTML report and the file checksums of a run that has just finished. A failure is only reported.
 /// `location` is used in suggested commands, and `results` contains earlier runs.
 pub fn add(directory: &Path, results: &Path, location: RunAt<'_>, notices: &Notices) -> HtmlReport {
-    page::write_report_and_checksums(&Owner::unlocked(directory), results, location, notices)
+    page::write_report_and_checksums(&RunDirOwner::unlocked(directory), results, location, notices)
 }

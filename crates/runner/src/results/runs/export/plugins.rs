@@ -4,14 +4,14 @@ use std::path::Path;
 
 use multibeam_reader::outcomes::Outcome;
 use multibeam_reader::plugins::{file_tests, result_files};
-use multibeam_reader::{Role, Test, sonobuoy_results};
-use multibeam_results::export::sonobuoy::Item;
+use multibeam_reader::{Test, TestRole, sonobuoy_results};
+use multibeam_results::export::sonobuoy::SonobuoyItem;
 use multibeam_results::plugins::{Driver, PluginJson, PodJson, ResultFormat};
 
-use crate::support::error::with_causes;
-use crate::support::files::read;
+use crate::support::error::format_error_chain;
+use crate::support::files::read_limited;
 
-/// Result files in Sonobuoy's `manual` format keep their original item tree up to this size.
+/// The size limit for copying the item tree of a result file in Sonobuoy's `manual` format into the export.
 const MAX_MANUAL_RESULT_BYTES: usize = multibeam_reader::limits::MAX_MANUAL_FILE_BYTES as usize;
 
 /// The path, relative to the plugin's directory, of the file that says why a pod has no results.
@@ -20,7 +20,7 @@ pub(super) fn pod_error_path(pod: &PodJson) -> String {
 }
 
 /// The child items of a plugin: one for each file of a Job, or for each node of a DaemonSet.
-pub(super) fn plugin_result_items(directory: &Path, plugin: &PluginJson) -> Vec<Item> {
+pub(super) fn plugin_result_items(directory: &Path, plugin: &PluginJson) -> Vec<SonobuoyItem> {
     let mut items = Vec::new();
     for pod in &plugin.pods {
         let files = match (&pod.error, result_files(directory, plugin, &pod.node)) {
@@ -28,52 +28,65 @@ pub(super) fn plugin_result_items(directory: &Path, plugin: &PluginJson) -> Vec<
             (None, Ok(files)) => {
                 files.iter().map(|file| file_item(directory, plugin, file)).collect()
             }
-            (None, Err(error)) => vec![failure_item(&with_causes(&error))],
+            (None, Err(error)) => vec![failure_item(&format_error_chain(&error))],
         };
         match plugin.driver {
             Driver::Job => items.extend(files),
             Driver::DaemonSet => {
-                items.push(Item::with_children(&pod.node, files).with("type", "node"))
+                items.push(SonobuoyItem::with_children(&pod.node, files).with("type", "node"))
             }
         }
     }
-    if !plugin.is_whole() && !items.iter().flat_map(Item::leaves).any(Item::has_failed) {
+    if !plugin.has_complete_results()
+        && !items.iter().flat_map(SonobuoyItem::leaves).any(SonobuoyItem::has_failed)
+    {
         items.push(failure_item(plugin.cause.as_deref().unwrap_or("the plugin has not ended")));
     }
     items
 }
 
-fn failure_item(reason: &str) -> Item {
+fn failure_item(reason: &str) -> SonobuoyItem {
     let status = if reason.starts_with("timeout") { "timeout" } else { "failed" };
-    Item { details: [("error".to_owned(), reason.into())].into(), ..Item::new(reason, status) }
+    SonobuoyItem {
+        details: [("error".to_owned(), reason.into())].into(),
+        ..SonobuoyItem::new(reason, status)
+    }
 }
 
-fn file_item(directory: &Path, plugin: &PluginJson, file: &Path) -> Item {
+fn file_item(directory: &Path, plugin: &PluginJson, file: &Path) -> SonobuoyItem {
     let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    let original_tree = || sonobuoy_results(&read(file, MAX_MANUAL_RESULT_BYTES).ok()?).ok();
+    let original_tree =
+        || sonobuoy_results(&read_limited(file, MAX_MANUAL_RESULT_BYTES).ok()?).ok();
     let item = match (plugin.result_format, file_tests(plugin, file)) {
-        (ResultFormat::Raw, _) => Item::new(name, "passed"),
-        (_, Err(error)) => Item::with_children(name, vec![failure_item(&with_causes(&error))]),
+        (ResultFormat::Raw, _) => SonobuoyItem::new(name, "passed"),
+        (_, Err(error)) => {
+            SonobuoyItem::with_children(name, vec![failure_item(&format_error_chain(&error))])
+        }
         (format, Ok(tests)) => match (format == ResultFormat::Manual).then(original_tree).flatten()
         {
-            Some(tree) if tree.items.is_empty() => Item { name, ..tree },
-            Some(tree) => Item { details: tree.details, ..Item::with_children(name, tree.items) },
-            None => Item::with_children(name, tests.into_iter().filter_map(test_item).collect()),
+            Some(tree) if tree.items.is_empty() => SonobuoyItem { name, ..tree },
+            Some(tree) => SonobuoyItem {
+                details: tree.details,
+                ..SonobuoyItem::with_children(name, tree.items)
+            },
+            None => {
+                SonobuoyItem::with_children(name, tests.into_iter().filter_map(test_item).collect())
+            }
         },
     };
     let path = file.strip_prefix(directory).unwrap_or(file).to_string_lossy();
     item.with("file", &path).with("type", "file")
 }
 
-fn test_item(test: Test) -> Option<Item> {
-    let is_counted = test.role == Role::Test || test.has_failed();
+fn test_item(test: Test) -> Option<SonobuoyItem> {
+    let is_counted = test.role == TestRole::Test || test.has_failed();
     is_counted.then(|| match test.outcome {
-        Outcome::Passed | Outcome::Flaked => Item::new(test.name, "passed"),
-        Outcome::Skipped => Item::new(test.name, "skipped"),
-        Outcome::Interrupted => Item::new(test.name, "unknown"),
-        Outcome::Failed { message, .. } => Item {
+        Outcome::Passed | Outcome::Flaked => SonobuoyItem::new(test.name, "passed"),
+        Outcome::Skipped => SonobuoyItem::new(test.name, "skipped"),
+        Outcome::Interrupted => SonobuoyItem::new(test.name, "unknown"),
+        Outcome::Failed { message, .. } => SonobuoyItem {
             details: [("failure".to_owned(), message.into())].into(),
-            ..Item::new(test.name, "failed")
+            ..SonobuoyItem::new(test.name, "failed")
         },
     })
 }

@@ -4,12 +4,14 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Write};
 use std::path::{Path, PathBuf};
 
-use multibeam_reader::plugins::records;
-use multibeam_results::export::Subject;
-use multibeam_results::export::sonobuoy::{E2E, Files, HEALTH, Item, Tarball};
-use multibeam_results::layout::{JUNIT, LOG, REPORT};
-use multibeam_results::plugins::{LOGS, PLUGINS, PluginJson, RESULTS};
-use multibeam_results::{ExportError, Input, TargetJson};
+use multibeam_reader::plugins::read_plugin_records;
+use multibeam_results::export::ExportMetadata;
+use multibeam_results::export::sonobuoy::{
+    CLUSTER_HEALTH_PATH, E2E_PLUGIN, Files, SonobuoyItem, Tarball,
+};
+use multibeam_results::layout::{E2E_LOG, JUNIT, REPORT_JSON};
+use multibeam_results::plugins::{LOGS, PLUGIN_RESULTS_DIR, PLUGINS, PluginJson};
+use multibeam_results::{ArchiveInput, ExportError, TargetJson};
 use serde_json::json;
 
 use super::plugins::{plugin_result_items, pod_error_path};
@@ -28,61 +30,64 @@ const JOURNAL_PLUGIN: &str = "systemd-logs";
 pub fn sonobuoy_archive(
     results: &RunResults,
     target: &TargetJson,
-    metadata: &Subject,
+    metadata: &ExportMetadata,
     output_dir: &Path,
 ) -> Result<PathBuf, Error> {
     write_sonobuoy_archive(results, target, metadata, true, output_dir)
 }
 
-/// Writes a Sonobuoy archive. With `journals_as_plugin`, journals appear as a passed plugin, not as snapshot files.
+/// Like [`sonobuoy_archive`], with a choice of where node journals go. With `journals_as_plugin`, they appear as the
+/// results of a `systemd-logs` plugin that passed. Otherwise they stay among the snapshot files.
 #[doc(hidden)]
 pub fn write_sonobuoy_archive(
     results: &RunResults,
     target: &TargetJson,
-    metadata: &Subject,
+    metadata: &ExportMetadata,
     journals_as_plugin: bool,
     output_dir: &Path,
 ) -> Result<PathBuf, Error> {
     results.verify_checksums(|_| true)?;
-    let open = |name| results.file(target, name);
+    let open = |name| results.open_target_file(target, name);
     let suite_files = match target.suite {
-        Some(_) => Some((open(REPORT)?, open(LOG)?, open(JUNIT)?)),
+        Some(_) => Some((open(REPORT_JSON)?, open(E2E_LOG)?, open(JUNIT)?)),
         None => None,
     };
-    let snapshots = snapshot::list_for_target(&results.directory, target);
+    let snapshots = snapshot::snapshots_of_target(&results.directory, target);
     let first_snapshot = snapshots.first().map(|(_, directory)| directory.as_path());
     let directory = results.directory.join(&target.dir);
-    let plugins = records(&directory)?;
-    // A user's plugin may have the same name as one of Sonobuoy's built-in plugins.
+    let plugins = read_plugin_records(&directory)?;
+    // The suite's results are exported as the plugin `e2e`, so a user's plugin with that name is renamed.
     let name = |plugin: &'_ PluginJson| match plugin.name.as_str() {
-        E2E if suite_files.is_some() => format!("{E2E}-plugin"),
+        E2E_PLUGIN if suite_files.is_some() => format!("{E2E_PLUGIN}-plugin"),
         name => name.to_owned(),
     };
-    let plugin_names = Vec::from_iter(plugins.iter().map(name));
-    let journals = first_snapshot
-        .filter(|_| journals_as_plugin && !plugin_names.iter().any(|name| name == JOURNAL_PLUGIN));
+    let user_plugin_names = Vec::from_iter(plugins.iter().map(name));
+    let journals = first_snapshot.filter(|_| {
+        journals_as_plugin && !user_plugin_names.iter().any(|name| name == JOURNAL_PLUGIN)
+    });
     let journals = journals.map(snapshot::node_journals).unwrap_or_default();
-    let mut names = Vec::from_iter(suite_files.is_some().then_some(E2E));
-    names.extend(plugin_names.iter().map(String::as_str));
-    names.extend((!journals.is_empty()).then_some(JOURNAL_PLUGIN));
+    let mut all_plugin_names = Vec::from_iter(suite_files.is_some().then_some(E2E_PLUGIN));
+    all_plugin_names.extend(user_plugin_names.iter().map(String::as_str));
+    all_plugin_names.extend((!journals.is_empty()).then_some(JOURNAL_PLUGIN));
 
     let path = output_dir.join(format!("{}.tar.gz", target.dir));
     write_creating_dirs(&path, |out| {
-        let has_health = first_snapshot.is_some_and(|directory| directory.join(HEALTH).is_file());
-        let mut tarball = Tarball::begin(metadata, &names, has_health, out)?;
+        let has_health =
+            first_snapshot.is_some_and(|directory| directory.join(CLUSTER_HEALTH_PATH).is_file());
+        let mut tarball = Tarball::begin(metadata, &all_plugin_names, has_health, out)?;
         if let Some(((report, _), (mut log, log_bytes), (mut junit, junit_bytes))) = suite_files {
-            tarball.suite(Files {
+            tarball.add_suite(Files {
                 report: &mut BufReader::new(report),
-                log: Input { name: LOG, bytes: log_bytes, content: &mut log },
-                junit: Input { name: JUNIT, bytes: junit_bytes, content: &mut junit },
+                log: ArchiveInput { name: E2E_LOG, bytes: log_bytes, content: &mut log },
+                junit: ArchiveInput { name: JUNIT, bytes: junit_bytes, content: &mut junit },
             })?;
         }
-        for (name, plugin) in plugin_names.iter().zip(&plugins) {
+        for (name, plugin) in user_plugin_names.iter().zip(&plugins) {
             add_plugin(&mut tarball, &directory, name, plugin)?;
         }
         add_journals(&mut tarball, &journals)?;
         for (index, (cluster, directory)) in snapshots.iter().enumerate() {
-            // Sonobuoy's layout supports only one cluster.
+            // Sonobuoy's layout has room for one cluster's snapshot, so further snapshots go into subdirectories.
             let prefix = if index == 0 { String::new() } else { format!("clusters/{cluster}/") };
             add_tree(&mut tarball, directory, &prefix, &|file| {
                 journals.iter().all(|(_, journal)| *journal != file)
@@ -103,7 +108,7 @@ fn add_plugin(
     let (directory, prefix) =
         (target_dir.join(PLUGINS).join(&plugin.name), format!("plugins/{name}"));
     let [driver, format] = [format!("{:?}", plugin.driver), format!("{:?}", plugin.result_format)];
-    tarball.definition(
+    tarball.add_plugin_definition(
         name,
         &driver,
         &format.to_lowercase(),
@@ -113,13 +118,13 @@ fn add_plugin(
         if let Some(error) = &pod.error {
             tarball
                 .archive
-                .json(&format!("{prefix}/{}", pod_error_path(pod)), &json!({"error": error}))?;
+                .add_json(&format!("{prefix}/{}", pod_error_path(pod)), &json!({"error": error}))?;
         }
     }
-    for subdir in [RESULTS, LOGS] {
+    for subdir in [PLUGIN_RESULTS_DIR, LOGS] {
         add_tree(tarball, &directory.join(subdir), &format!("{prefix}/{subdir}/"), &|_| true)?;
     }
-    tarball.results(name, plugin_result_items(&directory, plugin))
+    tarball.add_plugin_results(name, plugin_result_items(&directory, plugin))
 }
 
 fn add_journals(
@@ -129,15 +134,21 @@ fn add_journals(
     if journals.is_empty() {
         return Ok(());
     }
-    tarball.definition(JOURNAL_PLUGIN, "DaemonSet", "raw", json!({"name": JOURNAL_PLUGIN}))?;
+    tarball.add_plugin_definition(
+        JOURNAL_PLUGIN,
+        "DaemonSet",
+        "raw",
+        json!({"name": JOURNAL_PLUGIN}),
+    )?;
     let mut nodes = Vec::new();
     for (node, journal) in journals {
         let file = format!("results/{node}/systemd_logs");
         add_file(tarball, journal, &format!("plugins/{JOURNAL_PLUGIN}/{file}"))?;
-        let item = Item::new("systemd_logs", "passed").with("file", &file).with("type", "file");
-        nodes.push(Item::with_children(node, vec![item]).with("type", "node"));
+        let item =
+            SonobuoyItem::new("systemd_logs", "passed").with("file", &file).with("type", "file");
+        nodes.push(SonobuoyItem::with_children(node, vec![item]).with("type", "node"));
     }
-    tarball.results(JOURNAL_PLUGIN, nodes)
+    tarball.add_plugin_results(JOURNAL_PLUGIN, nodes)
 }
 
 /// Adds the files below `directory` that `include` accepts, if the directory exists. `prefix` is empty, or ends with a
@@ -172,5 +183,7 @@ fn add_file(
 ) -> Result<(), ExportError> {
     let mut file = File::open(path)?;
     let bytes = file.metadata()?.len();
-    tarball.archive.file(name, Input { name: "a file of the run", bytes, content: &mut file })
+    tarball
+        .archive
+        .add_file(name, ArchiveInput { name: "a file of the run", bytes, content: &mut file })
 }

@@ -9,8 +9,9 @@ use sha2::{Digest as _, Sha256};
 
 use crate::support::files::write_creating_dirs;
 
-/// Invalidates caches of other versions, which may parse files differently. Development builds share one version, so
-/// increment the final number whenever the same files produce different grid columns.
+/// A cache with a different version is discarded, because that build may have parsed files differently. Development
+/// builds all have the same package version, so increment the final number whenever a change makes the same result
+/// files produce different grid data.
 const CACHE_VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), ", reader 6");
 
 /// The path of the cache file for these directories or coordinator addresses.

@@ -4,8 +4,8 @@
 use std::path::Path;
 
 use multibeam_conformance::text::decode;
-use multibeam_grid::show::html::encoded;
-use multibeam_grid::{Grid, GridQuery, Notes, Results};
+use multibeam_grid::show::html::encode_url_component;
+use multibeam_grid::{Grid, GridQuery, KnownFailureNotes, Results};
 
 use crate::support::clock::now;
 use crate::support::error::{Error, ErrorKind};
@@ -17,29 +17,37 @@ const MAX_NOTES_BYTES: u64 = 1 << 20;
 ///
 /// # Errors
 /// When the file is unreadable or invalid.
-pub fn notes(path: Option<&Path>) -> Result<Notes, Error> {
-    path.map_or_else(|| Ok(Notes::default()), |path| Ok(read_notes(path)?.1))
+pub fn read_known_failures(path: Option<&Path>) -> Result<KnownFailureNotes, Error> {
+    path.map_or_else(|| Ok(KnownFailureNotes::default()), |path| Ok(read_notes(path)?.1))
 }
 
 /// Validates a notes file, and returns its text.
-pub(crate) fn read_notes_text(path: &Path) -> Result<String, Error> {
+pub(crate) fn read_known_failures_text(path: &Path) -> Result<String, Error> {
     Ok(read_notes(path)?.0)
 }
 
-fn read_notes(path: &Path) -> Result<(String, Notes), Error> {
-    let bytes = multibeam_reader::read_small(path, MAX_NOTES_BYTES)?;
+fn read_notes(path: &Path) -> Result<(String, KnownFailureNotes), Error> {
+    let bytes = multibeam_reader::read_file_with_limit(path, MAX_NOTES_BYTES)?;
     let Some(text) = decode(&bytes) else {
         let message = format!("{} is not text in UTF-8 or UTF-16", path.display());
         return Err(Error::input(message).hint("save it as UTF-8"));
     };
-    Notes::read(&text, now().0).map(|notes| (text.into_owned(), notes)).map_err(|error| {
-        Error::from_source(ErrorKind::Input, error).within(format!("in {}", path.display()))
-    })
+    KnownFailureNotes::read(&text, now().0).map(|notes| (text.into_owned(), notes)).map_err(
+        |error| {
+            Error::from_source(ErrorKind::Input, error)
+                .with_context(format!("in {}", path.display()))
+        },
+    )
 }
 
 /// Warns about each note that matches no test.
-pub fn warn_of_unused(path: &Path, notes: &Notes, results: &Results, notices: &Notices) {
-    for line in notes.unused(results) {
+pub fn warn_about_unused_notes(
+    path: &Path,
+    notes: &KnownFailureNotes,
+    results: &Results,
+    notices: &Notices,
+) {
+    for line in notes.unmatched_lines(results) {
         notices.warn(format_args!(
             "{}: line {line} matches no test (hint: write labels that a target has, then a part of the name as the grid shows it, without quotes or a comment)",
             path.display()
@@ -47,11 +55,15 @@ pub fn warn_of_unused(path: &Path, notes: &Notes, results: &Results, notices: &N
     }
 }
 
-/// Checks that the filter selects something, because `--gate` would always pass on an empty grid.
+/// Checks that the filter selects something, because the CI check `grid --gate` would always pass on an empty grid.
 ///
 /// # Errors
 /// When the grid has no target, or no test that matches the filter's text.
-pub fn check(grid: &Grid<'_>, results: &Results, filter: &GridQuery) -> Result<(), Error> {
+pub fn ensure_filter_matches(
+    grid: &Grid<'_>,
+    results: &Results,
+    filter: &GridQuery,
+) -> Result<(), Error> {
     match &filter.text {
         _ if grid.series.is_empty() => Err(no_target_error(results, filter)),
         Some(text) if grid.series.iter().all(|series| series.tests.is_empty()) => {
@@ -68,15 +80,16 @@ fn no_target_error(results: &Results, filter: &GridQuery) -> Error {
         return Error::input("there is no run yet")
             .hint("runs of --rerun-failed and --repeat do not count");
     }
-    let list = |mut names: Vec<String>| {
+    let sorted_list = |mut names: Vec<String>| {
         names.sort_unstable();
         names.dedup();
         names.join(", ")
     };
-    let label = |(key, value): (&String, &String)| format!("{key}={value}");
-    let targets = list(results.columns().map(|column| column.target.clone()).collect());
-    let labels =
-        list(results.columns().flat_map(|column| column.labels.iter().map(label)).collect());
+    let format_label = |(key, value): (&String, &String)| format!("{key}={value}");
+    let targets = sorted_list(results.columns().map(|column| column.target.clone()).collect());
+    let labels = sorted_list(
+        results.columns().flat_map(|column| column.labels.iter().map(format_label)).collect(),
+    );
     let labels = if labels.is_empty() { "there are no labels".to_owned() } else { labels };
     let hint = if filter.labels.is_empty() && filter.by.is_none() {
         format!("the targets are {targets}")
@@ -86,12 +99,12 @@ fn no_target_error(results: &Results, filter: &GridQuery) -> Error {
     Error::input("expected the name or labels of an existing target").hint(hint)
 }
 
-/// The URL of the HTML report `page`, filtered to the failure of `test` if given.
-pub fn link(page: &str, test: Option<&str>) -> String {
-    let Some(test) = test else { return page.to_owned() };
-    // The report's search matches the displayed text.
-    let test = multibeam_pages::visible(test);
+/// Returns `report_url`, the URL of an HTML report, filtered to the failure of `test` if given.
+pub fn report_url_for_test(report_url: &str, test: Option<&str>) -> String {
+    let Some(test) = test else { return report_url.to_owned() };
+    // The report's search box matches names as they are displayed, so escape the name in the same way.
+    let test = multibeam_pages::escape_unprintable(test);
     // The search treats a word with a leading minus sign as an exclusion.
     let words: Vec<&str> = test.split_whitespace().filter(|word| !word.starts_with('-')).collect();
-    format!("{page}?find={}#failures", encoded(&words.join(" ")))
+    format!("{report_url}?find={}#failures", encode_url_component(&words.join(" ")))
 }

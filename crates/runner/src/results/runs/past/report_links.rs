@@ -4,24 +4,24 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use multibeam_grid::show::html::address;
+use multibeam_grid::show::html::relative_url;
 use multibeam_grid::{Column, Results};
-use multibeam_results::layout::PAGE;
+use multibeam_results::layout::HTML_REPORT;
 
-use super::grid_support::link;
+use super::grid_support::report_url_for_test;
 use crate::results::page::foreign_report_path;
 
 /// The URLs of the runs' HTML reports, relative to the grid's HTML file.
 #[derive(Debug)]
-pub struct Pages(BTreeMap<String, String>);
+pub struct ReportLinks(BTreeMap<String, String>);
 
-impl Pages {
-    /// Finds the HTML report of each run. `page` is the path of the grid's HTML file. A run on a coordinator service
-    /// has a report only if its files were fetched to `fetch_dir`.
+impl ReportLinks {
+    /// Finds the HTML report of each run. `html_path` is the grid's HTML file. A run on a coordinator service has a
+    /// report only if its files were fetched to `fetch_dir`.
     #[must_use]
-    pub fn of(results: &Results, fetch_dir: &Path, page: &Path) -> Self {
+    pub fn of(results: &Results, fetch_dir: &Path, html_path: &Path) -> Self {
         let base_dir =
-            page.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
+            html_path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let base_dir = fs::canonicalize(base_dir).unwrap_or_default();
         let mut report_urls = BTreeMap::new();
         let fetch_dir = fs::canonicalize(fetch_dir).unwrap_or_else(|_| fetch_dir.to_owned());
@@ -29,17 +29,20 @@ impl Pages {
             let path = fetch_dir.join(run_path);
             // `multibeam report` writes the report for another tool's results next to them.
             if !report_urls.contains_key(run_path)
-                && let Some(page) =
-                    [foreign_report_path(&path), path.join(PAGE)].iter().find(|page| page.is_file())
+                && let Some(html_path) = [foreign_report_path(&path), path.join(HTML_REPORT)]
+                    .iter()
+                    .find(|html_path| html_path.is_file())
             {
-                let address = address(&base_dir.to_string_lossy(), &page.to_string_lossy());
+                let address =
+                    relative_url(&base_dir.to_string_lossy(), &html_path.to_string_lossy());
                 report_urls.insert(run_path.clone(), address);
             }
         }
         Self(report_urls)
     }
 
-    /// The absolute directory of a run, or its name in the results directory.
+    /// The path of a column's run: its absolute directory (`place`) if it was read from disk, or else its id, which is
+    /// its directory name in `fetch_dir`.
     fn run_path(column: &Column) -> &String {
         if column.place.is_empty() { &column.run } else { &column.place }
     }
@@ -47,6 +50,6 @@ impl Pages {
     /// The URL of a run's HTML report, filtered to the failure of `test` if given.
     #[must_use]
     pub fn link(&self, column: &Column, test: Option<&str>) -> Option<String> {
-        Some(link(self.0.get(Self::run_path(column))?, test))
+        Some(report_url_for_test(self.0.get(Self::run_path(column))?, test))
     }
 }

@@ -2,10 +2,10 @@ use std::fs;
 
 use super::*;
 
-/// Writes a kubeconfig with these contexts, each with the name of its cluster and its server. The first one is
-/// the current one.
+/// Writes a kubeconfig from `(context, cluster, server)` entries. The first entry is the current context.
 fn kubeconfig(path: &Path, contexts: &[(&str, &str, &str)]) -> PathBuf {
-    let list = |of: fn(&(&str, &str, &str)) -> String| contexts.iter().map(of).collect::<String>();
+    let list =
+        |render: fn(&(&str, &str, &str)) -> String| contexts.iter().map(render).collect::<String>();
     let text = format!(
         "apiVersion: v1\nkind: Config\ncurrent-context: {}\ncontexts:\n{}clusters:\n{}",
         contexts[0].0,
@@ -21,14 +21,14 @@ fn kubeconfig(path: &Path, contexts: &[(&str, &str, &str)]) -> PathBuf {
     path.to_owned()
 }
 
-fn chosen(kubeconfig: &[&Path], context: &[&str]) -> Result<Vec<ChosenCluster>, Error> {
+fn resolve_flags(kubeconfig: &[&Path], context: &[&str]) -> Result<Vec<ChosenCluster>, Error> {
     resolve_cluster_flags(&ClusterSelection {
         kubeconfig: kubeconfig.iter().map(|path| path.to_path_buf()).collect(),
         context: context.iter().map(|name| (*name).to_owned()).collect(),
     })
 }
 
-fn short(chosen: &[ChosenCluster]) -> Vec<(&str, &str)> {
+fn names_and_contexts(chosen: &[ChosenCluster]) -> Vec<(&str, &str)> {
     chosen.iter().map(|cluster| (cluster.name.as_str(), cluster.context.as_str())).collect()
 }
 
@@ -43,14 +43,23 @@ fn each_kubeconfig_or_context_is_a_cluster() {
         &home.path().join("lab"),
         &[("a", "one", "https://a:1"), ("b", "two", "https://b:1"), ("c", "three", "https://c:1")],
     );
-    let both = chosen(&[&east, &west], &[]).unwrap();
-    assert_eq!(short(&both), [("east", "admin"), ("west", "admin")]);
+    let both = resolve_flags(&[&east, &west], &[]).unwrap();
+    assert_eq!(names_and_contexts(&both), [("east", "admin"), ("west", "admin")]);
     assert_eq!(both[0].kubeconfig.as_ref(), Some(&east));
-    assert_eq!(short(&chosen(&[&east], &[]).unwrap()), [("kubernetes", "admin")]);
-    assert_eq!(short(&chosen(&[&east, &west], &["admin"]).unwrap()), short(&both));
-    assert_eq!(short(&chosen(&[&lab], &["c", "a"]).unwrap()), [("three", "c"), ("one", "a")]);
-    let pairs = chosen(&[&lab, &east], &["b", "admin"]).unwrap();
-    assert_eq!(short(&pairs), [("two", "b"), ("kubernetes", "admin")]);
+    assert_eq!(
+        names_and_contexts(&resolve_flags(&[&east], &[]).unwrap()),
+        [("kubernetes", "admin")]
+    );
+    assert_eq!(
+        names_and_contexts(&resolve_flags(&[&east, &west], &["admin"]).unwrap()),
+        names_and_contexts(&both)
+    );
+    assert_eq!(
+        names_and_contexts(&resolve_flags(&[&lab], &["c", "a"]).unwrap()),
+        [("three", "c"), ("one", "a")]
+    );
+    let pairs = resolve_flags(&[&lab, &east], &["b", "admin"]).unwrap();
+    assert_eq!(names_and_contexts(&pairs), [("two", "b"), ("kubernetes", "admin")]);
 }
 
 #[test]
@@ -62,7 +71,7 @@ fn mistakes_are_explained() {
     );
     let other = kubeconfig(&home.path().join("other"), &[("a", "one", "https://o:1")]);
     let text = |kubeconfig: &[&Path], context: &[&str]| {
-        chosen(kubeconfig, context).unwrap_err().to_string()
+        resolve_flags(kubeconfig, context).unwrap_err().to_string()
     };
     let same = text(&[&lab], &["a", "again"]);
     assert!(same.contains("`a` and `again` point to the same API server, https://a:1"), "{same}");
@@ -71,17 +80,20 @@ fn mistakes_are_explained() {
     assert!(!unknown.contains("``"), "{unknown}");
     let missing = text(&[&home.path().join("nowhere")], &[]);
     assert!(missing.contains("cannot read the kubeconfig"), "{missing}");
-    let odd = text(&[&lab, &other], &["a", "b", "c"]);
-    assert!(odd.contains("a context for each of the 2 kubeconfigs, got 3"), "{odd}");
+    let count_mismatch = text(&[&lab, &other], &["a", "b", "c"]);
+    assert!(
+        count_mismatch.contains("a context for each of the 2 kubeconfigs, got 3"),
+        "{count_mismatch}"
+    );
 }
 
 #[test]
 fn names_are_unique_and_valid_in_a_run_file() {
-    let entry = |cluster: &str, file: &str, context: &str| Entry {
+    let entry = |cluster: &str, file: &str, context: &str| ResolvedContext {
         files: vec![file.into()],
         context: context.to_owned(),
         cluster: cluster.to_owned(),
-        server: look_up_server(),
+        server: any_server(),
     };
     let same = entry("kubernetes", "/a/config", "admin");
     assert_eq!(unique_names(&[same.clone(), same.clone()]), ["kubernetes", "kubernetes-2"]);
@@ -107,10 +119,9 @@ fn names_are_unique_and_valid_in_a_run_file() {
     }
 }
 
-/// Any server.
-fn look_up_server() -> multibeam_kubernetes::Server {
+fn any_server() -> multibeam_kubernetes::Server {
     let home = tempfile::tempdir().unwrap();
     let file = kubeconfig(&home.path().join("k"), &[("a", "one", "https://a:1")]);
-    let access = Access { cluster: String::new(), kubeconfig: Some(file), context: None };
-    look_up(&access).unwrap().server
+    let access = ClusterAccess { cluster: String::new(), kubeconfig: Some(file), context: None };
+    resolve_context(&access).unwrap().server
 }

@@ -2,7 +2,7 @@ use super::*;
 
 const HEAD: &str = "apiVersion: multibeam.dev/v1\nkind: Run\nsuite: {binary: ./e2e.test}\n";
 
-fn run_of(text: &str) -> RunSpec {
+fn parse_run(text: &str) -> RunSpec {
     let text = format!("{HEAD}{text}");
     let parsed = multibeam_runfile::parse("run.yaml", &text).unwrap_or_else(|e| panic!("{e}"));
     run_spec(&parsed.run, Path::new("/runs/here"))
@@ -10,7 +10,7 @@ fn run_of(text: &str) -> RunSpec {
 
 #[test]
 fn a_matrix_becomes_targets_with_paths_of_the_run_file() {
-    let run = run_of(
+    let run = parse_run(
         "
 name: nightly
 certified: true
@@ -34,7 +34,7 @@ targets:
     assert_eq!(run.limits.spool, 1 << 20);
     assert_eq!(run.limits.no_worker, Duration::from_secs(60));
     assert_eq!(run.limits.cluster_unready, Duration::from_secs(120));
-    // A certified run has no limit unless it says so.
+    // A certified run has no spec timeout unless the run file sets one.
     assert_eq!(run.limits.spec_timeouts, []);
 
     let target = &run.targets[1];
@@ -58,7 +58,7 @@ targets:
 
 #[test]
 fn a_cluster_shared_by_two_targets_is_listed_once() {
-    let run = run_of(
+    let run = parse_run(
         "targets:\n  - {name: a, clusters: [{name: x}, {name: y}]}\n  - {name: b, clusters: [{name: y}]}\n",
     );
     let names: Vec<&str> = run.clusters.iter().map(|c| c.name.as_str()).collect();
@@ -72,7 +72,7 @@ fn a_cluster_shared_by_two_targets_is_listed_once() {
 
 #[test]
 fn concurrency_limits_come_from_the_file() {
-    let run = run_of(
+    let run = parse_run(
         "
 concurrency: {perCluster: 6, adaptive: true, byTag: [{match: '[Heavy]', atOnce: 2}]}
 targets: [{name: a, clusters: [{name: x}]}]
@@ -87,7 +87,7 @@ targets: [{name: a, clusters: [{name: x}]}]
 
 #[test]
 fn spec_timeouts_keep_their_order_and_off_becomes_an_unreachable_limit() {
-    let run = run_of(
+    let run = parse_run(
         "
 specTimeout: {default: 20m, byTag: [{match: '[Slow]', timeout: 1h}, {match: '[Long]', timeout: off}]}
 targets: [{name: a, clusters: [{name: x}]}]

@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use crate::support::stored::StoredReleaseData;
 
 /// Runs a command with its working directory mounted at the path where the data was made.
-const MOUNTED: &str = "mount -t tmpfs tmpfs /srv && mkdir /srv/multibeam && mount --bind . /srv/multibeam && exec \"$@\"";
+const MOUNT_SCRIPT: &str = "mount -t tmpfs tmpfs /srv && mkdir /srv/multibeam && mount --bind . /srv/multibeam && exec \"$@\"";
 
-/// A copy of the data in `NAME.tar.zst` of a release, and what must come out of it.
+/// Unpacks `NAME.tar.zst` of a release, and loads its expected results.
 pub(super) fn open(release: &str, name: &str) -> (StoredReleaseData, Value) {
     let stored = StoredReleaseData::from_archive(release, &format!("{name}.tar.zst"));
     let suite = stored.scratch.path().join("suites/frozen.test");
@@ -38,7 +38,7 @@ pub(super) fn run(stored: &StoredReleaseData, line: &str, status: i32) {
 pub(super) fn start_mounted(stored: &StoredReleaseData, line: &str) -> Option<Program> {
     let user: &[&str] = if nix::unistd::geteuid().is_root() { &[] } else { &["--map-root-user"] };
     let start = |command: &[&str]| {
-        let args = [user, &["--mount", "sh", "-c", MOUNTED, "-"], command].concat();
+        let args = [user, &["--mount", "sh", "-c", MOUNT_SCRIPT, "-"], command].concat();
         Program::start(stored.scratch.multibeam_at(Path::new("unshare"), args))
     };
     let tried = start(&["true"]).wait();
@@ -50,27 +50,29 @@ pub(super) fn start_mounted(stored: &StoredReleaseData, line: &str) -> Option<Pr
     Some(start(&[&[program.to_str().unwrap()], &words(line)[..]].concat()))
 }
 
-/// Checks that all that is expected is there. Objects may have more keys.
+/// Checks that `actual` contains all of `expected`. Objects may have more keys.
 #[track_caller]
-pub(super) fn assert_within(expected: &Value, actual: &Value) {
+pub(super) fn assert_json_subset(expected: &Value, actual: &Value) {
     assert!(!expected.is_null(), "nothing is expected of {actual:#}");
-    assert!(is_within(expected, actual), "expected {expected:#}, got {actual:#}");
+    assert!(is_json_subset(expected, actual), "expected {expected:#}, got {actual:#}");
 }
 
-fn is_within(expected: &Value, actual: &Value) -> bool {
+fn is_json_subset(expected: &Value, actual: &Value) -> bool {
     match (expected, actual) {
-        (Value::Object(keys), _) => keys.iter().all(|(key, value)| is_within(value, &actual[key])),
+        (Value::Object(keys), _) => {
+            keys.iter().all(|(key, value)| is_json_subset(value, &actual[key]))
+        }
         (Value::Array(ours), Value::Array(theirs)) => {
-            ours.len() == theirs.len() && ours.iter().zip(theirs).all(|(a, b)| is_within(a, b))
+            ours.len() == theirs.len() && ours.iter().zip(theirs).all(|(a, b)| is_json_subset(a, b))
         }
         _ => expected == actual,
     }
 }
 
-/// Checks the verdicts, the specs that ran, and the other files of the runs in a folder.
-pub(super) fn assert_runs(stored: &StoredReleaseData, folder: &str, expected: &Value) {
+/// Checks the verdicts, the specs that ran, and the other files of the runs in a directory.
+pub(super) fn assert_runs(stored: &StoredReleaseData, dir: &str, expected: &Value) {
     for (id, expected) in expected.as_object().unwrap() {
-        let results = Results::at(stored.scratch.path().join(folder).join(id));
+        let results = Results::at(stored.scratch.path().join(dir).join(id));
         let mut actual = results.summary();
         actual["targets"] = json!({});
         for name in expected["targets"].as_object().unwrap().keys() {
@@ -100,10 +102,10 @@ pub(super) fn assert_runs(stored: &StoredReleaseData, folder: &str, expected: &V
             let triage = read_json(&results.path().join("triage.json"));
             actual["testMainUnchecked"] = triage["testMainUnchecked"].clone();
         }
-        assert_within(expected, &actual);
+        assert_json_subset(expected, &actual);
     }
 }
 
-pub(super) fn conclusion(stored: &StoredReleaseData, run_and_place: &str) -> Value {
-    stored.json(&words(&format!("status --json {run_and_place}")))["conclusion"].clone()
+pub(super) fn conclusion(stored: &StoredReleaseData, status_args: &str) -> Value {
+    stored.json(&words(&format!("status --json {status_args}")))["conclusion"].clone()
 }

@@ -8,7 +8,7 @@ use multibeam_e2e::{Program, Results};
 use serde_json::{Value, json};
 
 use super::archive::{
-    self, assert_runs, assert_within, conclusion, read_json, run, start_mounted, words,
+    self, assert_json_subset, assert_runs, conclusion, read_json, run, start_mounted, words,
 };
 use crate::support::stored::{StoredReleaseData, stop};
 
@@ -18,9 +18,9 @@ fn open() -> (StoredReleaseData, Value) {
 
 /// Checks that the job passes with this many known failures, of which one has failed three retries.
 #[track_caller]
-fn assert_options_applied(conclusion: &Value, known: usize) {
+fn assert_options_applied(conclusion: &Value, known_failures: usize) {
     assert_eq!(conclusion["passed"], true, "{conclusion:#}");
-    assert_eq!(conclusion["notes"]["known"].as_array().unwrap().len(), known);
+    assert_eq!(conclusion["notes"]["known"].as_array().unwrap().len(), known_failures);
     let retried = conclusion["alone"].as_array().unwrap().iter();
     let failures = retried.map(|spec| spec["failures"].as_array().unwrap().len());
     assert_eq!(Vec::from_iter(failures.filter(|count| *count > 0)), [3]);
@@ -41,7 +41,7 @@ fn conclusions_stay_without_the_file_of_known_failures() {
     assert_runs(&stored, "results", &expected["results"]);
     for (name, status) in [("known", 0), ("unknown", 1)] {
         let id = id(&expected, name);
-        assert_within(&expected["conclusions"][id], &conclusion(&stored, id));
+        assert_json_subset(&expected["conclusions"][id], &conclusion(&stored, id));
         run(&stored, &format!("attach {id}"), status);
         run(&stored, &format!("status --watch {id}"), status);
     }
@@ -71,26 +71,29 @@ fn slow_a_ledger_and_its_backup_keep_attachments_and_options() {
     let waiting = expected["waiting"].as_str().unwrap();
     for ledger in ["ledger", "restored"] {
         run(&stored, &format!("aggregator check {ledger}"), 0);
-        let (aggregator, at) = stored.serve("aggregator", &["aggregator", "--data", ledger]);
-        let line = format!("coordinator --name coordinator-2 --take-over --aggregator {at}");
+        let (aggregator, aggregator_url) =
+            stored.serve("aggregator", &["aggregator", "--data", ledger]);
+        let line =
+            format!("coordinator --name coordinator-2 --take-over --aggregator {aggregator_url}");
         let (coordinator, endpoint) = stored.serve("coordinator", &words(&line));
-        let there = format!("--endpoint {endpoint} --plaintext");
-        let folder = format!("from-{ledger}");
-        run(&stored, &format!("results {served} --to {folder}/{served} {there}"), 0);
-        assert_runs(&stored, &folder, &expected["served"]);
-        let timeline = stored.scratch.path().join(folder).join(served).join("timeline.json");
-        assert_within(&expected["timeline"], &read_json(&timeline));
-        assert_within(
+        let endpoint_args = format!("--endpoint {endpoint} --plaintext");
+        let dir = format!("from-{ledger}");
+        run(&stored, &format!("results {served} --to {dir}/{served} {endpoint_args}"), 0);
+        assert_runs(&stored, &dir, &expected["served"]);
+        let timeline = stored.scratch.path().join(dir).join(served).join("timeline.json");
+        assert_json_subset(&expected["timeline"], &read_json(&timeline));
+        assert_json_subset(
             &expected["conclusions"][served],
-            &conclusion(&stored, &format!("{served} {there}")),
+            &conclusion(&stored, &format!("{served} {endpoint_args}")),
         );
 
-        let services = format!("--coordinator {endpoint} --aggregator {at} --plaintext");
+        let services =
+            format!("--coordinator {endpoint} --aggregator {aggregator_url} --plaintext");
         let line =
             format!("worker --cluster east --processes 1 --data worker-of-{ledger} {services}");
         let Some(worker) = start_mounted(&stored, &line) else { return };
-        run(&stored, &format!("attach {waiting} {there}"), 0);
-        assert_options_applied(&conclusion(&stored, &format!("{waiting} {there}")), 1);
+        run(&stored, &format!("attach {waiting} {endpoint_args}"), 0);
+        assert_options_applied(&conclusion(&stored, &format!("{waiting} {endpoint_args}")), 1);
         [worker, coordinator, aggregator].into_iter().for_each(stop);
     }
 }
@@ -99,8 +102,11 @@ fn slow_a_ledger_and_its_backup_keep_attachments_and_options() {
 fn a_matrix_tells_what_has_stopped_running_and_merges_again() {
     let (stored, expected) = open();
     assert_runs(&stored, "nights", &expected["nights"]);
-    assert_within(&expected["notRun"], &stored.json(&words("grid nights --json")));
-    assert_within(&expected["matrix"], &stored.json(&words("list -f files/matrix.yaml --matrix")));
+    assert_json_subset(&expected["notRun"], &stored.json(&words("grid nights --json")));
+    assert_json_subset(
+        &expected["matrix"],
+        &stored.json(&words("list -f files/matrix.yaml --matrix")),
+    );
     run(&stored, "grid nights --gate", 0);
     run(&stored, "grid nights --gate --strict", 1);
     run(&stored, "merge cells -f files/matrix.yaml --results again", 0);

@@ -8,7 +8,7 @@ use multibeam_e2e::Results;
 use serde_json::{Value, json};
 
 use super::archive::{
-    self, assert_runs, assert_within, conclusion, read_json, run, start_mounted, words,
+    self, assert_json_subset, assert_runs, conclusion, read_json, run, start_mounted, words,
 };
 use crate::support::stored::{StoredReleaseData, stop};
 
@@ -21,13 +21,13 @@ fn id<'a>(runs: &'a Value, name: &str) -> &'a str {
     runs.as_object().unwrap().iter().find(|(_, run)| run["name"] == name).unwrap().0
 }
 
-fn results(stored: &StoredReleaseData, folder: &str, id: &str) -> Results {
-    Results::at(stored.scratch.path().join(folder).join(id))
+fn results(stored: &StoredReleaseData, dir: &str, id: &str) -> Results {
+    Results::at(stored.scratch.path().join(dir).join(id))
 }
 
 /// The rows of `runs`, by id.
-fn listed(stored: &StoredReleaseData, place: &str) -> Value {
-    let rows = stored.json(&words(&format!("runs --json {place}")));
+fn listed(stored: &StoredReleaseData, location_args: &str) -> Value {
+    let rows = stored.json(&words(&format!("runs --json {location_args}")));
     let rows = rows.as_array().unwrap().iter();
     rows.map(|row| (row["run"].as_str().unwrap(), row.clone())).collect()
 }
@@ -50,36 +50,36 @@ fn assert_finished(before: &Results, after: &Results) {
     assert!(after.spec_reports.iter().all(|line| line.state != "interrupted"), "{after:#?}");
 }
 
-/// The verdict of the gate for these folders, without its wording.
-fn gate(stored: &StoredReleaseData, folders: &str) -> Value {
+/// The verdict of the gate for these directories, without its wording.
+fn gate(stored: &StoredReleaseData, dirs: &str) -> Value {
     // The stored runs get older every day.
-    let ended = stored.run(&words(&format!("grid {folders} --gate --json --stale-after 1000000")));
-    let gate: Value = ended.stdout.parse().unwrap_or_else(|error| panic!("{error}: {ended:?}"));
+    let output = stored.run(&words(&format!("grid {dirs} --gate --json --stale-after 1000000")));
+    let gate: Value = output.stdout.parse().unwrap_or_else(|error| panic!("{error}: {output:?}"));
     let text = |value: &Value| value.as_str().unwrap().to_owned();
     let reasons = gate["reasons"].as_array().unwrap().iter();
     let reasons: BTreeSet<_> =
         reasons.map(|reason| (text(&reason["target"]), text(&reason["verdict"]))).collect();
     let reasons =
         reasons.iter().map(|(target, verdict)| json!({"target": target, "verdict": verdict}));
-    let mut known = BTreeSet::new();
+    let mut known_failures = BTreeSet::new();
     for target in gate["targets"].as_array().unwrap() {
         let tests = target["tests"].as_array().unwrap().iter();
         let tests = tests.filter(|test| test["kind"] == "known");
-        known.extend(tests.map(|test| text(&target["name"]) + " " + &text(&test["test"])));
+        known_failures.extend(tests.map(|test| text(&target["name"]) + " " + &text(&test["test"])));
     }
     json!({
-        "exitStatus": ended.code(),
+        "exitStatus": output.code(),
         "verdict": gate["verdict"],
         "retired": gate["retired"],
         "reasons": Vec::from_iter(reasons),
-        "known": known,
+        "known": known_failures,
     })
 }
 
 #[test]
 fn runs_keep_their_phases_and_withdrawn_skips() {
     let (stored, expected) = open();
-    assert_within(&expected["states"]["results"], &listed(&stored, "--results results"));
+    assert_json_subset(&expected["states"]["results"], &listed(&stored, "--results results"));
     let runs = &expected["results"];
     for id in runs.as_object().unwrap().keys() {
         // Without these files, the results can only come from the ledger.
@@ -119,25 +119,31 @@ fn slow_a_ledger_and_its_backup_keep_withdrawn_skips_and_a_stopped_run() {
         ["served-ended", "served-known", "served-stopped"].map(|name| id(runs, name));
     for ledger in ["ledger", "restored"] {
         run(&stored, &format!("aggregator check {ledger}"), 0);
-        let (aggregator, at) = stored.serve("aggregator", &["aggregator", "--data", ledger]);
-        let line = format!("coordinator --name coordinator-2 --take-over --aggregator {at}");
+        let (aggregator, aggregator_url) =
+            stored.serve("aggregator", &["aggregator", "--data", ledger]);
+        let line =
+            format!("coordinator --name coordinator-2 --take-over --aggregator {aggregator_url}");
         let (coordinator, endpoint) = stored.serve("coordinator", &words(&line));
-        let there = format!("--endpoint {endpoint} --plaintext");
-        assert_within(&expected["states"]["served"], &listed(&stored, &there));
+        let endpoint_args = format!("--endpoint {endpoint} --plaintext");
+        assert_json_subset(&expected["states"]["served"], &listed(&stored, &endpoint_args));
         let (before, after) = (format!("from-{ledger}"), format!("finished-{ledger}"));
         for id in [ended, known, stopped] {
-            run(&stored, &format!("results {id} --to {before}/{id} {there}"), 0);
+            run(&stored, &format!("results {id} --to {before}/{id} {endpoint_args}"), 0);
         }
         assert_runs(&stored, &before, runs);
         assert_no_skips(&results(&stored, &before, ended));
-        assert_within(&expected["conclusion"], &conclusion(&stored, &format!("{known} {there}")));
+        assert_json_subset(
+            &expected["conclusion"],
+            &conclusion(&stored, &format!("{known} {endpoint_args}")),
+        );
 
-        let services = format!("--coordinator {endpoint} --aggregator {at} --plaintext");
+        let services =
+            format!("--coordinator {endpoint} --aggregator {aggregator_url} --plaintext");
         let line =
             format!("worker --cluster east --processes 1 --data worker-of-{ledger} {services}");
         let Some(worker) = start_mounted(&stored, &line) else { return };
-        run(&stored, &format!("attach {stopped} {there}"), 0);
-        run(&stored, &format!("results {stopped} --to {after}/{stopped} {there}"), 0);
+        run(&stored, &format!("attach {stopped} {endpoint_args}"), 0);
+        run(&stored, &format!("results {stopped} --to {after}/{stopped} {endpoint_args}"), 0);
         assert_finished(&results(&stored, &before, stopped), &results(&stored, &after, stopped));
         [worker, coordinator, aggregator].into_iter().for_each(stop);
     }
@@ -147,10 +153,10 @@ fn slow_a_ledger_and_its_backup_keep_withdrawn_skips_and_a_stopped_run() {
 #[test]
 fn the_gate_knows_the_cells_and_known_failures_of_each_night() {
     let (stored, expected) = open();
-    assert_within(&expected["gates"]["good"], &gate(&stored, "nights/good"));
+    assert_json_subset(&expected["gates"]["good"], &gate(&stored, "nights/good"));
     for last in ["missing", "nothing", "retired"] {
         let actual = gate(&stored, &format!("nights/good nights/{last}"));
-        assert_within(&expected["gates"][last], &actual);
+        assert_json_subset(&expected["gates"][last], &actual);
     }
     for night in ["good", "missing", "retired"] {
         assert_runs(&stored, &format!("nights/{night}"), &expected[night]);
@@ -158,7 +164,7 @@ fn the_gate_knows_the_cells_and_known_failures_of_each_night() {
 
     run(&stored, "merge cells -f files/matrix.yaml --results again", 0);
     run(&stored, "merge cells/iptables -f files/matrix.yaml --results half", 2);
-    assert_within(&expected["gates"]["good"], &gate(&stored, "nights/good again"));
+    assert_json_subset(&expected["gates"]["good"], &gate(&stored, "nights/good again"));
 }
 
 #[test]

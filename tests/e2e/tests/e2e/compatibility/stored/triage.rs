@@ -33,9 +33,9 @@ fn findings_are_shown() {
     for stored in releases_since("0.4.0") {
         stored.assert_runs("triaged", &["--results", "triaged"]);
         output(&stored, "report --results triaged -o page.html", 0);
-        let page = fs::read_to_string(stored.scratch.path().join("page.html")).unwrap();
-        for shown in ["passed alone, 3 of 3", "one is not two", "this note is out of date"] {
-            assert!(page.contains(shown), "{shown}");
+        let html = fs::read_to_string(stored.scratch.path().join("page.html")).unwrap();
+        for expected in ["passed alone, 3 of 3", "one is not two", "this note is out of date"] {
+            assert!(html.contains(expected), "{expected}");
         }
         // The spec that has crashed has no note.
         output(&stored, "status --watch --results triaged", 1);
@@ -65,20 +65,19 @@ fn a_merge_keeps_findings_and_its_failures_run_again() {
     for stored in releases_since("0.4.0") {
         output(&stored, "merge confirmed-shards --results plain", 1);
         output(&stored, "merge confirmed-shards --notes notes.txt --results again", 0);
-        for place in ["confirmed-merged", "plain", "again"] {
-            let run = stored.only_run(place);
-            assert_eq!(states(&run), json!({"failed": 1, "panicked": 1, "passed": 4}), "{place}");
-            assert_eq!(tallies(&run, "alone"), [(0, 3); 2], "{place}");
+        for dir in ["confirmed-merged", "plain", "again"] {
+            let run = stored.only_run(dir);
+            assert_eq!(states(&run), json!({"failed": 1, "panicked": 1, "passed": 4}), "{dir}");
+            assert_eq!(tallies(&run, "alone"), [(0, 3); 2], "{dir}");
         }
-        let triage = |place| {
-            stored.only_run(place).read("triage.json").parse::<serde_json::Value>().unwrap()
-        };
+        let triage =
+            |dir| stored.only_run(dir).read("triage.json").parse::<serde_json::Value>().unwrap();
         let mut expected = triage("confirmed-merged");
-        // These jobs had no notes, so they did not look behind their failures.
+        // These jobs had no notes file, so they did not check for masked `TestMain` failures.
         expected["testMainUnchecked"] = json!(["v1.34"]);
         assert_eq!(triage("again"), expected);
-        let shown = output(&stored, "results --results confirmed-merged", 0);
-        assert!(shown.contains("fails alone, 3 of 3"), "{shown}");
+        let stdout = output(&stored, "results --results confirmed-merged", 0);
+        assert!(stdout.contains("fails alone, 3 of 3"), "{stdout}");
 
         fs::copy(stored.file("files/sharded.yaml"), stored.scratch.path().join("run.yaml"))
             .unwrap();

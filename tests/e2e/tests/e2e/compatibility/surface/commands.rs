@@ -9,10 +9,10 @@ use multibeam::error::Exit;
 use multibeam_e2e::Surface;
 use multibeam_model::outcome::Verdict;
 
-fn add(surface: &mut Surface, at: &str, command: &Command, parent: Option<&Command>) {
-    surface.same(at, "command");
-    surface.asks(at, "needs", needs(at));
-    surface.takes(format!("{at}: also called"), command.get_all_aliases());
+fn add(surface: &mut Surface, command_path: &str, command: &Command, parent: Option<&Command>) {
+    surface.fixed(command_path, "command");
+    surface.requires(command_path, "needs", required_arguments(command_path));
+    surface.accepts(format!("{command_path}: also called"), command.get_all_aliases());
     // A global flag is recorded with the outermost command that has it.
     let is_global =
         |arg: &&Arg| arg.is_global_set() || matches!(arg.get_id().as_str(), "help" | "version");
@@ -20,21 +20,29 @@ fn add(surface: &mut Surface, at: &str, command: &Command, parent: Option<&Comma
     let inherited = Vec::from_iter(inherited.map(Arg::get_id));
     let is_own = |arg: &&Arg| !is_global(arg) || !inherited.contains(&arg.get_id());
     for arg in command.get_arguments().filter(is_own) {
-        let name = named(at, arg);
+        let name = argument_name(command_path, arg);
         describe(surface, &name, arg);
-        let others = command.get_arg_conflicts_with(arg).into_iter().map(|other| named(at, other));
-        surface.asks(&name, "not with", others);
+        let others = command
+            .get_arg_conflicts_with(arg)
+            .into_iter()
+            .map(|other| argument_name(command_path, other));
+        surface.requires(&name, "not with", others);
     }
-    for below in command.get_subcommands() {
-        add(surface, &format!("{at} {}", below.get_name()), below, Some(command));
+    for subcommand in command.get_subcommands() {
+        add(
+            surface,
+            &format!("{command_path} {}", subcommand.get_name()),
+            subcommand,
+            Some(command),
+        );
     }
 }
 
 /// The name of an argument, with its command: a flag or a positional value.
-fn named(at: &str, arg: &Arg) -> String {
+fn argument_name(command_path: &str, arg: &Arg) -> String {
     match arg.get_long() {
-        Some(long) => format!("{at} --{long}"),
-        None => format!("{at} {}", arg.get_id().as_str().to_uppercase()),
+        Some(long) => format!("{command_path} --{long}"),
+        None => format!("{command_path} {}", arg.get_id().as_str().to_uppercase()),
     }
 }
 
@@ -42,35 +50,37 @@ fn describe(surface: &mut Surface, name: &str, arg: &Arg) {
     let value = arg.get_value_names().unwrap_or_default().join(" ");
     let optional = arg.get_num_args().is_some_and(|count| count.min_values() == 0);
     match arg.get_action() {
-        ArgAction::Set | ArgAction::Append if optional => surface.same(name, format!("[{value}]")),
-        ArgAction::Set | ArgAction::Append => surface.same(name, format!("<{value}>")),
-        _ => surface.same(name, "flag"),
+        ArgAction::Set | ArgAction::Append if optional => surface.fixed(name, format!("[{value}]")),
+        ArgAction::Set | ArgAction::Append => surface.fixed(name, format!("<{value}>")),
+        _ => surface.fixed(name, "flag"),
     }
     let repeated = matches!(arg.get_action(), ArgAction::Append).then_some("repeated");
     let delimiter = arg.get_value_delimiter().map(|_| "with commas");
-    surface.takes(format!("{name}: more than one"), repeated.into_iter().chain(delimiter));
+    surface.accepts(format!("{name}: more than one"), repeated.into_iter().chain(delimiter));
     let values = arg.get_possible_values();
     if !values.is_empty() && arg.get_action().takes_values() {
         let values = values.iter().flat_map(|value| value.get_name_and_aliases());
-        surface.takes(format!("{name}: values"), values);
+        surface.accepts(format!("{name}: values"), values);
     }
     let defaults = arg.get_default_values().iter().map(|value| value.to_string_lossy());
     let defaults: Vec<_> = defaults.collect();
     if !defaults.is_empty() && arg.get_action().takes_values() {
-        surface.same(format!("{name}: default"), defaults.join(" "));
+        surface.fixed(format!("{name}: default"), defaults.join(" "));
     }
     if let Some(variable) = arg.get_env() {
-        surface.same(format!("{name}: environment"), variable.to_string_lossy());
+        surface.fixed(format!("{name}: environment"), variable.to_string_lossy());
     }
     if let Some(short) = arg.get_short() {
-        surface.same(format!("{name}: short"), short);
+        surface.fixed(format!("{name}: short"), short);
     }
-    surface.takes(format!("{name}: also called"), arg.get_all_aliases().unwrap_or_default());
+    surface.accepts(format!("{name}: also called"), arg.get_all_aliases().unwrap_or_default());
 }
 
 /// What a command requires if it gets no arguments.
-fn needs(at: &str) -> Vec<String> {
-    let Err(error) = Cli::command().try_get_matches_from(at.split(' ')) else { return Vec::new() };
+fn required_arguments(command_path: &str) -> Vec<String> {
+    let Err(error) = Cli::command().try_get_matches_from(command_path.split(' ')) else {
+        return Vec::new();
+    };
     match (error.kind(), error.get(ContextKind::InvalidArg)) {
         (ErrorKind::MissingRequiredArgument, Some(ContextValue::Strings(missing))) => {
             missing.clone()
@@ -85,7 +95,7 @@ fn commands_and_flags() {
     let mut command = Cli::command();
     command.build();
     add(&mut surface, "multibeam", &command, None);
-    surface.hold("commands");
+    surface.assert_compatible("commands");
 }
 
 #[test]
@@ -93,15 +103,15 @@ fn exit_statuses() {
     let mut surface = Surface::default();
     let verdicts = [Verdict::Passed, Verdict::Failed, Verdict::Incomplete, Verdict::Environment];
     for verdict in verdicts {
-        surface.same(format!("run: {verdict}"), Exit::from(verdict).0.to_string());
+        surface.fixed(format!("run: {verdict}"), Exit::from(verdict).0.to_string());
     }
-    surface.same("the input is wrong", Exit::INPUT.0.to_string());
-    surface.same("the environment gave out", Exit::ENVIRONMENT.0.to_string());
-    surface.hold("exit-statuses");
+    surface.fixed("the input is wrong", Exit::INPUT.0.to_string());
+    surface.fixed("the environment gave out", Exit::ENVIRONMENT.0.to_string());
+    surface.assert_compatible("exit-statuses");
 }
 
 /// The command lines on a page, without line continuations.
-fn shown(page: &str) -> Vec<String> {
+fn command_lines_in(page: &str) -> Vec<String> {
     let page = page.replace("\\\n", " ");
     let lines = page.lines().map(|line| line.trim().trim_start_matches("$ "));
     // Command substitutions cannot be checked here.
@@ -123,15 +133,16 @@ fn documented_command_lines() {
     let docs = std::fs::read_dir(root.join("docs")).unwrap().map(|entry| entry.unwrap().path());
     let pages = docs.chain([root.join("README.md"), root.join("deploy/README.md")]);
     let pages = pages.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
-    let today = pages.flat_map(|page| shown(&std::fs::read_to_string(page).unwrap()));
+    let current = pages.flat_map(|page| command_lines_in(&std::fs::read_to_string(page).unwrap()));
     let mut surface = Surface::default();
-    for line in today.chain(Surface::recorded("command-lines")) {
+    for line in current.chain(Surface::recorded("command-lines")) {
         let words = shlex::split(&line).unwrap_or_else(|| panic!("{line}"));
-        if let Err(error) = multibeam::args::parse_line(words.into_iter().map(Into::into).collect())
+        if let Err(error) =
+            multibeam::args::parse_command_line(words.into_iter().map(Into::into).collect())
         {
             assert_eq!(error.kind(), ErrorKind::DisplayHelp, "{line}: {error}");
         }
-        surface.same(line, "good");
+        surface.fixed(line, "good");
     }
-    surface.hold("command-lines");
+    surface.assert_compatible("command-lines");
 }

@@ -10,15 +10,16 @@ use crate::support::stored::{StoredReleaseData, every_release, releases_since, s
 
 /// Adds what a command prints.
 fn add(surface: &mut Surface, name: &str, stored: &StoredReleaseData, args: &[&str]) -> Value {
-    let ended = stored.run(args);
-    let document = serde_json::from_str(&ended.stdout);
-    let mut document: Value = document.unwrap_or_else(|error| panic!("{name}: {error}: {ended:?}"));
-    // Its type depends on the day.
+    let output = stored.run(args);
+    let document = serde_json::from_str(&output.stdout);
+    let mut document: Value =
+        document.unwrap_or_else(|error| panic!("{name}: {error}: {output:?}"));
+    // The type of `outdated` depends on today's date.
     if let Some(keys) = document.as_object_mut() {
         keys.remove("outdated");
     }
     surface.document(name, &document);
-    surface.same(format!("{name}: exit status"), ended.code().to_string());
+    surface.fixed(format!("{name}: exit status"), output.code().to_string());
     document
 }
 
@@ -36,7 +37,7 @@ fn json_output_of_commands() {
     let (passed, failed) = (named("passed"), named("failed"));
     let (run_file, product) = (file("failed.yaml"), file("product.yaml"));
     let bad = stored.scratch.write("bad.yaml", "kind: Run\nsuit: {}\ncertified: 5\n");
-    let of_failed = format!("results/{failed}");
+    let failed_dir = format!("results/{failed}");
     for (name, args) in [
         ("results --json", &["results", "--json", failed][..]),
         ("status --json", &["status", "--json", failed]),
@@ -46,7 +47,10 @@ fn json_output_of_commands() {
         ("check --json", &["check", "--json", "--file-only", "-f", &run_file]),
         ("check --json of mistakes", &["check", "--json", "-f", bad.to_str().unwrap()]),
         ("compare --json", &["compare", "--json", passed, failed]),
-        ("verify --format json", &["verify", "--format", "json", "--release", "v1.34", &of_failed]),
+        (
+            "verify --format json",
+            &["verify", "--format", "json", "--release", "v1.34", &failed_dir],
+        ),
         ("bundle --json", &["bundle", "--json", "--product", &product, failed]),
         ("conformance list --json", &["conformance", "list", "--json", "v1.34"]),
         ("conformance diff --json", &["conformance", "diff", "--json", "v1.33", "v1.34"]),
@@ -70,15 +74,15 @@ fn json_output_of_commands() {
     let members = ["aggregator", "list", "--json", "--aggregator", &at, "--plaintext"];
     add(surface, "aggregator list --json", &stored, &members);
     stop(aggregator);
-    surface.hold("documents");
+    surface.assert_compatible("documents");
 }
 
 #[test]
 fn events() {
     let mut surface = Surface::default();
-    for what in events::samples() {
-        let event = serde_json::to_value(Event { at: Timestamp(0), what }).unwrap();
+    for kind in events::samples() {
+        let event = serde_json::to_value(Event { at: Timestamp(0), what: kind }).unwrap();
         surface.document(event["event"].as_str().unwrap(), &event);
     }
-    surface.hold("events");
+    surface.assert_compatible("events");
 }

@@ -8,9 +8,9 @@ use multibeam_ledger::Ledger;
 use multibeam_model::command::{Change, Command, Decision, Refusal, Reply, ReportId};
 use multibeam_model::incident::Incident;
 use multibeam_model::link::SessionFact;
-use multibeam_model::outcome::{Cause, LossCause, ProcessEnd, SpecState, Verdict};
+use multibeam_model::outcome::{LossCause, NotRunCause, ProcessEnd, SpecState, Verdict};
 use multibeam_model::plan::InitialForecast;
-use multibeam_model::record::{AttemptState, RunLine, RunRecord};
+use multibeam_model::record::{AttemptState, LedgerRunEntry, RunRecord};
 use serde::de::DeserializeOwned;
 use serde_reflection::{
     ContainerFormat, Format, Named, Samples, Tracer, TracerConfig, VariantFormat,
@@ -45,27 +45,29 @@ fn fields(fields: &[Named<Format>]) -> String {
 }
 
 fn add(surface: &mut Surface, name: &str, container: &ContainerFormat) {
-    let is = match container {
+    let layout = match container {
         ContainerFormat::UnitStruct => "nothing".to_owned(),
         ContainerFormat::NewTypeStruct(format) => kind(format),
         ContainerFormat::TupleStruct(formats) => kinds(formats),
         ContainerFormat::Struct(named) => fields(named),
         ContainerFormat::Enum(variants) => {
             for (number, variant) in variants {
-                let is = match &variant.value {
+                let layout = match &variant.value {
                     VariantFormat::Unit => String::new(),
                     VariantFormat::NewType(format) => kind(format),
                     VariantFormat::Tuple(formats) => kinds(formats),
                     VariantFormat::Struct(named) => fields(named),
                     VariantFormat::Variable(_) => panic!("{name}.{} is not known", variant.name),
                 };
-                surface
-                    .same(format!("{name} {number}"), format!("{} {is}", variant.name).trim_end());
+                surface.fixed(
+                    format!("{name} {number}"),
+                    format!("{} {layout}", variant.name).trim_end(),
+                );
             }
             return;
         }
     };
-    surface.same(name, is);
+    surface.fixed(name, layout);
 }
 
 #[test]
@@ -77,7 +79,7 @@ fn stored_types_do_not_change() {
     trace::<Verdict>(all);
     trace::<ProcessEnd>(all);
     trace::<LossCause>(all);
-    trace::<Cause>(all);
+    trace::<NotRunCause>(all);
     trace::<SessionFact>(all);
     trace::<ReportId>(all);
     trace::<Refusal>(all);
@@ -88,7 +90,7 @@ fn stored_types_do_not_change() {
     trace::<Command>(all);
     trace::<Reply>(all);
     trace::<RunRecord>(all);
-    trace::<RunLine>(all);
+    trace::<LedgerRunEntry>(all);
     trace::<InitialForecast>(all);
     trace::<History>(all);
     trace::<Ledger>(all);
@@ -98,5 +100,5 @@ fn stored_types_do_not_change() {
     {
         add(&mut surface, &name, &container);
     }
-    surface.hold("encodings");
+    surface.assert_compatible("encodings");
 }

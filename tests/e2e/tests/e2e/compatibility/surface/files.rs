@@ -4,32 +4,32 @@ use multibeam_e2e::Surface;
 use serde_json::Value;
 
 /// Adds what a file can and must have at a path.
-fn add(surface: &mut Surface, at: &str, schema: &Value) {
+fn add(surface: &mut Surface, path: &str, schema: &Value) {
     let texts = |value: &Value| match value {
         Value::Array(values) => values.iter().map(text).collect(),
         Value::Null => Vec::new(),
         value => vec![text(value)],
     };
-    surface.takes(
-        at,
+    surface.accepts(
+        path,
         [&schema["type"], &schema["enum"], &schema["const"]].into_iter().flat_map(texts),
     );
     // The default is only in the description.
     let description = schema["description"].as_str().unwrap_or_default();
     if let Some((_, default)) = description.split_once("Default ") {
         let default = default.split_once(". ").map_or(default, |(default, _)| default);
-        surface.same(format!("{at}: default"), default.trim_end_matches('.'));
+        surface.fixed(format!("{path}: default"), default.trim_end_matches('.'));
     }
-    surface.asks(at, "needs", texts(&schema["required"]));
+    surface.requires(path, "needs", texts(&schema["required"]));
     for (key, schema) in schema["properties"].as_object().into_iter().flatten() {
-        add(surface, &format!("{at}.{key}"), schema);
+        add(surface, &format!("{path}.{key}"), schema);
     }
     for schema in schema["anyOf"].as_array().into_iter().flatten() {
-        add(surface, at, schema);
+        add(surface, path, schema);
     }
     for (inside, sign) in [("items", "[]"), ("additionalProperties", ".*")] {
         if schema[inside].is_object() {
-            add(surface, &format!("{at}{sign}"), &schema[inside]);
+            add(surface, &format!("{path}{sign}"), &schema[inside]);
         }
     }
 }
@@ -43,5 +43,5 @@ fn run_files_and_product_files() {
     let mut surface = Surface::default();
     add(&mut surface, "run", &multibeam_runfile::schema());
     add(&mut surface, "product", &multibeam_bundle::schema());
-    surface.hold("files");
+    surface.assert_compatible("files");
 }

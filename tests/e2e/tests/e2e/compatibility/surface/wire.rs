@@ -23,14 +23,14 @@ fn service(surface: &mut Surface, package: &str, service: &ServiceDescriptorProt
             stream(method.server_streaming()),
             short(method.output_type())
         );
-        surface.same(format!("{package}.{}/{}", service.name(), method.name()), signature);
+        surface.fixed(format!("{package}.{}/{}", service.name(), method.name()), signature);
     }
 }
 
 fn message(surface: &mut Surface, package: &str, message: &DescriptorProto) {
     let at = format!("{package}.{}", message.name());
     for field in &message.field {
-        surface.same(format!("{at}.{}", field.name()), described(message, field));
+        surface.fixed(format!("{at}.{}", field.name()), described(message, field));
     }
     message.nested_type.iter().for_each(|nested| self::message(surface, &at, nested));
     message.enum_type.iter().for_each(|nested| enumeration(surface, &at, nested));
@@ -56,7 +56,7 @@ fn described(message: &DescriptorProto, field: &FieldDescriptorProto) -> String 
 fn enumeration(surface: &mut Surface, package: &str, enumeration: &EnumDescriptorProto) {
     for value in &enumeration.value {
         let name = format!("{package}.{}.{}", enumeration.name(), value.name());
-        surface.same(name, value.number().to_string());
+        surface.fixed(name, value.number().to_string());
     }
 }
 
@@ -77,5 +77,5 @@ fn services_and_messages() {
         file.message_type.iter().for_each(|descriptor| message(&mut surface, package, descriptor));
         file.enum_type.iter().for_each(|descriptor| enumeration(&mut surface, package, descriptor));
     }
-    surface.hold("grpc");
+    surface.assert_compatible("grpc");
 }

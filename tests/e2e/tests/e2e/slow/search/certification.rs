@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::support::vendor::{Build, Vendor, tests_of};
 
 /// The newest release that is out. Its list is not built in.
-const NEWEST: u16 = 38;
+const NEWEST_MINOR: u16 = 38;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Answer {
@@ -18,9 +18,10 @@ enum Answer {
     CannotTell,
 }
 
-/// The bot: it takes three releases, each with the list from the head of its branch.
+/// A model of the CNCF's bot: it accepts the three newest releases, each with the test list from the head of its
+/// branch.
 fn bot_accepts(minor: u16, junit: &str) -> bool {
-    (NEWEST - 2..=NEWEST).contains(&minor) && has_passed(junit, &tests_of(minor, 99))
+    (NEWEST_MINOR - 2..=NEWEST_MINOR).contains(&minor) && has_passed(junit, &tests_of(minor, 99))
 }
 
 /// Whether these tests have passed, and no other conformance test has failed.
@@ -40,34 +41,34 @@ fn has_passed(junit: &str, required: &[String]) -> bool {
 
 /// The answer of the bot, as far as this machine can know it.
 fn expected(minor: u16, build: &Build, junit: &str, has_newest_list: bool) -> Answer {
-    let is_known = minor < NEWEST || minor == NEWEST && has_newest_list;
+    let is_known = minor < NEWEST_MINOR || minor == NEWEST_MINOR && has_newest_list;
     match if is_known { bot_accepts(minor, junit) } else { has_passed(junit, &build.tests) } {
         false => Answer::No,
-        true if minor > NEWEST => Answer::CannotTell,
+        true if minor > NEWEST_MINOR => Answer::CannotTell,
         true => Answer::Yes,
     }
 }
 
-fn build(rng: &mut Rng, minor: u16) -> Build {
+fn random_build(rng: &mut Rng, minor: u16) -> Build {
     let suffix = rng.choice(["", "+acme.1", "-gke.1200", "+k3s1"]).unwrap();
     let mut build = Build::new(minor, rng.u16(3..7), suffix);
-    let any = rng.usize(..build.tests.len());
+    let index = rng.usize(..build.tests.len());
     match rng.u8(..10) {
-        0 => drop(build.tests.remove(any)),
-        1 => build.tests[any] = build.tests[any].replace("[Conformance]", "too [Conformance]"),
+        0 => drop(build.tests.remove(index)),
+        1 => build.tests[index] = build.tests[index].replace("[Conformance]", "too [Conformance]"),
         2 => build.tests.push("[sig-acme] is fast [Conformance]".to_owned()),
-        3 => build.skips = Some(build.tests[any].clone()),
-        4 => build.fails = Some(build.tests[any].clone()),
+        3 => build.skips = Some(build.tests[index].clone()),
+        4 => build.fails = Some(build.tests[index].clone()),
         5 | 6 => build.tests = tests_of(minor, 99),
         _ => {}
     }
     build
 }
 
-fn verdict(document: &str, place: &str) -> Option<Answer> {
+fn verdict(document: &str, path_suffix: &str) -> Option<Answer> {
     let document: Value = serde_json::from_str(document).ok()?;
-    let mut places = document["places"].as_array()?.iter();
-    let entry = places.find(|entry| entry["place"].as_str().unwrap().ends_with(place))?;
+    let mut entries = document["places"].as_array()?.iter();
+    let entry = entries.find(|entry| entry["place"].as_str().unwrap().ends_with(path_suffix))?;
     Some(match entry["verdict"].as_str()? {
         "verified" => Answer::Yes,
         "not-verified" => Answer::No,
@@ -76,24 +77,24 @@ fn verdict(document: &str, place: &str) -> Option<Answer> {
 }
 
 /// The answer in the lines about a target. Without an objection, it is yes.
-fn objection<'a>(lines: impl Iterator<Item = &'a str>, name: &str) -> Answer {
-    let own = lines.filter_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
-    match own.last() {
+fn answer_in_lines<'a>(lines: impl Iterator<Item = &'a str>, name: &str) -> Answer {
+    let target_lines = lines.filter_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
+    match target_lines.last() {
         Some(text) if text.starts_with("cannot tell") => Answer::CannotTell,
         Some(text) if !text.contains("can be used") => Answer::No,
         _ => Answer::Yes,
     }
 }
 
-fn in_page(results: &Results, name: &str) -> Option<Answer> {
-    let page = results.read("index.html");
-    let table = page.split_once("Certification status by target")?.1;
+fn answer_in_html(results: &Results, name: &str) -> Option<Answer> {
+    let html = results.read("index.html");
+    let table = html.split_once("Certification status by target")?.1;
     let cell = table.split_once(&format!(">{name}</th>"))?.1.split_once("</td>")?.0;
     let words = [("yes<", Answer::Yes), ("no<", Answer::No), ("unknown<", Answer::CannotTell)];
     words.iter().rev().find(|(word, _)| cell.contains(word)).map(|(_, answer)| *answer)
 }
 
-fn in_readme(readme: &str) -> Answer {
+fn answer_in_readme(readme: &str) -> Answer {
     if readme.contains("cannot be used for certification") {
         Answer::No
     } else if readme.contains("not known whether") {
@@ -108,20 +109,20 @@ fn all_outputs_agree_with_the_bot() {
     search("certification", 8, |rng| {
         let (vendor, has_newest_list) = (Vendor::new(), rng.bool());
         if has_newest_list {
-            let _ = vendor.fetch("official", &Build::new(NEWEST, 1, ""));
+            let _ = vendor.fetch("official", &Build::new(NEWEST_MINOR, 1, ""));
         }
-        let minors = [35, 36, 36, 37, 37, NEWEST, NEWEST, NEWEST + 2];
+        let minors = [35, 36, 36, 37, 37, NEWEST_MINOR, NEWEST_MINOR, NEWEST_MINOR + 2];
         let count = rng.usize(1..=2);
         let minors = BTreeSet::from_iter((0..count).map(|_| minors[rng.usize(..minors.len())]));
         let mut last = None;
         for round in 0..=usize::from(rng.u8(..4) == 0) {
-            let builds = Vec::from_iter(minors.iter().map(|minor| build(rng, *minor)));
+            let builds = Vec::from_iter(minors.iter().map(|minor| random_build(rng, *minor)));
             let names = builds.iter().map(|build| format!("{}-try{round}", build.version));
             let names = Vec::from_iter(names);
             let file = vendor.file(&Vec::from_iter(names.iter().map(String::as_str).zip(&builds)));
             last = Some((vendor.run(&file, &[]), file, names, builds));
         }
-        let ((ended, results), file, names, builds) = last.unwrap();
+        let ((output, results), file, names, builds) = last.unwrap();
         if rng.u8(..4) == 0 {
             let smoke = file.set(&["certified"], false).set(&["suite", "focus"], json!([]));
             let _ = vendor.run(&smoke, &["--mode", "quick"]);
@@ -131,7 +132,7 @@ fn all_outputs_agree_with_the_bot() {
         let bundled = vendor.bundle(&["--force", "--json"]);
         assert_eq!(bundled.code(), 0, "{}", bundled.stderr);
         let elsewhere = vendor.verify_elsewhere(&["bundle", "--json"]).stdout;
-        let (summary, mut wrong, mut is_certified) = (results.summary(), Vec::new(), true);
+        let (summary, mut mismatches, mut is_certified) = (results.summary(), Vec::new(), true);
         for ((&minor, build), name) in minors.iter().zip(&builds).zip(&names) {
             let dir = results.target(name)["dir"].as_str().unwrap().to_owned();
             let junit = results.read(&format!("{dir}/junit_01.xml"));
@@ -140,32 +141,38 @@ fn all_outputs_agree_with_the_bot() {
             let lines = summary["notCertifiable"].as_array().unwrap().iter();
             let submission = format!("v1.{minor}/turbo");
             // A machine without the list of a release cannot tell.
-            let afar = verdict(&elsewhere, &submission);
-            let afar = afar
-                .map(|own| if own == Answer::CannotTell && minor >= NEWEST { answer } else { own });
-            let places = [
-                ("the summary", Some(objection(ended.stdout.lines(), name))),
-                ("run.json", Some(objection(lines.flat_map(Value::as_str), name))),
-                ("the HTML report", in_page(&results, name)),
+            let answer_elsewhere = verdict(&elsewhere, &submission);
+            let answer_elsewhere = answer_elsewhere.map(|reported| {
+                if reported == Answer::CannotTell && minor >= NEWEST_MINOR {
+                    answer
+                } else {
+                    reported
+                }
+            });
+            let sources = [
+                ("the summary", Some(answer_in_lines(output.stdout.lines(), name))),
+                ("run.json", Some(answer_in_lines(lines.flat_map(Value::as_str), name))),
+                ("the HTML report", answer_in_html(&results, name)),
                 ("verify", verdict(&verified, &dir)),
                 ("bundle", verdict(&bundled.stdout, &submission)),
-                ("README.md", Some(in_readme(&vendor.readme(minor)))),
-                ("verify elsewhere", afar),
+                ("README.md", Some(answer_in_readme(&vendor.readme(minor)))),
+                ("verify elsewhere", answer_elsewhere),
             ];
-            for (place, said) in places.iter().filter(|(_, said)| *said != Some(answer)) {
+            for (source, actual) in sources.iter().filter(|(_, actual)| *actual != Some(answer)) {
                 let Build { tests, fails, skips, .. } = build;
                 let build = format!("{} tests, fails {fails:?}, skips {skips:?}", tests.len());
-                wrong.push(format!("{name} ({build}): {place} says {said:?}, not {answer:?}"));
+                mismatches
+                    .push(format!("{name} ({build}): {source} says {actual:?}, not {answer:?}"));
             }
             let is_foreseeable =
                 answer != Answer::Yes && build.fails.is_none() && build.skips.is_none();
-            if is_foreseeable && !ended.stderr.contains("warning: these results") {
-                wrong.push(format!("{name}: no warning before the run"));
+            if is_foreseeable && !output.stderr.contains("warning: these results") {
+                mismatches.push(format!("{name}: no warning before the run"));
             }
         }
         if vendor.status(&results)["certified"] != is_certified {
-            wrong.push(format!("`certified` of the status is not {is_certified}"));
+            mismatches.push(format!("`certified` of the status is not {is_certified}"));
         }
-        assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+        assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
     });
 }

@@ -1,7 +1,7 @@
 //! The guarantees of docs/clusters.md hold for suites that behave differently on each cluster.
 //!
-//! The suite's trace says what has run where, and the real `ginkgo` says what each cluster gives alone. Which cluster
-//! gets a spec is a matter of chance, so a seed repeats the suite, but not always its failure.
+//! The suite's trace records what ran where, and the real `ginkgo` gives the results of each cluster alone. Which
+//! cluster gets a spec is a matter of chance, so a seed reproduces the suite, but not always its failure.
 
 mod case;
 
@@ -16,7 +16,7 @@ use crate::support::generated::GeneratedSuite;
 const CASES: u64 = 8;
 
 /// The actions that end a process before its after-suite.
-const FATAL: [&str; 3] = ["exit=7", "kill", "stall"];
+const FATAL_ACTIONS: [&str; 3] = ["exit=7", "kill", "stall"];
 
 /// Returns from a check with a message, unless a condition holds.
 macro_rules! require {
@@ -36,7 +36,7 @@ fn several_clusters_keep_their_guarantees() {
 struct Step<'a> {
     cluster: usize,
     pid: u64,
-    what: StepKind<'a>,
+    kind: StepKind<'a>,
     action: &'static str,
 }
 
@@ -44,7 +44,7 @@ struct Step<'a> {
 enum StepKind<'a> {
     /// A before-suite, and whether its cluster has had one before.
     Before {
-        is_again: bool,
+        is_repeat: bool,
     },
     After,
     /// The parts of synchronized nodes that all processes run.
@@ -53,7 +53,7 @@ enum StepKind<'a> {
     Spec(&'a Spec),
 }
 
-/// What Multibeam has made of a case.
+/// The results of running a case under Multibeam.
 struct Run<'a> {
     case: &'a Case,
     suite: GeneratedSuite,
@@ -70,40 +70,40 @@ impl<'a> Run<'a> {
         let suite = case.write();
         let has_notes = case.specs.iter().any(|spec| spec.is_known);
         let notes = if has_notes { "--notes known.txt" } else { "" };
-        let ended = suite.start(&format!("run -f run.yaml --json {notes}")).wait();
-        suite.scratch.write("events.json", &ended.stdout);
-        assert!(ended.code() <= 2, "{ended:?}");
-        let last: Value = serde_json::from_str(ended.stdout.lines().last().unwrap()).unwrap();
+        let output = suite.start(&format!("run -f run.yaml --json {notes}")).wait();
+        suite.scratch.write("events.json", &output.stdout);
+        assert!(output.code() <= 2, "{output:?}");
+        let last: Value = serde_json::from_str(output.stdout.lines().last().unwrap()).unwrap();
 
         let mut prepared = BTreeSet::new();
         let steps = suite.events("run").into_iter().map(|line| {
             let cluster = case.clusters.iter().position(|name| line["cluster"] == *name).unwrap();
-            let is_it = |spec: &&Spec| line["spec"].as_str().unwrap().contains(&spec.name);
+            let matches_line = |spec: &&Spec| line["spec"].as_str().unwrap().contains(&spec.name);
             // The ids of the suite nodes follow from `Case::write`.
-            let (what, action) = match (line["kind"].as_str().unwrap(), line["node"].as_u64()) {
+            let (kind, action) = match (line["kind"].as_str().unwrap(), line["node"].as_u64()) {
                 ("BeforeSuite", _) | ("First", Some(2)) => {
-                    let is_again = !prepared.insert(cluster);
-                    let fails = is_again && case.again != "pass";
+                    let is_repeat = !prepared.insert(cluster);
+                    let fails = is_repeat && case.repeated_before != "pass";
                     (
-                        StepKind::Before { is_again },
-                        if fails { case.again } else { case.before[cluster] },
+                        StepKind::Before { is_repeat },
+                        if fails { case.repeated_before } else { case.before[cluster] },
                     )
                 }
                 ("AfterSuite" | "First", _) => (StepKind::After, case.after[cluster]),
                 ("All", Some(3)) => (StepKind::BeforeOnAll, "pass"),
                 ("All", _) => (StepKind::AfterOnAll, "pass"),
                 _ => {
-                    let spec = case.specs.iter().find(is_it).unwrap();
+                    let spec = case.specs.iter().find(matches_line).unwrap();
                     (StepKind::Spec(spec), spec.actions[cluster])
                 }
             };
-            Step { cluster, pid: line["pid"].as_u64().unwrap(), what, action }
+            Step { cluster, pid: line["pid"].as_u64().unwrap(), kind, action }
         });
         Self {
             case,
             steps: steps.collect(),
-            status: ended.code(),
-            events: ended.stdout,
+            status: output.code(),
+            events: output.stdout,
             conclusion: last["conclusion"].clone(),
             report: suite.results().report("t"),
             suite,
@@ -111,125 +111,141 @@ impl<'a> Run<'a> {
     }
 
     fn check(&self) {
-        let of_specs = self.case.specs.iter().flat_map(|spec| {
-            let checks = [self.keeps_failure(spec), self.adds_results(spec), self.asks_all(spec)];
+        let spec_checks = self.case.specs.iter().flat_map(|spec| {
+            let checks = [
+                self.check_failure_is_kept(spec),
+                self.check_combined_result(spec),
+                self.check_skipped_everywhere(spec),
+            ];
             checks.map(|check| check.map_err(|error| format!("{}: {error}", spec.name)))
         });
-        let of_run =
-            [self.tears_down(), self.concludes(), self.blames_fairly(), self.is_like_ginkgo()];
-        let errors = Vec::from_iter(of_specs.chain(of_run).filter_map(Result::err));
+        let run_checks = [
+            self.check_teardown(),
+            self.check_exit_status(),
+            self.check_cluster_blame(),
+            self.check_against_ginkgo(),
+        ];
+        let errors = Vec::from_iter(spec_checks.chain(run_checks).filter_map(Result::err));
         assert!(errors.is_empty(), "\n{}\n\n{}", errors.join("\n"), self.describe());
     }
 
     /// Guarantee 1: a failure that was reported is never dropped.
-    fn keeps_failure(&self, spec: &Spec) -> Result<(), String> {
+    fn check_failure_is_kept(&self, spec: &Spec) -> Result<(), String> {
         let result = self.result(spec);
-        if self.did(spec, &["fail", "exit=7"]) {
+        if self.performed_any(spec, &["fail", "exit=7"]) {
             require!(has_failed(result), "it has failed, but counts as {}", result.state);
         }
         // With a short grace period, it may be killed before it reports.
-        if self.did(spec, &["hang"]) && !self.case.has("stall") {
+        if self.performed_any(spec, &["hang"]) && !self.case.has_action("stall") {
             require!(has_failed(result), "it has timed out, but counts as {}", result.state);
         }
         Ok(())
     }
 
     /// Guarantee 2: nothing that has finished runs twice on a cluster, and the result is the best that there is.
-    fn adds_results(&self, spec: &Spec) -> Result<(), String> {
+    fn check_combined_result(&self, spec: &Spec) -> Result<(), String> {
         let state = self.result(spec).state.as_str();
-        require!(state != "passed" || self.did(spec, &["pass"]), "it has passed nowhere");
+        require!(state != "passed" || self.performed_any(spec, &["pass"]), "it has passed nowhere");
         if self.may_be_lost(spec) {
             return Ok(());
         }
         let mut clusters = BTreeSet::new();
         let is_once = self.steps_of(spec).all(|step| clusters.insert(step.cluster));
         require!(is_once, "it has run twice on one cluster");
-        if !self.did(spec, &["fail", "exit=7"]) {
-            let expected = if self.did(spec, &["pass"]) { "passed" } else { "skipped" };
+        if !self.performed_any(spec, &["fail", "exit=7"]) {
+            let expected = if self.performed_any(spec, &["pass"]) { "passed" } else { "skipped" };
             require!(state == expected, "it has {expected}, but counts as {state}");
         }
         Ok(())
     }
 
     /// Guarantee 3: a spec counts as skipped only if every cluster has skipped it, or the conclusion says otherwise.
-    fn asks_all(&self, spec: &Spec) -> Result<(), String> {
+    fn check_skipped_everywhere(&self, spec: &Spec) -> Result<(), String> {
         if self.result(spec).state != "skipped" {
             return Ok(());
         }
         let is_held_back = self.group_of(spec).any(|other| has_failed(self.result(other)));
         require!(
-            is_held_back || !self.did(spec, &["kill", "stall"]),
+            is_held_back || !self.performed_any(spec, &["kill", "stall"]),
             "it was lost, but counts as skipped"
         );
         // The job fails if the spec has no result, or if a failure has held it back.
-        if self.status != 0 && (!self.did(spec, &["skip"]) || self.may_be_lost(spec)) {
+        if self.status != 0 && (!self.performed_any(spec, &["skip"]) || self.may_be_lost(spec)) {
             return Ok(());
         }
-        for (at, cluster) in self.case.clusters.iter().enumerate() {
-            let is_asked =
-                self.steps.iter().filter(|step| step.cluster == at).any(|step| match step.what {
+        for (index, cluster) in self.case.clusters.iter().enumerate() {
+            let is_asked = self.steps.iter().filter(|step| step.cluster == index).any(|step| {
+                match step.kind {
                     StepKind::Spec(other) => other.group == spec.group,
                     StepKind::Before { .. } => step.action == "skip",
                     _ => false,
-                });
-            let is_excused = self.unchecked().contains(&at) || !self.did(spec, &["skip"]);
+                }
+            });
+            let is_excused =
+                self.unchecked_clusters().contains(&index) || !self.performed_any(spec, &["skip"]);
             require!(is_asked || is_excused, "it counts as skipped, but {cluster} was not asked");
         }
         Ok(())
     }
 
     /// Guarantee 4: every before-suite that starts gets its after-suite.
-    fn tears_down(&self) -> Result<(), String> {
+    fn check_teardown(&self) -> Result<(), String> {
         let cleaned = self.suite.events("torn-down");
         for step in &self.steps {
-            let own = || self.steps.iter().filter(|other| other.pid == step.pid);
+            let process_steps = || self.steps.iter().filter(|other| other.pid == step.pid);
             let may_be_killed = |step: &Step| {
-                self.case.has("stall")
-                    && matches!(step.what, StepKind::Spec(spec) if has_limit(spec))
+                self.case.has_action("stall")
+                    && matches!(step.kind, StepKind::Spec(spec) if has_timeout(spec))
             };
-            let is_undone = match step.what {
-                _ if own().any(|step| FATAL.contains(&step.action) || may_be_killed(step)) => true,
+            let is_torn_down = match step.kind {
+                _ if process_steps()
+                    .any(|step| FATAL_ACTIONS.contains(&step.action) || may_be_killed(step)) =>
+                {
+                    true
+                }
                 StepKind::Before { .. } => {
                     let is_deferred = |line: &Value| line["pid"] == step.pid && line["node"] == 1;
-                    own().any(|step| matches!(step.what, StepKind::After))
+                    process_steps().any(|step| matches!(step.kind, StepKind::After))
                         && (self.case.is_synchronized || cleaned.iter().any(is_deferred))
                 }
                 StepKind::BeforeOnAll => {
-                    own().any(|step| matches!(step.what, StepKind::AfterOnAll))
+                    process_steps().any(|step| matches!(step.kind, StepKind::AfterOnAll))
                 }
                 _ => true,
             };
-            require!(is_undone, "process {} has not undone its before-suite", step.pid);
+            require!(is_torn_down, "process {} has not undone its before-suite", step.pid);
         }
         Ok(())
     }
 
     /// The job fails if something has failed that is not known, and passes if nothing has gone wrong.
-    fn concludes(&self) -> Result<(), String> {
+    fn check_exit_status(&self) -> Result<(), String> {
         let faults = self.suite.events("fault");
         require!(faults.is_empty(), "the suite has found faults: {faults:?}");
-        let must_fail = self.steps.iter().any(|step| match step.what {
+        let must_fail = self.steps.iter().any(|step| match step.kind {
             StepKind::Spec(spec) => {
                 step.action == "exit=7" || step.action == "fail" && !spec.is_known
             }
-            StepKind::Before { is_again: true } => false,
+            StepKind::Before { is_repeat: true } => false,
             _ => matches!(step.action, "fail" | "exit=7"),
         });
         require!(!must_fail || self.status != 0, "the job passes in spite of a failure");
-        let is_harmless = |step: &Step| match step.what {
+        let is_harmless = |step: &Step| match step.kind {
             // A known failure does not cover the steps that it holds back.
             StepKind::Spec(spec) if step.action == "fail" => {
                 spec.is_known && !self.case.groups[spec.group].contains(&"Ordered")
             }
             StepKind::Spec(spec) if self.may_be_lost(spec) => false,
-            StepKind::Before { is_again } if is_again || step.action == "hang" => true,
+            StepKind::Before { is_repeat } if is_repeat || step.action == "hang" => true,
             _ => matches!(step.action, "pass" | "skip"),
         };
         if self.steps.iter().all(is_harmless) && !self.may_lack_set_up() {
             require!(self.status == 0, "nothing has gone wrong, but the job fails");
         }
-        let may_leave_gap = |step: &Step| match step.what {
-            StepKind::Spec(_) if step.action == "exit=7" && self.case.again != "pass" => true,
+        let may_leave_gap = |step: &Step| match step.kind {
+            StepKind::Spec(_) if step.action == "exit=7" && self.case.repeated_before != "pass" => {
+                true
+            }
             StepKind::Spec(spec) => self.may_be_lost(spec),
             _ => step.action == "kill",
         };
@@ -240,9 +256,9 @@ impl<'a> Run<'a> {
     }
 
     /// Neither known failures nor skips are held against a cluster.
-    fn blames_fairly(&self) -> Result<(), String> {
-        let is_evidence = |step: &Step| match step.what {
-            StepKind::Spec(spec) if has_limit(spec) => true,
+    fn check_cluster_blame(&self) -> Result<(), String> {
+        let is_evidence = |step: &Step| match step.kind {
+            StepKind::Spec(spec) if has_timeout(spec) => true,
             StepKind::Spec(spec) if step.action == "fail" => !spec.is_known,
             _ => !matches!(step.action, "pass" | "skip"),
         };
@@ -251,27 +267,27 @@ impl<'a> Run<'a> {
             !is_set_aside || self.steps.iter().any(is_evidence),
             "a healthy cluster is set aside"
         );
-        let page = self.suite.results().read("index.html");
-        require!(!page.contains("skips were on cluster"), "a cluster is blamed for skips");
-        for at in self.unchecked() {
+        let html = self.suite.results().read("index.html");
+        require!(!html.contains("skips were on cluster"), "a cluster is blamed for skips");
+        for index in self.unchecked_clusters() {
             let cannot_start = |step: &Step| {
-                step.cluster == at
-                    && matches!(step.what, StepKind::Before { .. })
+                step.cluster == index
+                    && matches!(step.kind, StepKind::Before { .. })
                     && step.action != "pass"
             };
-            let cluster = self.case.clusters[at];
+            let cluster = self.case.clusters[index];
             require!(self.steps.iter().any(cannot_start), "{cluster} could have been asked");
         }
         Ok(())
     }
 
     /// Each result is one that `ginkgo` gives on some cluster, and the job passes if `ginkgo` passes on all of them.
-    fn is_like_ginkgo(&self) -> Result<(), String> {
+    fn check_against_ginkgo(&self) -> Result<(), String> {
         let case = self.case;
         // `ginkgo` would hang, or write no report. A time limit can always expire.
         let specs = case.specs.iter().flat_map(|spec| &spec.actions);
         let mut actions = specs.chain(&case.before).chain(&case.after);
-        if actions.any(|action| FATAL.contains(action) || *action == "hang") {
+        if actions.any(|action| FATAL_ACTIONS.contains(action) || *action == "hang") {
             return Ok(());
         }
         let alone = Vec::from_iter(case.clusters.iter().map(|cluster| run_alone(case, cluster)));
@@ -280,8 +296,9 @@ impl<'a> Run<'a> {
         }
         for spec in case.specs.iter().filter(|spec| self.steps_of(spec).next().is_some()) {
             let state = &self.result(spec).state;
-            let mut theirs = alone.iter().flat_map(Report::specs);
-            let is_possible = theirs.any(|it| it.leaf() == spec.name && it.state == *state);
+            let mut ginkgo_results = alone.iter().flat_map(Report::specs);
+            let is_possible =
+                ginkgo_results.any(|result| result.leaf() == spec.name && result.state == *state);
             require!(is_possible, "{}: under ginkgo, it has {state} nowhere", spec.name);
         }
         Ok(())
@@ -298,16 +315,16 @@ impl<'a> Run<'a> {
     fn steps_of(&self, spec: &Spec) -> impl Iterator<Item = &Step<'a>> {
         self.steps
             .iter()
-            .filter(|step| matches!(step.what, StepKind::Spec(it) if it.name == spec.name))
+            .filter(|step| matches!(step.kind, StepKind::Spec(other) if other.name == spec.name))
     }
 
-    fn did(&self, spec: &Spec, actions: &[&str]) -> bool {
+    fn performed_any(&self, spec: &Spec, actions: &[&str]) -> bool {
         self.steps_of(spec).any(|step| actions.contains(&step.action))
     }
 
     /// Whether an attempt of its group may have been lost. On a busy machine, any time limit can expire.
     fn may_be_lost(&self, spec: &Spec) -> bool {
-        has_limit(spec) || self.group_of(spec).any(|other| self.did(other, &["kill"]))
+        has_timeout(spec) || self.group_of(spec).any(|other| self.performed_any(other, &["kill"]))
     }
 
     /// Whether a serial spec was left without a cluster, because moving it took a set-up that works only once.
@@ -315,18 +332,27 @@ impl<'a> Run<'a> {
         let is_left = |spec: &Spec| {
             self.case.groups[spec.group].contains(&"Serial") && self.steps_of(spec).next().is_none()
         };
-        self.case.again != "pass" && self.case.specs.iter().any(is_left)
+        self.case.repeated_before != "pass" && self.case.specs.iter().any(is_left)
     }
 
     /// The clusters that could not be asked about skipped specs, according to the conclusion.
-    fn unchecked(&self) -> Vec<usize> {
+    fn unchecked_clusters(&self) -> Vec<usize> {
         let entries = self.conclusion["skipsUnchecked"].as_array().into_iter().flatten();
-        let at = |entry: &Value| self.case.clusters.iter().position(|it| entry["cluster"] == *it);
-        entries.map(|entry| at(entry).unwrap()).collect()
+        let index_of =
+            |entry: &Value| self.case.clusters.iter().position(|name| entry["cluster"] == *name);
+        entries.map(|entry| index_of(entry).unwrap()).collect()
     }
 
     fn describe(&self) -> String {
-        let Case { clusters, processes, is_synchronized, before, after, again, .. } = self.case;
+        let Case {
+            clusters,
+            processes,
+            is_synchronized,
+            before,
+            after,
+            repeated_before: again,
+            ..
+        } = self.case;
         let mut lines = vec![format!(
             "{processes} processes, synchronized: {is_synchronized}, before-suite: {before:?}, \
              again: {again}, after-suite: {after:?}"
@@ -339,7 +365,7 @@ impl<'a> Run<'a> {
         }));
         for pid in BTreeSet::from_iter(self.steps.iter().map(|step| step.pid)) {
             let steps = Vec::from_iter(self.steps.iter().filter(|step| step.pid == pid));
-            let texts = steps.iter().map(|step| match step.what {
+            let texts = steps.iter().map(|step| match step.kind {
                 StepKind::Before { .. } => format!("before:{}", step.action),
                 StepKind::After => format!("after:{}", step.action),
                 StepKind::BeforeOnAll => "before-all".to_owned(),
@@ -360,7 +386,7 @@ fn has_failed(result: &SpecLine) -> bool {
 }
 
 /// Whether `specTimeout` applies to a spec.
-fn has_limit(spec: &Spec) -> bool {
+fn has_timeout(spec: &Spec) -> bool {
     spec.name.ends_with("hangs")
 }
 

@@ -3,7 +3,7 @@
 //! A case combines real results, a form (a directory or an archive), one corruption, and a command. The command must
 //! give the same answer as for the intact results, or must not answer "passed".
 
-mod harm;
+mod corruption;
 mod samples;
 
 use std::collections::BTreeMap;
@@ -13,18 +13,18 @@ use std::path::Path;
 use fastrand::Rng;
 use multibeam_e2e::{Scratch, search};
 
-use self::harm::{Corruption, harm_bytes, harm_tree};
+use self::corruption::{Corruption, corrupt_bytes, corrupt_tree};
 use self::samples::{Sample, samples};
 use crate::support::github::prepare;
 
-/// How results are handed over.
+/// How results are packaged for a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Form {
-    Folder,
+    Directory,
     Tar,
     Gzip,
     Zstd,
-    /// As some libraries write it.
+    /// Some libraries omit the checksum.
     ZstdWithoutChecksum,
     Zip,
 }
@@ -40,7 +40,7 @@ const PASSED: &str = "\n  \"verdict\": \"passed\"";
 enum Reader {
     Merge,
     Verify,
-    Page,
+    HtmlReport,
     JobSummary,
     Status,
     /// `results`, which writes the files again from the ledger.
@@ -55,17 +55,17 @@ enum Reader {
 #[derive(Debug)]
 struct Answer {
     has_passed: bool,
-    /// What the command has printed and written, without what differs between two calls.
+    /// The command's output and files, without the parts that differ between two calls.
     text: Vec<u8>,
 }
 
 impl Reader {
-    /// Its arguments for the results in `input`, and what it prints or writes if they have passed.
+    /// The command line for the results in `input`, and the text that the command prints or writes if they have passed.
     fn command(self, input: &str) -> (String, &'static str) {
         match self {
             Self::Merge => (format!("merge {input} --results out"), ""),
             Self::Verify => (format!("verify --json {input}"), ""),
-            Self::Page => {
+            Self::HtmlReport => {
                 (format!("report {input} --output page"), "</h1><p><span class=\"badge passed\"")
             }
             Self::JobSummary => (format!("report --github {input}"), "## The run passed"),
@@ -81,26 +81,26 @@ impl Reader {
         }
     }
 
-    fn ask(self, scratch: &Scratch, input: &str) -> Answer {
+    fn run(self, scratch: &Scratch, input: &str) -> Answer {
         prepare(scratch.path(), "rm -rf out page");
-        let (line, sign) = self.command(input);
+        let (line, pass_marker) = self.command(input);
         let mut command = scratch.multibeam(line.split(' '));
         command.env("GITHUB_STEP_SUMMARY", "page");
-        let ended = multibeam_e2e::Program::start(command).wait();
-        assert!(ended.code() <= 4, "{line} has crashed: {}", ended.stderr);
+        let output = multibeam_e2e::Program::start(command).wait();
+        assert!(output.code() <= 4, "{line} has crashed: {}", output.stderr);
         let mut text = fs::read(scratch.path().join("page")).unwrap_or_default();
         match self {
-            Self::Merge if ended.code() == 0 => text = reports(&scratch.path().join("out")),
+            Self::Merge if output.code() == 0 => text = reports(&scratch.path().join("out")),
             Self::Export => text.extend(read_all(&scratch.path().join("out"))),
-            Self::RewriteElsewhere if ended.code() == 0 => {
+            Self::RewriteElsewhere if output.code() == 0 => {
                 text = reports(&scratch.path().join("out"))
             }
-            // It shows how old the runs are.
+            // The gate's output shows the age of the runs, so it differs between calls.
             Self::Gate => {}
-            _ => text.extend(ended.stdout.bytes()),
+            _ => text.extend(output.stdout.bytes()),
         }
         Answer {
-            has_passed: ended.code() == 0 && String::from_utf8_lossy(&text).contains(sign),
+            has_passed: output.code() == 0 && String::from_utf8_lossy(&text).contains(pass_marker),
             text,
         }
     }
@@ -108,7 +108,7 @@ impl Reader {
 
 /// The files in a directory, one after the other.
 fn read_all(directory: &Path) -> Vec<u8> {
-    let files = harm::paths(directory).into_iter().filter(|path| path.is_file());
+    let files = corruption::paths(directory).into_iter().filter(|path| path.is_file());
     files.flat_map(|path| fs::read(path).unwrap()).collect()
 }
 
@@ -118,18 +118,18 @@ fn reports(results: &Path) -> Vec<u8> {
     let is_answer = |path: &Path| {
         let names =
             ["run.json", "report.json", "junit_01.xml", "e2e.log", "plugin.json", "junit.xml"];
-        // A folder that was doubled under another name is passed on, like any that a job has added.
+        // A directory that was duplicated under another name is passed on, like any that a job has added.
         names.iter().any(|name| path.ends_with(name))
             && !path.to_string_lossy().contains("/copy-of-")
     };
-    let files = harm::paths(&run.path()).into_iter().filter(|path| is_answer(path));
+    let files = corruption::paths(&run.path()).into_iter().filter(|path| is_answer(path));
     let text = String::from_iter(
         files.map(|path| String::from_utf8_lossy(&fs::read(path).unwrap()).into_owned()),
     );
     text.replace(run.file_name().to_str().unwrap(), "ID").into_bytes()
 }
 
-/// Packs the folder `in` into the file `packed`, without the ledgers.
+/// Packs the directory `in` into the file `packed`, without the ledgers.
 fn pack(scratch: &Scratch, form: Form) {
     let tar = "tar --sort=name --exclude=.multibeam -C in";
     let path = scratch.path().join("packed");
@@ -152,18 +152,18 @@ struct IntactResults {
     answer: Answer,
 }
 
-fn lay_out(scratch: &Scratch, sample: &Sample) {
+fn copy_sample(scratch: &Scratch, sample: &Sample) {
     prepare(scratch.path(), &format!("rm -rf in; cp -a {} in", sample.name));
 }
 
-fn whole(scratch: &Scratch, sample: &Sample, reader: Reader, form: Form) -> IntactResults {
-    lay_out(scratch, sample);
+fn intact_results(scratch: &Scratch, sample: &Sample, reader: Reader, form: Form) -> IntactResults {
+    copy_sample(scratch, sample);
     let (input, mut archive) = (sample.input(form), Vec::new());
-    if form != Form::Folder {
+    if form != Form::Directory {
         pack(scratch, form);
         archive = fs::read(scratch.path().join("packed")).unwrap();
     }
-    let answer = reader.ask(scratch, &input);
+    let answer = reader.run(scratch, &input);
     // These two succeed for failed runs as well.
     let expected = sample.has_passed || [Reader::Compare, Reader::Export].contains(&reader);
     let text = String::from_utf8_lossy(&answer.text);
@@ -179,62 +179,65 @@ fn whole(scratch: &Scratch, sample: &Sample, reader: Reader, form: Form) -> Inta
 fn damaged_results_give_the_same_answer_or_do_not_pass() {
     let scratch = Scratch::new();
     let samples = samples(&scratch);
-    let mut known = BTreeMap::new();
+    let mut intact_cache = BTreeMap::new();
     search("damage", 150, |random: &mut Rng| {
         let sample = random.choice(&samples).unwrap();
         let (reader, forms) = random.choice(&sample.readers).unwrap();
         let (reader, form) = (*reader, *random.choice(forms).unwrap());
-        let whole = known
+        let intact = intact_cache
             .entry((&sample.name, reader, form))
-            .or_insert_with(|| whole(&scratch, sample, reader, form));
+            .or_insert_with(|| intact_results(&scratch, sample, reader, form));
         let is_packed_later =
-            form != Form::Folder && reader == Reader::Merge && random.u8(..4) == 0;
-        let harm = if form == Form::Folder || is_packed_later {
-            lay_out(&scratch, sample);
-            harm_tree(&scratch.path().join("in"), random)
+            form != Form::Directory && reader == Reader::Merge && random.u8(..4) == 0;
+        let corruption = if form == Form::Directory || is_packed_later {
+            copy_sample(&scratch, sample);
+            corrupt_tree(&scratch.path().join("in"), random)
         } else {
-            let mut archive = whole.archive.clone();
-            let harm = harm_bytes(&mut archive, random);
+            let mut archive = intact.archive.clone();
+            let corruption = corrupt_bytes(&mut archive, random);
             fs::write(scratch.path().join("packed"), archive).unwrap();
-            harm
+            corruption
         };
         if is_packed_later {
             pack(&scratch, form);
         }
-        let answer = reader.ask(&scratch, &sample.input(form));
-        let is_same = answer.text == whole.answer.text || !is_comparable(reader, form, &harm);
+        let answer = reader.run(&scratch, &sample.input(form));
+        let is_same =
+            answer.text == intact.answer.text || !is_comparable(reader, form, &corruption);
         assert!(
-            !answer.has_passed || whole.answer.has_passed && is_same,
-            "{reader:?} of {} as {form:?} passes after {harm:?}: {}",
+            !answer.has_passed || intact.answer.has_passed && is_same,
+            "{reader:?} of {} as {form:?} passes after {corruption:?}: {}",
             sample.name,
-            difference(&whole.answer.text, &answer.text)
+            difference(&intact.answer.text, &answer.text)
         );
     });
 }
 
 /// Whether more than the verdict has to stay the same.
-fn is_comparable(reader: Reader, form: Form, harm: &Corruption) -> bool {
-    match (reader, harm) {
+fn is_comparable(reader: Reader, form: Form, corruption: &Corruption) -> bool {
+    match (reader, corruption) {
         (Reader::Merge, _) => true,
         // Users may leave out logs and snapshots, and add files. These commands show what is there.
         (
-            Reader::Page
+            Reader::HtmlReport
             | Reader::Export
             | Reader::Verify
             | Reader::Compare
             | Reader::RewriteElsewhere,
             Corruption::Tree(_),
         ) => false,
-        // Nothing can tell a changed letter in an archive without a checksum, unless its runs are unpacked.
+        // A changed byte in an archive without a checksum is undetectable, unless its runs are unpacked.
         _ => ![Form::Tar, Form::ZstdWithoutChecksum].contains(&form),
     }
 }
 
-fn difference(whole: &[u8], damaged: &[u8]) -> String {
-    let same = whole.iter().zip(damaged).take_while(|(a, b)| a == b).count();
+fn difference(intact: &[u8], damaged: &[u8]) -> String {
+    let common_length = intact.iter().zip(damaged).take_while(|(a, b)| a == b).count();
     let around = |text: &[u8]| {
-        String::from_utf8_lossy(&text[same.saturating_sub(80)..text.len().min(same + 80)])
-            .into_owned()
+        String::from_utf8_lossy(
+            &text[common_length.saturating_sub(80)..text.len().min(common_length + 80)],
+        )
+        .into_owned()
     };
-    format!("{:?} instead of {:?}", around(damaged), around(whole))
+    format!("{:?} instead of {:?}", around(damaged), around(intact))
 }

@@ -7,14 +7,14 @@ use fastrand::Rng;
 use multibeam_e2e::search;
 
 use crate::support::generated::GeneratedSuite;
-use crate::support::matrix::{NightlyRun, ORDERED, SPECS};
+use crate::support::matrix::{FIRST_ORDERED, NightlyRun, SPECS};
 use crate::support::storage::Storage;
 
 const CELLS: [&str; 3] = ["ebpf", "iptables", "ipvs"];
 
 type Cell = &'static str;
 
-/// What happens in some nights in a row.
+/// An event that affects a range of consecutive nights.
 #[derive(Clone, Copy, Debug)]
 enum Event {
     Fails(Cell, usize),
@@ -48,9 +48,9 @@ fn the_gate_agrees_with_its_model() {
     search("gate", 300, |rng| {
         let mut case = Case::new(rng, 20);
         if case.mismatch(false).is_some() {
-            for at in (0..case.events.len()).rev() {
+            for index in (0..case.events.len()).rev() {
                 let mut smaller = case.clone();
-                smaller.events.remove(at);
+                smaller.events.remove(index);
                 case = if smaller.mismatch(false).is_some() { smaller } else { case };
             }
             panic!("{case:?}: {}", case.mismatch(false).unwrap());
@@ -67,15 +67,17 @@ fn the_gate_agrees_with_its_model_on_real_runs() {
 }
 
 impl Case {
-    fn new(rng: &mut Rng, most: usize) -> Self {
-        let (count, events) = (rng.usize(3..=most), rng.usize(1..7));
+    fn new(rng: &mut Rng, max_nights: usize) -> Self {
+        let (count, events) = (rng.usize(3..=max_nights), rng.usize(1..7));
         let events = Vec::from_iter((0..events).map(|_| {
-            let (cell, spec) =
-                (CELLS[rng.usize(..3)], rng.choice([0, 0, 1, 5, ORDERED, ORDERED, 13]).unwrap());
+            let (cell, spec) = (
+                CELLS[rng.usize(..3)],
+                rng.choice([0, 0, 1, 5, FIRST_ORDERED, FIRST_ORDERED, 13]).unwrap(),
+            );
             let event = match rng.u8(..18) {
                 0 => Event::MostFail(cell),
-                1 => Event::Skips(cell, rng.usize(2..ORDERED)),
-                2 => Event::Vanishes(rng.usize(2..ORDERED)),
+                1 => Event::Skips(cell, rng.usize(2..FIRST_ORDERED)),
+                2 => Event::Vanishes(rng.usize(2..FIRST_ORDERED)),
                 3 => Event::MostVanish,
                 4 => Event::NarrowFocus,
                 5 => Event::BuildNumbers,
@@ -114,14 +116,14 @@ impl Case {
             };
             match *event {
                 Event::Fails(cell, spec) => set(Some(cell), spec..spec + 1, b'F'),
-                Event::MostFail(cell) => set(Some(cell), 2..ORDERED, b'F'),
+                Event::MostFail(cell) => set(Some(cell), 2..FIRST_ORDERED, b'F'),
                 Event::Skips(cell, spec) => set(Some(cell), spec..spec + 1, b'S'),
                 Event::Vanishes(spec) => set(None, spec..spec + 1, b'-'),
                 Event::MostVanish => set(None, 2..SPECS.len(), b'-'),
                 Event::NarrowFocus => set(None, 2..SPECS.len(), b'f'),
                 Event::BuildNumbers => night.build = Some(number),
-                Event::Known(spec) => night.known.extend([spec]),
-                Event::MostKnown => night.known.extend(2..ORDERED),
+                Event::Known(spec) => night.known_failures.extend([spec]),
+                Event::MostKnown => night.known_failures.extend(2..FIRST_ORDERED),
                 Event::NotInRunFile(cell) => night.cells.retain(|name, _| *name != cell),
                 Event::NoResults(cell) => {
                     night.cells.get_mut(cell).into_iter().for_each(Vec::clear)
@@ -134,8 +136,8 @@ impl Case {
         for letters in night.cells.values_mut() {
             if night.is_killed {
                 letters.clear();
-            } else if letters.get(ORDERED) == Some(&b'F') {
-                letters[ORDERED + 1..].fill(b'H');
+            } else if letters.get(FIRST_ORDERED) == Some(&b'F') {
+                letters[FIRST_ORDERED + 1..].fill(b'H');
             }
         }
         night
@@ -159,19 +161,20 @@ impl Case {
         for (run, storage) in runs.iter().zip(self.storages.iter().cycle()) {
             storage.store(run, &root.join("stored"));
         }
-        let reader = self.storages.into_iter().find(|of| *of == Storage::OfAnotherUser);
+        let reader =
+            self.storages.into_iter().find(|candidate| *candidate == Storage::OfAnotherUser);
         ["", "--strict"].into_iter().find_map(|flag| {
-            let ended = reader
+            let output = reader
                 .unwrap_or(Storage::AsItIs)
                 .start(&suite, &format!("grid stored --gate {flag} {notes}"))
                 .wait();
             let expected = model(&nights, !flag.is_empty());
-            (ended.code() != expected).then(|| {
+            (output.code() != expected).then(|| {
                 format!(
                     "--gate {flag}: expected {expected}, got {}\n{}{}",
-                    ended.code(),
-                    ended.stdout,
-                    ended.stderr
+                    output.code(),
+                    output.stdout,
+                    output.stderr
                 )
             })
         })
@@ -180,12 +183,12 @@ impl Case {
 
 /// The exit status of the gate, according to the manual.
 fn model(nights: &[NightlyRun], is_strict: bool) -> i32 {
-    let NightlyRun { cells, known, .. } = nights.last().unwrap();
-    let others = || (0..SPECS.len()).filter(|spec| !known.contains(spec));
+    let NightlyRun { cells, known_failures: known, .. } = nights.last().unwrap();
+    let unlisted_specs = || (0..SPECS.len()).filter(|spec| !known.contains(spec));
     let count =
         |run: &[u8], letters: &[u8]| run.iter().filter(|letter| letters.contains(letter)).count();
     let is_broken = |run: &[u8]| {
-        let failed = others().filter(|spec| run.get(*spec) == Some(&b'F')).count();
+        let failed = unlisted_specs().filter(|spec| run.get(*spec) == Some(&b'F')).count();
         run.is_empty()
             || [count(run, b"PF"), count(run, b"P") + failed]
                 .iter()
@@ -194,39 +197,43 @@ fn model(nights: &[NightlyRun], is_strict: bool) -> i32 {
     let has_failed = |cell: &Cell| {
         // The newest comes first.
         let runs = Vec::from_iter(nights.iter().rev().filter_map(|night| night.cells.get(cell)));
-        let whole = Vec::from_iter(runs.iter().filter(|run| !run.is_empty()));
-        let Some(newest) = whole.first() else { return false };
+        let with_results = Vec::from_iter(runs.iter().filter(|run| !run.is_empty()));
+        let Some(newest) = with_results.first() else { return false };
         let has_run = |spec: usize| {
-            BTreeSet::from_iter((0..whole.len()).filter(|at| b"PF".contains(&whole[*at][spec])))
+            BTreeSet::from_iter(
+                (0..with_results.len()).filter(|index| b"PF".contains(&with_results[*index][spec])),
+            )
         };
-        let has_shrunk = (0..whole.len()).any(|at| {
-            let was_there =
-                |spec| has_run(spec).range(..=at).count() * has_run(spec).range(at..).count() > 0;
-            let gone = others().filter(|spec| newest[*spec] == b'-' && was_there(*spec)).count();
-            count(newest, b"PFH") * 2 < count(whole[at], b"PFH")
-                && gone * 2 > count(whole[at], b"PFH")
+        let has_shrunk = (0..with_results.len()).any(|index| {
+            let existed = |spec| {
+                has_run(spec).range(..=index).count() * has_run(spec).range(index..).count() > 0
+            };
+            let removed =
+                unlisted_specs().filter(|spec| newest[*spec] == b'-' && existed(*spec)).count();
+            count(newest, b"PFH") * 2 < count(with_results[index], b"PFH")
+                && removed * 2 > count(with_results[index], b"PFH")
         });
         let fails_gate = |spec: usize| {
             let results = (0..runs.len())
-                .filter(|at| !is_broken(runs[*at]) && b"PF".contains(&runs[*at][spec]));
-            let failures = Vec::from_iter(results.take_while(|at| runs[*at][spec] == b'F'));
+                .filter(|index| !is_broken(runs[*index]) && b"PF".contains(&runs[*index][spec]));
+            let failures = Vec::from_iter(results.take_while(|index| runs[*index][spec] == b'F'));
             let is_consistent = failures.len() >= 3 && failures[0] < 10;
             let is_new = is_consistent
                 && runs[failures[failures.len() - 1] + 1..].iter().any(|run| !is_broken(run));
             let idle = has_run(spec)
                 .first()
                 .copied()
-                .or(whole.iter().rposition(|run| run[spec] == b'H').map(|at| at + 1));
+                .or(with_results.iter().rposition(|run| run[spec] == b'H').map(|index| index + 1));
             is_new
                 || is_strict
                     && match newest[spec] {
                         b'S' | b'f' => !has_run(spec).is_empty(),
-                        b'H' => is_consistent || known.contains(&ORDERED) || idle >= Some(3),
+                        b'H' => is_consistent || known.contains(&FIRST_ORDERED) || idle >= Some(3),
                         b'-' => has_shrunk,
                         _ => is_consistent,
                     }
         };
-        others().any(fails_gate)
+        unlisted_specs().any(fails_gate)
     };
     if cells.keys().any(has_failed) {
         1

@@ -3,13 +3,13 @@
 //! A case is a few steps with one cache. In each step both programs run the same suite with the same options, and
 //! between the steps the suite or the options change. A case that fails prints a shell script that repeats it.
 
+mod artifacts;
+mod environment;
 mod generate;
 mod judge;
 mod options;
-mod seen;
 mod session;
 mod suite;
-mod surroundings;
 
 use fastrand::Rng;
 use multibeam_e2e::{search, suites};
@@ -22,7 +22,7 @@ use self::suite::Suite;
 
 const CASES: u64 = 10;
 
-/// Multibeam remembers the specs of Kubernetes' suite if it has more than this many.
+/// Multibeam caches the specs of Kubernetes' suite if it has more than this many.
 const PADDING: u32 = 1000;
 
 #[test]
@@ -44,7 +44,7 @@ fn check_case(rng: &mut Rng, is_direct: bool) {
     let (mut suite, names) = (generator.suite(), generator.names());
     suite.padding = if is_like_kubernetes { PADDING } else { 0 };
     let mut options = Options::new(rng, names);
-    let mut remembered = Vec::new();
+    let mut cached_counts = Vec::new();
     for step in 0..pick(rng, &[1, 2, 2, 2, 3]) {
         if step > 0 && one_in(rng, 4) {
             options.change(rng, names);
@@ -53,11 +53,11 @@ fn check_case(rng: &mut Rng, is_direct: bool) {
             generator.change(&mut suite);
         }
         if is_direct {
-            (options.way, options.shards) = (LaunchMode::Ginkgo, None);
+            (options.mode, options.shards) = (LaunchMode::Ginkgo, None);
         }
-        session.describe(&suite, step > 0 && one_in(rng, 3));
-        let counts = compare(&mut session, &suite, names, &options, &remembered);
-        remembered.extend(is_like_kubernetes.then_some(counts));
+        session.start_step(&suite, step > 0 && one_in(rng, 3));
+        let counts = compare(&mut session, &suite, names, &options, &cached_counts);
+        cached_counts.extend(is_like_kubernetes.then_some(counts));
     }
 }
 
@@ -67,12 +67,12 @@ fn compare(
     suite: &Suite,
     names: Names,
     options: &Options,
-    remembered: &[(usize, usize)],
+    cached_counts: &[(usize, usize)],
 ) -> (usize, usize) {
     let mut options = options.clone();
     // For Kubernetes' suite, `run` would look for a cluster.
-    if suite.padding > 0 && options.way.is_run() {
-        options.way = LaunchMode::GinkgoWithResults;
+    if suite.padding > 0 && options.mode.is_run() {
+        options.mode = LaunchMode::GinkgoWithResults;
     }
     // Shards take the names of Kubernetes' suite as fixed.
     if suite.padding > 0 && matches!(names, Names::Random | Names::RandomOrder) {
@@ -86,20 +86,24 @@ fn compare(
     if names == Names::Random && options.is_direct() {
         options.processes = 1;
     }
-    let calm = suite.can_end_early() || options.has("fail-fast");
-    let calm = calm.then(|| session.run_calm(&suite.calm(), &options.calm()));
+    let baseline = suite.can_end_early() || options.has("fail-fast");
+    let baseline = baseline.then(|| session.run_baseline(&suite.baseline(), &options.baseline()));
     // A suite gets a short time limit only if it would never end, so the clock does not decide the verdict.
-    let hangs = calm.iter().flat_map(|calm| &calm.trace).any(|event| suite.hangs_in(event.node));
+    let hangs = baseline
+        .iter()
+        .flat_map(|baseline| &baseline.trace)
+        .any(|event| suite.hangs_in(event.node));
     if hangs {
         options.flags.push("timeout=1s");
     }
     // The newest `ginkgo` refuses names that change if it has several processes.
     let processes = if names == Names::Random { 1 } else { options.processes };
-    let (theirs, mut ours) = session.run_both(&Options { processes, ..options.clone() }, &options);
-    if options.way == LaunchMode::RunOnTwoClusters {
-        ours.drop_offers(&suite.groups());
+    let (ginkgo, mut multibeam) =
+        session.run_both(&Options { processes, ..options.clone() }, &options);
+    if options.mode == LaunchMode::RunOnTwoClusters {
+        multibeam.drop_reruns_of_skips(&suite.groups());
     }
-    let step = Step { suite, names, options: &options, theirs, calm, ours, remembered };
+    let step = Step { suite, names, options: &options, ginkgo, baseline, multibeam, cached_counts };
     step.judge();
     step.counts()
 }

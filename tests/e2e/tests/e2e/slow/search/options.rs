@@ -61,7 +61,7 @@ impl LaunchMode {
         }
     }
 
-    /// What a spec may do wrong. docs/exit-status.md says where a leak cannot be seen.
+    /// The faulty actions that a spec may have in this mode. docs/exit-status.md says where a leak cannot be seen.
     fn faults(self) -> &'static [&'static str] {
         match self {
             Self::Plain | Self::Detached | Self::Shards => {
@@ -75,7 +75,7 @@ impl LaunchMode {
         }
     }
 
-    fn outside(self) -> Vec<NonSpecFailure> {
+    fn non_spec_failures(self) -> Vec<NonSpecFailure> {
         let mut all = vec![NonSpecFailure::GoTest, NonSpecFailure::TestMain("fail")];
         all.extend(["BeforeSuite", "AfterSuite", "ReportAfterSuite"].map(NonSpecFailure::Node));
         if self != Self::Commands {
@@ -83,7 +83,7 @@ impl LaunchMode {
         }
         if matches!(self, Self::Services { .. }) {
             // A known failure hides the status of `TestMain` there.
-            all.retain(|outside| !matches!(outside, NonSpecFailure::TestMain(_)));
+            all.retain(|failure| !matches!(failure, NonSpecFailure::TestMain(_)));
         }
         if matches!(self, Self::Plain | Self::Detached | Self::Services { .. }) {
             all.extend([NonSpecFailure::LastCheck; 6]);
@@ -117,21 +117,25 @@ fn every_way_to_run_a_suite_gives_the_same_conclusion() {
 
 struct Case {
     model: Model,
-    way: LaunchMode,
+    mode: LaunchMode,
     flags: &'static str,
     services: Option<PlainServices>,
     suite: GeneratedSuite,
     /// The commands so far, with what they have printed.
-    story: RefCell<Vec<String>>,
+    transcript: RefCell<Vec<String>>,
 }
 
 impl Case {
     fn new(rng: &mut Rng) -> Self {
-        let way = LaunchMode::new(rng);
-        let model =
-            Model::new(rng, way.faults(), &way.outside(), matches!(way, LaunchMode::Rerun(_)));
-        let pause = matches!(way, LaunchMode::Resumed(_)).then(|| rng.usize(..1000));
-        let suite = GeneratedSuite::described(model.description(pause));
+        let mode = LaunchMode::new(rng);
+        let model = Model::new(
+            rng,
+            mode.faults(),
+            &mode.non_spec_failures(),
+            matches!(mode, LaunchMode::Rerun(_)),
+        );
+        let pause = matches!(mode, LaunchMode::Resumed(_)).then(|| rng.usize(..1000));
+        let suite = GeneratedSuite::from_description(model.description(pause));
         let clusters = pick(
             rng,
             &[
@@ -141,7 +145,7 @@ impl Case {
                 json!([{"name": "west"}, {"name": "east"}]),
             ],
         );
-        let flags = pick(rng, way.flags());
+        let flags = pick(rng, mode.flags());
         let seed = rng.u32(1..1000);
         suite.run_file(|file| {
             file.set(&["seed"], seed)
@@ -149,7 +153,7 @@ impl Case {
                 .target_json(json!({"name": "ipv6", "clusters": clusters}))
         });
         suite.scratch.write("notes", &model.notes());
-        let services = matches!(way, LaunchMode::Services { .. }).then(|| {
+        let services = matches!(mode, LaunchMode::Services { .. }).then(|| {
             let workers = clusters.as_array().unwrap().iter().flat_map(|cluster| {
                 let number = |key| cluster[key].as_u64().unwrap_or(1);
                 let worker = (cluster["name"].as_str().unwrap(), number("processes"));
@@ -157,29 +161,29 @@ impl Case {
             });
             PlainServices::start(&suite.scratch, &Vec::from_iter(workers))
         });
-        Self { model, way, flags, services, suite, story: RefCell::default() }
+        Self { model, mode, flags, services, suite, transcript: RefCell::default() }
     }
 
-    fn tell(&self, line: &str, ended: &ProgramOutput) {
-        self.story
+    fn record_command(&self, line: &str, output: &ProgramOutput) {
+        self.transcript
             .borrow_mut()
-            .push(format!("$ multibeam {line}\n{}{}", ended.stdout, ended.stderr));
+            .push(format!("$ multibeam {line}\n{}{}", output.stdout, output.stderr));
     }
 
     fn status(&self, line: &str) -> i32 {
         let flags = self.services.as_ref().map_or("", |services| &services.flags);
         let line = &format!("{line} {flags}");
-        let ended = self.suite.start(line).wait();
-        self.tell(line, &ended);
-        ended.code()
+        let output = self.suite.start(line).wait();
+        self.record_command(line, &output);
+        output.code()
     }
 
-    /// Goes the way, and gives the exit status at its end.
+    /// Runs the suite in the case's launch mode, and returns the final exit status.
     fn run(&self) -> i32 {
         let notes = if self.model.notes().is_empty() { "" } else { "--notes notes" };
         let run = format!("run -f run.yaml {notes} {}", self.flags.replace(FAIL_FAST, ""));
         let merge = format!("merge jobs {notes}");
-        match self.way {
+        match self.mode {
             LaunchMode::Plain | LaunchMode::Services { is_detached: false } => self.status(&run),
             LaunchMode::Services { is_detached: true } => {
                 self.status(&format!("{run} --detach"));
@@ -196,14 +200,14 @@ impl Case {
                     "run --suite ./s.test --processes 2 {notes} {} --save saved.yaml",
                     self.flags
                 ));
-                for made in ["results", "suite"] {
-                    std::fs::remove_dir_all(self.suite.scratch.path().join(made)).unwrap();
+                for directory in ["results", "suite"] {
+                    std::fs::remove_dir_all(self.suite.scratch.path().join(directory)).unwrap();
                 }
                 self.status("run -f saved.yaml")
             }
             LaunchMode::Resumed(signal) => {
                 let first = self.suite.interrupt(&run, signal);
-                self.tell(&run, &first);
+                self.record_command(&run, &first);
                 match first.status.code() {
                     Some(status @ (0 | 1)) => status,
                     Some(status) if self.has_ended_incomplete() => status,
@@ -248,7 +252,7 @@ impl Case {
 
     fn check(&self) {
         let status = self.run();
-        let is_rerun = matches!(self.way, LaunchMode::Rerun(_));
+        let is_rerun = matches!(self.mode, LaunchMode::Rerun(_));
         let has_used_east = self.suite.runs_of("It").iter().any(|run| run["cluster"] == "east");
         let passes = |has_used_east| {
             self.model.passes(Conditions { forgives_flakes: is_rerun, has_used_east })
@@ -256,11 +260,11 @@ impl Case {
         self.expect(status != 0 || passes(has_used_east), "a false pass");
 
         // A failure, even a known one, may leave these runs incomplete.
-        let has_failure =
-            self.model.outside.is_some() || self.model.specs.iter().any(|spec| spec.does != "pass");
+        let has_failure = self.model.non_spec_failure.is_some()
+            || self.model.specs.iter().any(|spec| spec.action != "pass");
         let may_be_incomplete =
-            has_failure && (self.flags == FAIL_FAST || self.way == LaunchMode::Commands);
-        let runs_no_spec = self.model.outside == Some(NonSpecFailure::Node("BeforeSuite"));
+            has_failure && (self.flags == FAIL_FAST || self.mode == LaunchMode::Commands);
+        let runs_no_spec = self.model.non_spec_failure == Some(NonSpecFailure::Node("BeforeSuite"));
         let is_right = match status {
             0 => true,
             1 => !passes(true) || may_be_incomplete,
@@ -276,30 +280,30 @@ impl Case {
         }
     }
 
-    /// A spec that always fails does so in its tries too.
+    /// A spec that always fails does so in its retries too.
     fn check_findings(&self) {
         let run = self.suite.results();
         let has_failed =
             run.summary()["targets"][0]["specs"]["states"]["failed"].as_u64() > Some(0);
-        let is_steady = self.model.specs.iter().all(|spec| spec.does != FLAKE);
-        if self.flags == "--confirm-failures" && has_failed && is_steady {
+        let is_consistent = self.model.specs.iter().all(|spec| spec.action != FLAKE);
+        if self.flags == "--confirm-failures" && has_failed && is_consistent {
             let triage = std::fs::read(run.path().join("triage.json")).unwrap_or_default();
             let triage: Value = serde_json::from_slice(&triage).unwrap_or_default();
             let finding = &triage["alone"][0]["finding"];
-            let is_steady = finding == "fails alone, 3 of 3"
+            let is_consistent = finding == "fails alone, 3 of 3"
                 || finding
                     .as_str()
                     .is_some_and(|text| text.starts_with("fails everywhere: 3 of 3"));
-            self.expect(is_steady, &format!("the finding {finding}"));
+            self.expect(is_consistent, &format!("the finding {finding}"));
         }
     }
 
-    fn expect(&self, holds: bool, otherwise: &str) {
-        let Self { model, way, flags, story, .. } = self;
+    fn expect(&self, condition: bool, problem: &str) {
+        let Self { model, mode, flags, transcript, .. } = self;
         assert!(
-            holds,
-            "found {otherwise}: {way:?} {flags} {model:?}\n{}",
-            story.borrow().join("\n")
+            condition,
+            "found {problem}: {mode:?} {flags} {model:?}\n{}",
+            transcript.borrow().join("\n")
         );
     }
 }

@@ -5,7 +5,7 @@ use multibeam_e2e::search;
 use nix::sys::signal::Signal;
 
 use crate::support::lab::Lab;
-use crate::support::told::{HARMLESS, Plan, PlannedOutput, Spec};
+use crate::support::redaction::{HARMLESS, Plan, PlannedOutput, Spec};
 
 /// Words that are keys, states, and names in reports and files.
 const WORDS: [&str; 14] = [
@@ -25,8 +25,8 @@ const WORDS: [&str; 14] = [
     "redirect",
 ];
 
-/// What comes between the letters of a password.
-const SIGNS: [&str; 24] = [
+/// Special characters and sequences for generated passwords.
+const SYMBOLS: [&str; 24] = [
     " ", "\"", "'", "\\", "/", "&", "<", ">", "%", "+", "=", "?", "#", ":", "@", "~", "ä", "😀",
     "\\n", "%41", "&amp;", "]]>", ",", "{",
 ];
@@ -81,17 +81,17 @@ fn letters(rng: &mut Rng, lengths: std::ops::Range<usize>) -> String {
     (0..length).map(|_| rng.alphanumeric()).collect()
 }
 
-/// Random letters with signs around them.
+/// Random letters with symbols around them.
 fn password(rng: &mut Rng) -> String {
-    let mut signs = || String::from_iter((0..rng.u8(..4)).map(|_| pick(rng, &SIGNS)));
-    let [before, between, after] = [signs(), signs(), signs()];
-    let [one, other] = [12..20, 1..14].map(|lengths| letters(rng, lengths));
-    format!("{before}{one}{between}{other}{after}").trim().to_owned()
+    let mut symbols = || String::from_iter((0..rng.u8(..4)).map(|_| pick(rng, &SYMBOLS)));
+    let [before, between, after] = [symbols(), symbols(), symbols()];
+    let [first, second] = [12..20, 1..14].map(|lengths| letters(rng, lengths));
+    format!("{before}{first}{between}{second}{after}").trim().to_owned()
 }
 
 /// The value of a variable, and the parts of it that a suite may print alone.
 fn secret(rng: &mut Rng) -> (String, Vec<String>) {
-    let (plain, odd) = (letters(rng, 12..90), password(rng));
+    let (plain, with_symbols) = (letters(rng, 12..90), password(rng));
     match rng.u8(..7) {
         0 => (plain, Vec::new()),
         1 => {
@@ -99,19 +99,22 @@ fn secret(rng: &mut Rng) -> (String, Vec<String>) {
             let key = ["-----BEGIN KEY-----", &lines.join("\n"), "-----END KEY-----"].join("\n");
             (key, lines)
         }
-        2 => (format!("{plain}\n  {odd}"), vec![plain, odd]),
+        2 => (format!("{plain}\n  {with_symbols}"), vec![plain, with_symbols]),
         3 => {
-            let escaped = String::from_iter(odd.bytes().map(|byte| {
+            let escaped = String::from_iter(with_symbols.bytes().map(|byte| {
                 if byte.is_ascii_alphanumeric() {
                     char::from(byte).to_string()
                 } else {
                     format!("%{byte:02X}")
                 }
             }));
-            (format!("db://me:{escaped}@db:1/x?a=b"), vec![odd, escaped])
+            (format!("db://me:{escaped}@db:1/x?a=b"), vec![with_symbols, escaped])
         }
-        4 => (serde_json::json!({"user": "me", "password": odd}).to_string(), vec![odd]),
-        _ => (odd, Vec::new()),
+        4 => (
+            serde_json::json!({"user": "me", "password": with_symbols}).to_string(),
+            vec![with_symbols],
+        ),
+        _ => (with_symbols, Vec::new()),
     }
 }
 
@@ -133,7 +136,7 @@ fn plan(rng: &mut Rng, token: Option<&str>) -> Plan {
         values.into_iter().enumerate().map(|(number, value)| (format!("TOKEN_{number}"), value));
 
     let mut files = 0;
-    let mut saying = |rng: &mut Rng| {
+    let mut random_output = |rng: &mut Rng| {
         let mut forms = Vec::from_iter(rng.bool().then(|| pick(rng, &ENCODINGS)));
         forms.extend((0..rng.u8(..3)).map(|_| pick(rng, &ESCAPES)));
         files += 1;
@@ -145,12 +148,13 @@ fn plan(rng: &mut Rng, token: Option<&str>) -> Plan {
     let mut specs = Vec::from_iter(names.iter().map(|name| Spec {
         name: (*name).to_owned(),
         state: pick(rng, &["passed", "passed", "passed", "skipped", "failed", "panicked"]),
-        says: (0..rng.u8(..30)).map(|_| saying(rng)).collect(),
+        says: (0..rng.u8(..30)).map(|_| random_output(rng)).collect(),
     }));
     let stop = (rng.u8(..6) == 0).then(|| pick(rng, &[Signal::SIGKILL, Signal::SIGINT]));
     if stop.is_some() {
         specs[0].state = "waits";
     }
-    let (outside, shared) = (vec![saying(rng), saying(rng)], vec![saying(rng)]);
+    let (outside, shared) =
+        (vec![random_output(rng), random_output(rng)], vec![random_output(rng)]);
     Plan { word, outside, shared, specs, env: env.collect(), common, stop }
 }

@@ -18,7 +18,7 @@ use crate::support::system::System;
 const CASES: u64 = 12;
 
 /// The first id of the nodes that belong to a spec. [`Case::new`] puts the suite nodes before them.
-const FIRST_OF_SPECS: u64 = 9;
+const FIRST_SPEC_NODE_ID: u64 = 9;
 
 #[derive(Clone, Copy, Debug)]
 enum LaunchMode {
@@ -38,8 +38,8 @@ struct Case {
     is_in_spec: bool,
     processes: u32,
     signal: Signal,
-    reach: SignalScope,
-    way: LaunchMode,
+    scope: SignalScope,
+    mode: LaunchMode,
 }
 
 #[test]
@@ -55,16 +55,16 @@ impl Case {
         // A plain suite node ignores its children, which keep the ids the same.
         let mut before = pair("SynchronizedBeforeSuite", set_up("First"), set_up("All"));
         let mut after = pair("SynchronizedAfterSuite", tidy("First"), tidy("All"));
-        let mut places = vec!["/0".to_owned(), "/3".to_owned()];
-        for (at, own, mut plain) in
+        let mut pause_points = vec!["/0".to_owned(), "/3".to_owned()];
+        for (index, suite_node, mut plain) in
             [(1, &mut before, set_up("BeforeSuite")), (2, &mut after, tidy("AfterSuite"))]
         {
             if rng.u8(..3) == 0 {
-                plain["children"] = own["children"].take();
-                *own = plain;
-                places.push(format!("/{at}"));
+                plain["children"] = suite_node["children"].take();
+                *suite_node = plain;
+                pause_points.push(format!("/{index}"));
             } else {
-                places.extend([0, 1].map(|child| format!("/{at}/children/{child}")));
+                pause_points.extend([0, 1].map(|child| format!("/{index}/children/{child}")));
             }
         }
         let (mut marks, mut children) =
@@ -76,7 +76,8 @@ impl Case {
         marks.extend(rng.bool().then_some("Serial"));
         let is_in_spec = rng.bool();
         if is_in_spec {
-            places = (0..children.len()).map(|child| format!("/4/children/{child}")).collect();
+            pause_points =
+                (0..children.len()).map(|child| format!("/4/children/{child}")).collect();
         }
         children.push(tidy("ReportAfterEach"));
         let container = json!({"kind": "Describe", "text": "a spec", "does": ["pass"], "marks": marks, "children": children});
@@ -89,8 +90,9 @@ impl Case {
         ];
         nodes.extend((0..rng.u8(..6)).map(|number| it(&format!("other {number}"), &["slow"])));
         let mut nodes = Value::from(nodes);
-        nodes.pointer_mut(&rng.choice(places).unwrap()).unwrap()["does"] = json!(["pause", "pass"]);
-        let ways = [
+        nodes.pointer_mut(&rng.choice(pause_points).unwrap()).unwrap()["does"] =
+            json!(["pause", "pass"]);
+        let modes = [
             LaunchMode::Run { workers: 1 },
             LaunchMode::Run { workers: 2 },
             LaunchMode::Shard,
@@ -103,7 +105,7 @@ impl Case {
             is_in_spec,
             processes: rng.u32(2..=3),
             signal: rng.choice([Signal::SIGINT, Signal::SIGTERM]).unwrap(),
-            reach: rng
+            scope: rng
                 .choice([
                     SignalScope::Process,
                     SignalScope::Group,
@@ -111,69 +113,83 @@ impl Case {
                     SignalScope::TreeFromBelow,
                 ])
                 .unwrap(),
-            way: rng.choice(ways).unwrap(),
+            mode: rng.choice(modes).unwrap(),
         }
     }
 
     fn check(&self) {
-        let [theirs, ours] = [(); 2].map(|()| GeneratedSuite::new(&self.nodes));
+        let [ginkgo_suite, multibeam_suite] = [(); 2].map(|()| GeneratedSuite::new(&self.nodes));
         let flags = format!("--procs={} --json-report=report.json s.test", self.processes);
-        let mut ginkgo = theirs
+        let mut ginkgo = ginkgo_suite
             .scratch
             .multibeam_at(&suites::built(suites::KUBERNETES, "ginkgo"), flags.split(' '));
-        ginkgo.envs(theirs.variables());
-        // It passes no signal on.
+        ginkgo.envs(ginkgo_suite.variables());
+        // `ginkgo` does not forward signals to its processes.
         self.signal(
-            &theirs,
+            &ginkgo_suite,
             ginkgo,
-            if self.reach == SignalScope::Process { SignalScope::Group } else { self.reach },
+            if self.scope == SignalScope::Process { SignalScope::Group } else { self.scope },
         );
-        let expected = self.cleaned(&theirs);
-        let own_report =
+        let expected = self.cleaned(&ginkgo_suite);
+        let read_report =
             |suite: &GeneratedSuite| Report::read(&suite.scratch.path().join("report.json"));
         let compare = |report: &dyn Fn() -> Report| {
-            let cleaned = self.cleaned(&ours);
+            let cleaned = self.cleaned(&multibeam_suite);
             assert!(
                 expected.is_subset(&cleaned),
                 "expected {expected:?}, found {cleaned:?}: {self:?}"
             );
-            assert_eq!(ours.events("fault"), [Value::Null; 0], "{self:?}");
+            assert_eq!(multibeam_suite.events("fault"), [Value::Null; 0], "{self:?}");
             if self.is_in_spec {
                 assert_eq!(report().spec("a spec waits").state, "interrupted", "{self:?}");
             }
         };
-        let workers = if let LaunchMode::Run { workers } = self.way { workers } else { 1 };
+        let workers = if let LaunchMode::Run { workers } = self.mode { workers } else { 1 };
         let target = json!({"name": "t", "clusters": [{"name": "a", "workers": workers}]});
-        let file = ours.file().processes(self.processes).target_json(target);
-        match self.way {
+        let file = multibeam_suite.file().processes(self.processes).target_json(target);
+        match self.mode {
             LaunchMode::Run { .. } | LaunchMode::Shard => {
-                ours.scratch.write("run.yaml", &file.text());
-                let shard = if matches!(self.way, LaunchMode::Shard) { "--shard 1/1" } else { "" };
+                multibeam_suite.scratch.write("run.yaml", &file.text());
+                let shard = if matches!(self.mode, LaunchMode::Shard) { "--shard 1/1" } else { "" };
                 let _ = self
-                    .signal(&ours, ours.command(&format!("run -f run.yaml {shard}")), self.reach)
+                    .signal(
+                        &multibeam_suite,
+                        multibeam_suite.command(&format!("run -f run.yaml {shard}")),
+                        self.scope,
+                    )
                     .expect(2);
-                compare(&|| ours.results().report("t"));
-                ours.output("run --resume", 0);
-                assert!(!ours.results().read("t/junit_01.xml").contains("interrupted"), "{self:?}");
+                compare(&|| multibeam_suite.results().report("t"));
+                multibeam_suite.output("run --resume", 0);
+                assert!(
+                    !multibeam_suite.results().read("t/junit_01.xml").contains("interrupted"),
+                    "{self:?}"
+                );
             }
             LaunchMode::Ginkgo | LaunchMode::GinkgoShard => {
-                let shard =
-                    if matches!(self.way, LaunchMode::Ginkgo) { "" } else { "MULTIBEAM_SHARD=1/1" };
+                let shard = if matches!(self.mode, LaunchMode::Ginkgo) {
+                    ""
+                } else {
+                    "MULTIBEAM_SHARD=1/1"
+                };
                 let _ = self
-                    .signal(&ours, ours.command(&format!("{shard} ginkgo {flags}")), self.reach)
+                    .signal(
+                        &multibeam_suite,
+                        multibeam_suite.command(&format!("{shard} ginkgo {flags}")),
+                        self.scope,
+                    )
                     .expect(1);
-                compare(&|| own_report(&ours));
+                compare(&|| read_report(&multibeam_suite));
             }
             LaunchMode::Services => {
-                let system = System::without_workers(&ours.scratch);
+                let system = System::without_workers(&multibeam_suite.scratch);
                 let mut worker = system.worker("a", "a", "data");
                 let run = system.submit(file);
-                assert!(ours.pauses(&mut worker));
-                if self.reach == SignalScope::Group { SignalScope::Process } else { self.reach }
+                assert!(multibeam_suite.wait_for_pause(&mut worker));
+                if self.scope == SignalScope::Group { SignalScope::Process } else { self.scope }
                     .send(&worker, self.signal);
                 let _ = worker.wait().expect(0);
                 let _ = system.run(&["results", &run]).expect(0);
-                compare(&|| ours.results().report("t"));
+                compare(&|| multibeam_suite.results().report("t"));
                 let _next = system.worker("a", "a", "data");
                 system.finish(&run, 0);
             }
@@ -184,32 +200,32 @@ impl Case {
         &self,
         suite: &GeneratedSuite,
         mut command: Command,
-        reach: SignalScope,
+        scope: SignalScope,
     ) -> ProgramOutput {
         // `ginkgo` gives up on a suite if one of its processes dies before it handles signals.
         let starts_all = command.get_args().any(|arg| arg == "s.test")
             && command.get_envs().all(|(name, _)| name != "MULTIBEAM_SHARD");
         command.process_group(0);
         let mut program = Program::start(command);
-        assert!(suite.pauses(&mut program), "{:?}", program.wait());
-        let have_begun = || suite.runs_of("Describe").len() >= self.processes as usize;
-        wait_for("all processes", || (!starts_all || have_begun()).then_some(()));
-        reach.send(&program, self.signal);
+        assert!(suite.wait_for_pause(&mut program), "{:?}", program.wait());
+        let have_started = || suite.runs_of("Describe").len() >= self.processes as usize;
+        wait_for("all processes", || (!starts_all || have_started()).then_some(()));
+        scope.send(&program, self.signal);
         program.wait()
     }
 
-    /// The nodes whose clean-up has come to its end in some process. How far specs and set-up get beside a paused suite
-    /// node is a matter of chance, so a deferred clean-up counts unless it is still owed.
+    /// The nodes whose clean-up has finished in some process. How far specs and set-up get while a suite node is paused
+    /// depends on timing, so a deferred clean-up counts unless it was registered and did not run.
     fn cleaned(&self, suite: &GeneratedSuite) -> BTreeSet<(&'static str, u64)> {
         let ids = |event| {
             Vec::from_iter(suite.events(event).iter().map(|event| event["node"].as_u64().unwrap()))
         };
-        let (owed, done) = (ids("set-up"), ids("torn-down"));
+        let (registered, done) = (ids("set-up"), ids("torn-down"));
         let count = |all: &[u64], id| all.iter().filter(|other| **other == id).count();
-        let deferred = (1..2 * FIRST_OF_SPECS)
-            .filter(|id| count(&owed, *id) == count(&done, *id))
+        let deferred = (1..2 * FIRST_SPEC_NODE_ID)
+            .filter(|id| count(&registered, *id) == count(&done, *id))
             .map(|id| ("deferred", id));
         let all = ids("tidied").into_iter().map(|id| ("node", id)).chain(deferred);
-        all.filter(|(_, id)| self.is_in_spec || *id < FIRST_OF_SPECS).collect()
+        all.filter(|(_, id)| self.is_in_spec || *id < FIRST_SPEC_NODE_ID).collect()
     }
 }

@@ -6,9 +6,9 @@ pub(crate) enum Fault<'a> {
     /// All packets from and to the host are dropped.
     Isolated(&'a str),
     /// Packets from the host arrive, but none reach it.
-    Deaf(&'a str),
+    InboundBlocked(&'a str),
     /// All packets between the host and each of the others are dropped.
-    Apart(&'a str, &'a [&'a str]),
+    Partitioned(&'a str, &'a [&'a str]),
     /// This percentage of the packets between the host and each of the others is lost.
     Lossy(&'a str, &'a [&'a str], u32),
 }
@@ -16,12 +16,12 @@ pub(crate) enum Fault<'a> {
 impl Fault<'_> {
     /// The router's rules for it. `address` returns the address of a host.
     fn rules(self, address: &impl Fn(&str) -> String) -> Vec<String> {
-        let between = |one: &str, others: &[&str], then: &str| {
+        let between = |source: &str, others: &[&str], action: &str| {
             let others: Vec<String> = others.iter().map(|other| address(other)).collect();
-            let (one, others) = (address(one), others.join(", "));
+            let (source, others) = (address(source), others.join(", "));
             vec![
-                format!("ip saddr {one} ip daddr {{ {others} }} {then}"),
-                format!("ip daddr {one} ip saddr {{ {others} }} {then}"),
+                format!("ip saddr {source} ip daddr {{ {others} }} {action}"),
+                format!("ip daddr {source} ip saddr {{ {others} }} {action}"),
             ]
         };
         match self {
@@ -29,10 +29,10 @@ impl Fault<'_> {
                 let host = address(host);
                 vec![format!("ip saddr {host} drop"), format!("ip daddr {host} drop")]
             }
-            Self::Deaf(host) => vec![format!("ip daddr {} drop", address(host))],
-            Self::Apart(one, others) => between(one, others, "drop"),
-            Self::Lossy(one, others, percent) => {
-                between(one, others, &format!("numgen random mod 100 < {percent} drop"))
+            Self::InboundBlocked(host) => vec![format!("ip daddr {} drop", address(host))],
+            Self::Partitioned(source, others) => between(source, others, "drop"),
+            Self::Lossy(source, others, percent) => {
+                between(source, others, &format!("numgen random mod 100 < {percent} drop"))
             }
         }
     }

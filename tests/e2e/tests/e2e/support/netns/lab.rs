@@ -12,11 +12,11 @@ use multibeam_fixtures::skip;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use super::availability::{run, why_unavailable};
 use super::fault::{self, Fault};
-use super::permitted::{obstacle, run};
 use crate::support::processes::ids;
 
-/// The names of all namespaces begin with this, followed by the id of the process that created them.
+/// The names of all namespaces start with this, followed by the id of the process that created them.
 const PREFIX: &str = "mblab-";
 
 /// A test locks this file while it creates its network. `ip netns` creates its directory when it is first used, and
@@ -25,7 +25,7 @@ const LOCK_FILE: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/netns.lock");
 
 /// If this variable is `required`, a test that cannot create networks fails instead of being skipped, so that
 /// a machine that should run these tests does not silently skip them.
-const REQUIRED: &str = "MULTIBEAM_NETWORK_TESTS";
+const REQUIRED_VARIABLE: &str = "MULTIBEAM_NETWORK_TESTS";
 
 /// A network for one test. When this is dropped, it is removed, and everything that runs in it is killed.
 #[derive(Debug)]
@@ -49,8 +49,8 @@ impl Lab {
         static LEFTOVERS: Once = Once::new();
         let lock = File::create(LOCK_FILE).unwrap();
         lock.lock().unwrap();
-        if let Some(obstacle) = obstacle() {
-            skip(&format!("network namespaces cannot be used here: {obstacle}"), REQUIRED);
+        if let Some(obstacle) = why_unavailable() {
+            skip(&format!("network namespaces cannot be used here: {obstacle}"), REQUIRED_VARIABLE);
             return None;
         }
         LEFTOVERS.call_once(remove_leftovers);
@@ -65,25 +65,25 @@ impl Lab {
         let names =
             [router.clone()].into_iter().chain(self.hosts.iter().map(|h| self.namespace(h)));
         let add: String = names.map(|name| format!("netns add {name}\n")).collect();
-        must(&["ip", "-batch", "-"], &add);
+        run_or_panic(&["ip", "-batch", "-"], &add);
         let mut links = String::new();
-        for (place, host) in (1..).zip(&self.hosts) {
+        for (subnet, host) in (1..).zip(&self.hosts) {
             let namespace = self.namespace(host);
-            links += &format!("link add to{place} type veth peer name wire netns {namespace}\n");
-            links += &format!("addr add 10.99.{place}.1/30 dev to{place}\n");
-            links += &format!("link set to{place} up\n");
+            links += &format!("link add to{subnet} type veth peer name wire netns {namespace}\n");
+            links += &format!("addr add 10.99.{subnet}.1/30 dev to{subnet}\n");
+            links += &format!("link set to{subnet} up\n");
         }
-        must(&["ip", "-n", &router, "-batch", "-"], &links);
-        for (place, host) in (1..).zip(&self.hosts) {
+        run_or_panic(&["ip", "-n", &router, "-batch", "-"], &links);
+        for (subnet, host) in (1..).zip(&self.hosts) {
             let link = format!(
-                "link set lo up\naddr add 10.99.{place}.2/30 dev wire\nlink set wire up\n\
-                 route add default via 10.99.{place}.1\n"
+                "link set lo up\naddr add 10.99.{subnet}.2/30 dev wire\nlink set wire up\n\
+                 route add default via 10.99.{subnet}.1\n"
             );
-            must(&["ip", "-n", &self.namespace(host), "-batch", "-"], &link);
+            run_or_panic(&["ip", "-n", &self.namespace(host), "-batch", "-"], &link);
         }
         let forward = "echo 1 > /proc/sys/net/ipv4/ip_forward";
-        must(&["ip", "netns", "exec", &router, "sh", "-c", forward], "");
-        self.faults(&[]);
+        run_or_panic(&["ip", "netns", "exec", &router, "sh", "-c", forward], "");
+        self.set_faults(&[]);
     }
 
     fn namespace(&self, host: &str) -> String {
@@ -92,31 +92,34 @@ impl Lab {
 
     /// The address of a host.
     pub(crate) fn address(&self, host: &str) -> String {
-        let place = self.hosts.iter().position(|known| *known == host);
-        format!("10.99.{}.2", place.unwrap_or_else(|| panic!("no host {host}")) + 1)
+        let index = self.hosts.iter().position(|name| *name == host);
+        format!("10.99.{}.2", index.unwrap_or_else(|| panic!("no host {host}")) + 1)
     }
 
-    /// Runs a command on a host.
-    pub(crate) fn at(&self, host: &str, command: &Command) -> Command {
-        let mut there = Command::new("ip");
-        there.args(["netns", "exec", &self.namespace(host)]);
-        there.arg(command.get_program()).args(command.get_args());
+    /// Wraps a command so that it runs in the namespace of a host.
+    pub(crate) fn on_host(&self, host: &str, command: &Command) -> Command {
+        let mut wrapped = Command::new("ip");
+        wrapped.args(["netns", "exec", &self.namespace(host)]);
+        wrapped.arg(command.get_program()).args(command.get_args());
         if let Some(directory) = command.get_current_dir() {
-            there.current_dir(directory);
+            wrapped.current_dir(directory);
         }
         for (name, value) in command.get_envs() {
             match value {
-                Some(value) => there.env(name, value),
-                None => there.env_remove(name),
+                Some(value) => wrapped.env(name, value),
+                None => wrapped.env_remove(name),
             };
         }
-        there
+        wrapped
     }
 
     /// Sets exactly these faults.
-    pub(crate) fn faults(&self, faults: &[Fault<'_>]) {
+    pub(crate) fn set_faults(&self, faults: &[Fault<'_>]) {
         let script = fault::script(faults, &|host| self.address(host));
-        must(&["ip", "netns", "exec", &self.namespace("router"), "nft", "-f", "-"], &script);
+        run_or_panic(
+            &["ip", "netns", "exec", &self.namespace("router"), "nft", "-f", "-"],
+            &script,
+        );
     }
 
     /// The processes on a host.
@@ -140,17 +143,17 @@ impl Drop for Lab {
 }
 
 /// Runs a command, and panics if it fails.
-fn must(words: &[&str], input: &str) {
-    if let Err(error) = run(words, input) {
+fn run_or_panic(args: &[&str], input: &str) {
+    if let Err(error) = run(args, input) {
         panic!("{error}\n{input}");
     }
 }
 
-/// What `ip netns pids` prints. Tests poll this, so it starts no program.
+/// The processes in a namespace, like `ip netns pids`. Tests poll this, so it spawns no command.
 fn processes(namespace: &str) -> Vec<i32> {
     let identity = |path: String| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
-    let Some(wanted) = identity(format!("/run/netns/{namespace}")) else { return Vec::new() };
-    ids().filter(|pid| identity(format!("/proc/{pid}/ns/net")) == Some(wanted)).collect()
+    let Some(namespace_id) = identity(format!("/run/netns/{namespace}")) else { return Vec::new() };
+    ids().filter(|pid| identity(format!("/proc/{pid}/ns/net")) == Some(namespace_id)).collect()
 }
 
 fn kill_all(namespace: &str) {
@@ -177,9 +180,9 @@ fn remove_leftovers() {
     let listed = run(&["ip", "netns", "list"], "").unwrap_or_default();
     // Some names are followed by a number.
     for name in listed.lines().filter_map(|line| line.split(' ').next()) {
-        let maker = name.strip_prefix(PREFIX).and_then(|rest| rest.split('-').next());
-        let maker = maker.and_then(|maker| maker.parse::<i32>().ok());
-        if maker.is_some_and(|maker| kill(Pid::from_raw(maker), None).is_err()) {
+        let creator = name.strip_prefix(PREFIX).and_then(|rest| rest.split('-').next());
+        let creator = creator.and_then(|creator| creator.parse::<i32>().ok());
+        if creator.is_some_and(|creator| kill(Pid::from_raw(creator), None).is_err()) {
             remove(name);
         }
     }

@@ -7,14 +7,14 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use super::fault::Fault;
+use super::fault_free::{CLUSTERS, Suite};
 use super::lab::Lab;
-use super::undisturbed::{CLUSTERS, Suite};
 
 /// The hosts of the aggregators.
 pub(crate) const AGGREGATORS: [&str; 3] = ["keep1", "keep2", "keep3"];
 /// The hosts of the coordinators. At first, the first one is active.
 pub(crate) const COORDINATORS: [&str; 2] = ["serve1", "serve2"];
-/// The hosts of the workers: two for each cluster. Their names begin with that of the cluster.
+/// The hosts of the workers: two for each cluster. Their names start with that of the cluster.
 pub(crate) const WORKERS: [&str; 4] = ["a1", "a2", "b1", "b2"];
 const USER: &str = "user";
 
@@ -23,7 +23,7 @@ pub(crate) const BECAME_ACTIVE: &str = "became the active coordinator";
 /// What a coordinator logs when it goes on standby.
 pub(crate) const ON_STANDBY: &str = "on standby";
 /// What a worker logs when it has no coordinator.
-const COMPLAINT: &str = "no coordinator, trying again";
+const NO_COORDINATOR: &str = "no coordinator, trying again";
 
 /// A run in progress.
 pub(crate) struct Run {
@@ -35,7 +35,7 @@ pub(crate) struct Run {
 pub(crate) struct System {
     programs: BTreeMap<&'static str, Program>,
     /// The process ids of workers that were killed.
-    dead: Vec<i32>,
+    dead_workers: Vec<i32>,
     lab: Lab,
     scratch: Scratch,
 }
@@ -46,12 +46,12 @@ impl System {
         let services: Vec<_> = AGGREGATORS.into_iter().chain(COORDINATORS).chain(WORKERS).collect();
         let lab = Lab::new(&[&services[..], &[USER]].concat())?;
         let scratch = Scratch::new();
-        let mut this = Self { programs: BTreeMap::new(), dead: Vec::new(), lab, scratch };
+        let mut this = Self { programs: BTreeMap::new(), dead_workers: Vec::new(), lab, scratch };
         this.make_certificates();
         for host in services {
             this.start_on(host);
             if host == COORDINATORS[0] {
-                this.wait_until_said(host, BECAME_ACTIVE);
+                this.wait_for_log(host, BECAME_ACTIVE);
             }
         }
         Some(this)
@@ -66,9 +66,9 @@ impl System {
             ("worker", "b", &[]),
             ("user", "me", &[]),
         ] {
-            let mut args = words(&["pki", "issue", role, "--name", name]);
+            let mut args = strings(&["pki", "issue", role, "--name", name]);
             for host in hosts {
-                args.extend(words(&["--host", &self.lab.address(host)]));
+                args.extend(strings(&["--host", &self.lab.address(host)]));
             }
             let _ = self.scratch.run(args).expect(0);
         }
@@ -83,56 +83,56 @@ impl System {
         hosts.into_iter().flat_map(|host| [flag.to_owned(), self.url(host)]).collect()
     }
 
-    /// Starts the program of a host, with its old data if there is any.
+    /// Starts the service of a host, with its old data if there is any.
     pub(crate) fn start_on(&mut self, host: &'static str) {
         let listen = format!("{}:7400", self.lab.address(host));
         let mut args;
-        if let Some(place) = AGGREGATORS.iter().position(|known| *known == host) {
-            let (node, data) = ((place + 1).to_string(), format!("data-{host}"));
-            args = words(&["aggregator", "--node", &node, "--data", &data, "--listen", &listen]);
-            for (place, member) in (1..).zip(AGGREGATORS) {
-                args.extend(words(&["--member", &format!("{place}={}", self.url(member))]));
+        if let Some(index) = AGGREGATORS.iter().position(|name| *name == host) {
+            let (node, data) = ((index + 1).to_string(), format!("data-{host}"));
+            args = strings(&["aggregator", "--node", &node, "--data", &data, "--listen", &listen]);
+            for (index, member) in (1..).zip(AGGREGATORS) {
+                args.extend(strings(&["--member", &format!("{index}={}", self.url(member))]));
             }
             args.extend(certificate("aggregator-all"));
         } else if COORDINATORS.contains(&host) {
-            args = words(&["coordinator", "--name", host, "--listen", &listen]);
+            args = strings(&["coordinator", "--name", host, "--listen", &listen]);
             args.extend(self.flags("--aggregator", AGGREGATORS));
             args.extend(certificate("coordinator-all"));
         } else {
             let (cluster, data) = (&host[..1], format!("data-{host}"));
-            args = words(&["worker", "--cluster", cluster, "--processes", "1", "--data", &data]);
+            args = strings(&["worker", "--cluster", cluster, "--processes", "1", "--data", &data]);
             args.extend(self.flags("--coordinator", COORDINATORS));
             args.extend(self.flags("--aggregator", AGGREGATORS));
             args.extend(certificate(&format!("worker-{cluster}")));
         }
-        let program = Program::start(self.lab.at(host, &self.scratch.multibeam(args)));
+        let program = Program::start(self.lab.on_host(host, &self.scratch.multibeam(args)));
         assert!(self.programs.insert(host, program).is_none(), "{host} has a program already");
     }
 
-    /// Sends a signal to the program of a host.
+    /// Sends a signal to the service of a host.
     pub(crate) fn signal(&self, host: &str, signal: Signal) {
         self.programs[host].signal(signal);
     }
 
     /// Kills everything on a host like a power failure: no connection is closed.
     pub(crate) fn crash(&mut self, host: &'static str) {
-        self.lab.faults(&[Fault::Isolated(host)]);
+        self.lab.set_faults(&[Fault::Isolated(host)]);
         self.kill(host);
     }
 
-    /// Kills everything on a host. The system closes its connections.
+    /// Kills everything on a host. The kernel closes its connections.
     pub(crate) fn kill(&mut self, host: &'static str) {
         self.lab.kill_all(host);
         let program = self.programs.remove(host).unwrap();
         if WORKERS.contains(&host) {
-            self.dead.push(program.pid());
+            self.dead_workers.push(program.pid());
         }
         let _ = program.wait();
     }
 
     /// Sets exactly these faults in the network.
-    pub(crate) fn faults(&self, faults: &[Fault<'_>]) {
-        self.lab.faults(faults);
+    pub(crate) fn set_faults(&self, faults: &[Fault<'_>]) {
+        self.lab.set_faults(faults);
     }
 
     /// Starts a run of a suite in which workers have this lease, and waits until all workers take part.
@@ -149,8 +149,8 @@ impl System {
         run
     }
 
-    /// Waits until a suite process of every worker has completed three more specs. The third one only begins
-    /// when the report of the first is durable.
+    /// Waits until a suite process of every worker has completed three more specs. The third one only starts when the
+    /// report of the first is durable.
     pub(crate) fn wait_for_specs(&self) {
         self.wait_for_lines("end", &self.lines("end"), 3);
     }
@@ -171,11 +171,11 @@ impl System {
         let pid = self.programs[host].pid();
         let name = format!("-{pid}-1");
         wait_for(&format!("the loss of {host}"), || {
-            let said = self.programs[COORDINATORS[0]].stderr();
-            let mut lines = said.lines().filter(|line| line.contains("worker lost"));
+            let stderr = self.programs[COORDINATORS[0]].stderr();
+            let mut lines = stderr.lines().filter(|line| line.contains("worker lost"));
             lines.any(|line| line.contains(&name)).then_some(())
         });
-        self.dead.push(pid);
+        self.dead_workers.push(pid);
     }
 
     /// How many events of a kind are in the trace, by suite process.
@@ -190,25 +190,25 @@ impl System {
 
     /// Waits until every worker has a suite process with this many more events.
     fn wait_for_lines(&self, event: &str, before: &BTreeMap<i32, usize>, more: usize) {
-        let mut seen: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
+        let mut pids_by_host: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
         wait_for(&format!("{more} times {event:?} of every worker"), || {
             for host in WORKERS.iter().filter(|host| self.programs.contains_key(**host)) {
-                seen.entry(host).or_default().extend(self.lab.processes(host));
+                pids_by_host.entry(host).or_default().extend(self.lab.processes(host));
             }
             let now = self.lines(event);
-            let goes_on = |pid: &i32| {
+            let has_progressed = |pid: &i32| {
                 let [then, now] =
                     [before, &now].map(|counts| counts.get(pid).copied().unwrap_or(0));
                 now >= then + more
             };
-            seen.values().all(|pids| pids.iter().any(goes_on)).then_some(())
+            pids_by_host.values().all(|pids| pids.iter().any(has_progressed)).then_some(())
         });
     }
 
     /// The members, according to one of these aggregators.
-    fn members(&self, asked: &[&str]) -> Option<Vec<Value>> {
-        let mut args = words(&["aggregator", "list", "--json"]);
-        args.extend(self.flags("--aggregator", asked.iter().copied()));
+    fn members(&self, hosts: &[&str]) -> Option<Vec<Value>> {
+        let mut args = strings(&["aggregator", "list", "--json"]);
+        args.extend(self.flags("--aggregator", hosts.iter().copied()));
         let list: Value = serde_json::from_str(&self.user_command(args).stdout).ok()?;
         Some(list["members"].as_array()?.clone())
     }
@@ -218,8 +218,8 @@ impl System {
         wait_for("a leader", || {
             let members = self.members(among)?;
             let leader = members.iter().find(|member| member["leads"] == true)?;
-            let place = usize::try_from(leader["node"].as_u64()?).unwrap() - 1;
-            Some(AGGREGATORS[place]).filter(|leader| among.contains(leader))
+            let index = usize::try_from(leader["node"].as_u64()?).unwrap() - 1;
+            Some(AGGREGATORS[index]).filter(|leader| among.contains(leader))
         })
     }
 
@@ -231,36 +231,36 @@ impl System {
         });
     }
 
-    /// Waits until the program of a host has logged a text.
-    pub(crate) fn wait_until_said(&self, host: &str, text: &str) {
+    /// Waits until the service of a host has logged a text.
+    pub(crate) fn wait_for_log(&self, host: &str, text: &str) {
         wait_for(&format!("{text:?} from {host}"), || {
             self.programs[host].stderr().contains(text).then_some(())
         });
     }
 
     /// How often each worker has logged that it has no coordinator.
-    pub(crate) fn complaints(&self) -> Vec<usize> {
-        let of = |host| self.programs[host].stderr().matches(COMPLAINT).count();
-        WORKERS.into_iter().map(of).collect()
+    pub(crate) fn reconnect_counts(&self) -> Vec<usize> {
+        let count_on = |host| self.programs[host].stderr().matches(NO_COORDINATOR).count();
+        WORKERS.into_iter().map(count_on).collect()
     }
 
-    /// Waits until each worker has logged that again.
-    pub(crate) fn wait_for_complaints(&self, before: &[usize]) {
+    /// Waits until each worker has logged [`NO_COORDINATOR`] more often than in `before`.
+    pub(crate) fn wait_for_reconnect_attempts(&self, before: &[usize]) {
         wait_for("workers to miss their coordinator", || {
-            self.complaints().iter().zip(before).all(|(now, then)| now > then).then_some(())
+            self.reconnect_counts().iter().zip(before).all(|(now, then)| now > then).then_some(())
         });
     }
 
     /// Runs a user's command with the coordinators.
     fn user(&self, args: &[&str]) -> ProgramOutput {
-        let mut args = words(args);
+        let mut args = strings(args);
         args.extend(self.flags("--endpoint", COORDINATORS));
         self.user_command(args)
     }
 
     fn user_command(&self, mut args: Vec<String>) -> ProgramOutput {
         args.extend(certificate("user-me"));
-        Program::start(self.lab.at(USER, &self.scratch.multibeam(args))).wait()
+        Program::start(self.lab.on_host(USER, &self.scratch.multibeam(args))).wait()
     }
 
     /// Waits for the end of a run, and checks that the results are the same as without faults.
@@ -268,21 +268,21 @@ impl System {
         let Run { suite, name } = run;
         // A command that follows a run may lose the coordinator, but the run continues.
         let _ = wait_for("the end of the run", || {
-            let ended = self.user(&["attach", "--plain", name]);
-            (ended.code() != 4).then_some(ended)
+            let output = self.user(&["attach", "--plain", name]);
+            (output.code() != 4).then_some(output)
         })
         .expect(suite.code());
         let to = self.scratch.path().join("fetched");
         let _ = self.user(&["results", name, "--to", to.to_str().unwrap()]).expect(0);
-        suite.assert_undisturbed(&self.scratch, &Results::at(to), &self.dead);
+        suite.assert_same_as_fault_free(&self.scratch, &Results::at(to), &self.dead_workers);
     }
 }
 
-fn words(texts: &[&str]) -> Vec<String> {
+fn strings(texts: &[&str]) -> Vec<String> {
     texts.iter().map(|text| (*text).to_owned()).collect()
 }
 
 fn certificate(holder: &str) -> Vec<String> {
     let (cert, key) = (format!("pki/{holder}.pem"), format!("pki/{holder}.key"));
-    words(&["--ca", "pki/ca.pem", "--cert", &cert, "--key", &key])
+    strings(&["--ca", "pki/ca.pem", "--cert", &cert, "--key", &key])
 }

@@ -22,11 +22,11 @@ pub(crate) struct Service<'a> {
     /// The name in its certificate.
     holder: String,
     /// The prefix of its files in /etc/multibeam.
-    files: String,
+    file_prefix: String,
     /// The suite of a worker.
     suite: Option<&'a Path>,
     /// Further files for /etc/multibeam.
-    more: &'a [(String, PathBuf)],
+    extra_files: &'a [(String, PathBuf)],
 }
 
 impl<'a> Service<'a> {
@@ -37,9 +37,9 @@ impl<'a> Service<'a> {
             unit: "multibeam-aggregator@.service",
             instance: node.to_string(),
             holder: node.to_string(),
-            files: "aggregator".to_owned(),
+            file_prefix: "aggregator".to_owned(),
             suite: None,
-            more: &[],
+            extra_files: &[],
         }
     }
 
@@ -50,35 +50,39 @@ impl<'a> Service<'a> {
             unit: "multibeam-coordinator.service",
             instance: String::new(),
             holder: name.to_owned(),
-            files: "coordinator".to_owned(),
+            file_prefix: "coordinator".to_owned(),
             suite: None,
-            more: &[],
+            extra_files: &[],
         }
     }
 
-    /// What the timer starts. `more` has its run file.
-    pub(crate) fn nightly(more: &'a [(String, PathBuf)]) -> Self {
+    /// The nightly job, which the timer starts. `extra_files` contains its run file.
+    pub(crate) fn nightly(extra_files: &'a [(String, PathBuf)]) -> Self {
         Self {
             role: "user",
             unit: "multibeam-nightly.service",
             instance: String::new(),
             holder: "nightly".to_owned(),
-            files: "nightly".to_owned(),
+            file_prefix: "nightly".to_owned(),
             suite: None,
-            more,
+            extra_files,
         }
     }
 
     /// A worker of a cluster.
-    pub(crate) fn worker(cluster: &str, suite: &'a Path, more: &'a [(String, PathBuf)]) -> Self {
+    pub(crate) fn worker(
+        cluster: &str,
+        suite: &'a Path,
+        extra_files: &'a [(String, PathBuf)],
+    ) -> Self {
         Self {
             role: "worker",
             unit: "multibeam-worker@.service",
             instance: cluster.to_owned(),
             holder: cluster.to_owned(),
-            files: format!("worker-{cluster}"),
+            file_prefix: format!("worker-{cluster}"),
             suite: Some(suite),
-            more,
+            extra_files,
         }
     }
 }
@@ -98,7 +102,7 @@ pub(crate) struct Site {
     pub(crate) scratch: Scratch,
     /// The addresses that replace the host names in the examples.
     addresses: BTreeMap<String, String>,
-    hosts: u32,
+    host_count: u32,
 }
 
 impl Site {
@@ -107,7 +111,7 @@ impl Site {
         let scratch = Scratch::new();
         let _ = scratch.run(["pki", "ca"]).expect(0);
         let addresses = names.iter().map(|name| ((*name).to_owned(), loopback())).collect();
-        Self { scratch, addresses, hosts: 0 }
+        Self { scratch, addresses, host_count: 0 }
     }
 
     /// The address of a named host.
@@ -115,19 +119,18 @@ impl Site {
         &self.addresses[name]
     }
 
-    /// Installs a service on a host, with its program, unit, environment, certificate, and other files. The
-    /// only changes to the files in deploy/systemd are the addresses, and the name where the example says
-    /// that each host needs its own.
+    /// Installs a service on a host, with its binary, unit, environment, certificate, and other files. The files from
+    /// deploy/systemd are unchanged except for addresses, and for names that must be unique to a host.
     pub(crate) fn install(&mut self, name: Option<&str>, service: &Service<'_>) -> InstalledUnit {
         let address = name.map_or_else(loopback, |name| self.addresses[name].clone());
-        self.hosts += 1;
-        let host = self.scratch.path().join(format!("host-{}", self.hosts));
+        self.host_count += 1;
+        let host = self.scratch.path().join(format!("host-{}", self.host_count));
         link(&program_path(), &host.join("usr/local/bin/multibeam"));
         let (etc, units) = (host.join("etc/multibeam"), host.join("etc/systemd/system"));
         fs::create_dir_all(&etc).unwrap();
         fs::create_dir_all(&units).unwrap();
 
-        let Service { role, holder, files, .. } = service;
+        let Service { role, holder, file_prefix: files, .. } = service;
         let issue = ["pki", "issue", role, "--name", holder, "--host", &address];
         let _ = self.scratch.run(issue).expect(0);
         let pki = self.scratch.path().join("pki");
@@ -143,12 +146,12 @@ impl Site {
             link(suite, &path);
             path
         });
-        for (name, from) in service.more {
+        for (name, from) in service.extra_files {
             fs::copy(from, etc.join(name)).unwrap();
         }
 
         let unit = units.join(service.unit);
-        fs::copy(deploy().join(service.unit), &unit).unwrap();
+        fs::copy(systemd_dir().join(service.unit), &unit).unwrap();
         let admin = variable(&environment, "ADMIN").unwrap_or_default().to_owned();
         let unit = Unit::read(&host, &unit, &service.instance);
         InstalledUnit { unit, admin, suite, program: None }
@@ -157,7 +160,7 @@ impl Site {
     /// The example environment of a service, with the addresses of this site.
     fn environment(&self, service: &Service<'_>, address: &str) -> String {
         let stem = service.unit.trim_start_matches("multibeam-").split(['@', '.']).next().unwrap();
-        let example = deploy().join(format!("{stem}.env"));
+        let example = systemd_dir().join(format!("{stem}.env"));
         let mut text = fs::read_to_string(example).unwrap();
         for (name, address) in &self.addresses {
             text = text.replace(&format!("{name}.example.com"), address);
@@ -194,29 +197,29 @@ impl InstalledUnit {
         let _ = program.wait().expect(0);
     }
 
-    /// Whether its admin page says that it is ready.
+    /// Whether the service's `/ready` endpoint succeeds.
     pub(crate) fn is_ready(&self) -> bool {
-        self.page("/ready").is_ok()
+        self.admin_get("/ready").is_ok()
     }
 
-    /// An admin page, if the answer is 200.
-    pub(crate) fn page(&self, path: &str) -> Result<String, String> {
-        let ask = || -> std::io::Result<String> {
+    /// Fetches an admin endpoint. Returns the body if the status is 200.
+    pub(crate) fn admin_get(&self, path: &str) -> Result<String, String> {
+        let request = || -> std::io::Result<String> {
             let mut stream = TcpStream::connect(&self.admin)?;
             stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())?;
-            let mut answer = String::new();
-            stream.read_to_string(&mut answer)?;
-            Ok(answer)
+            let mut response = String::new();
+            stream.read_to_string(&mut response)?;
+            Ok(response)
         };
-        let answer = ask().map_err(|error| format!("{}: {error}", self.admin))?;
-        let (head, body) = answer.split_once("\r\n\r\n").ok_or("incomplete answer")?;
-        if head.starts_with("HTTP/1.0 200") { Ok(body.to_owned()) } else { Err(answer) }
+        let response = request().map_err(|error| format!("{}: {error}", self.admin))?;
+        let (head, body) = response.split_once("\r\n\r\n").ok_or("incomplete answer")?;
+        if head.starts_with("HTTP/1.0 200") { Ok(body.to_owned()) } else { Err(response) }
     }
 
-    /// Waits until it is not ready for this reason.
-    pub(crate) fn wait_until_it_misses(&self, what: &str) {
-        wait_for(&format!("{} to say {what:?}", self.admin), || {
-            self.page("/ready").err().filter(|answer| answer.contains(what)).map(drop)
+    /// Waits until the service reports that it is not ready because of `reason`.
+    pub(crate) fn wait_until_unready(&self, reason: &str) {
+        wait_for(&format!("{} to say {reason:?}", self.admin), || {
+            self.admin_get("/ready").err().filter(|answer| answer.contains(reason)).map(drop)
         });
     }
 
@@ -226,7 +229,7 @@ impl InstalledUnit {
     }
 }
 
-fn deploy() -> PathBuf {
+fn systemd_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/systemd")
 }
 

@@ -24,7 +24,7 @@ impl Unit {
                 section = name.trim_end_matches(']');
             } else if section == "Service" {
                 let (key, value) = line.split_once('=').unwrap();
-                settings.push((key.to_owned(), specified(value, instance)));
+                settings.push((key.to_owned(), expand_specifiers(value, instance)));
             }
         }
         Self { settings, host: host.to_owned() }
@@ -32,36 +32,36 @@ impl Unit {
 
     /// The words that are assigned to a key.
     fn words<'a>(&'a self, key: &'a str) -> impl Iterator<Item = &'a str> {
-        let assigned = self.settings.iter().filter(move |(found, _)| found == key);
+        let assigned = self.settings.iter().filter(move |(name, _)| name == key);
         assigned.flat_map(|(_, value)| value.split_whitespace())
     }
 
-    /// The variables of the service. Those in its environment files take precedence over its own.
+    /// The service's environment. `EnvironmentFile` takes precedence over `Environment`.
     fn environment(&self) -> BTreeMap<String, String> {
-        let own = self.words("Environment").map(assignment);
+        let inline = self.words("Environment").map(parse_assignment);
         let files = self.words("EnvironmentFile").map(|file| self.path(file));
         let files: Vec<String> = files.map(|file| fs::read_to_string(file).unwrap()).collect();
         let files = files.iter().flat_map(|text| text.lines()).filter(|line| !is_comment(line));
-        own.chain(files.map(assignment)).collect()
+        inline.chain(files.map(parse_assignment)).collect()
     }
 
     /// The command of the service. This creates the directories that systemd would create, and uses the files
     /// of the host.
     pub(crate) fn start(&self) -> Command {
-        for (key, below) in [("StateDirectory", STATE), ("CacheDirectory", CACHE)] {
+        for (key, parent) in [("StateDirectory", STATE), ("CacheDirectory", CACHE)] {
             for name in self.words(key) {
-                fs::create_dir_all(self.path(below).join(name)).unwrap();
+                fs::create_dir_all(self.path(parent).join(name)).unwrap();
             }
         }
         let variables = self.environment();
-        let mut line = self.words("ExecStart").flat_map(|word| expanded(word, &variables));
+        let mut line = self.words("ExecStart").flat_map(|word| expand_variables(word, &variables));
         let program = self.path(&line.next().unwrap());
         let mut command = Command::new(program);
-        command.args(line.map(|word| self.at_host(&word)));
+        command.args(line.map(|word| self.resolve_if_path(&word)));
         // The environment of the caller is not inherited, and system services start in the root directory.
         command.current_dir(&self.host).stdin(Stdio::null()).env_clear();
         command.env("PATH", std::env::var_os("PATH").unwrap());
-        command.envs(variables.iter().map(|(name, value)| (name, self.at_host(value))));
+        command.envs(variables.iter().map(|(name, value)| (name, self.resolve_if_path(value))));
         command
     }
 
@@ -71,7 +71,7 @@ impl Unit {
     }
 
     /// The real path if the word is a path on the host, and otherwise the word.
-    fn at_host(&self, word: &str) -> String {
+    fn resolve_if_path(&self, word: &str) -> String {
         if word.starts_with('/') {
             self.path(word).to_str().unwrap().to_owned()
         } else {
@@ -89,7 +89,7 @@ fn is_comment(line: &str) -> bool {
 }
 
 /// A value with its specifiers replaced.
-fn specified(value: &str, instance: &str) -> String {
+fn expand_specifiers(value: &str, instance: &str) -> String {
     let mut parts = value.split('%');
     let mut text = parts.next().unwrap().to_owned();
     for part in parts {
@@ -106,26 +106,27 @@ fn specified(value: &str, instance: &str) -> String {
 }
 
 /// `NAME=VALUE` or `NAME="VALUE"`.
-fn assignment(text: &str) -> (String, String) {
+fn parse_assignment(text: &str) -> (String, String) {
     let (name, value) = text.split_once('=').unwrap();
-    let bare = value.strip_prefix('"').map_or(Some(value), |value| value.strip_suffix('"'));
-    let bare = bare.filter(|bare| !bare.contains(['"', '\'', '\\'])).unwrap_or_else(|| {
-        panic!("quotes within a value are not supported here: {text}");
-    });
-    (name.to_owned(), bare.to_owned())
+    let unquoted = value.strip_prefix('"').map_or(Some(value), |value| value.strip_suffix('"'));
+    let unquoted =
+        unquoted.filter(|unquoted| !unquoted.contains(['"', '\'', '\\'])).unwrap_or_else(|| {
+            panic!("quotes within a value are not supported here: {text}");
+        });
+    (name.to_owned(), unquoted.to_owned())
 }
 
 /// Expands a word of a command line: `${X}` is one word, and `$X` is split into words.
-fn expanded(word: &str, variables: &BTreeMap<String, String>) -> Vec<String> {
-    let of = |name: &str| variables.get(name).unwrap_or_else(|| panic!("no variable {name}"));
+fn expand_variables(word: &str, variables: &BTreeMap<String, String>) -> Vec<String> {
+    let value_of = |name: &str| variables.get(name).unwrap_or_else(|| panic!("no variable {name}"));
     match word.strip_prefix('$') {
         None => {
             assert!(!word.contains(['$', '"', '\'', '\\']), "this is not supported here: {word}");
             vec![word.to_owned()]
         }
         Some(name) => match name.strip_prefix('{') {
-            Some(name) => vec![of(name.strip_suffix('}').unwrap()).clone()],
-            None => of(name).split_whitespace().map(str::to_owned).collect(),
+            Some(name) => vec![value_of(name.strip_suffix('}').unwrap()).clone()],
+            None => value_of(name).split_whitespace().map(str::to_owned).collect(),
         },
     }
 }

@@ -20,7 +20,7 @@ pub(super) struct Case {
     pub(super) before: Actions,
     pub(super) after: Actions,
     /// What a synchronized before-suite does when it runs on a cluster again.
-    pub(super) again: &'static str,
+    pub(super) repeated_before: &'static str,
     /// The decorators of each container.
     pub(super) groups: Vec<Vec<&'static str>>,
     pub(super) specs: Vec<Spec>,
@@ -46,32 +46,32 @@ impl Case {
             is_synchronized: rng.bool(),
             before: vec!["pass"; count],
             after: vec!["pass"; count],
-            again: "pass",
+            repeated_before: "pass",
             groups: Vec::new(),
             specs: Vec::new(),
             gathers: false,
         };
-        let odd = rng.usize(..count);
-        let only = |there, elsewhere| -> Actions {
-            (0..count).map(|at| if at == odd { there } else { elsewhere }).collect()
+        let outlier = rng.usize(..count);
+        let only = |on_outlier, elsewhere| -> Actions {
+            (0..count).map(|index| if index == outlier { on_outlier } else { elsewhere }).collect()
         };
         match rng.u8(..20) {
             // Known failures on the only cluster that can run them, and then a new one.
             0..2 => {
-                for is_known in (0..=rng.u8(9..14)).rev().map(|left| left > 0) {
+                for is_known in (0..=rng.u8(9..14)).rev().map(|remaining| remaining > 0) {
                     case.add(&[], [only("fail", "skip")]);
                     case.specs.last_mut().unwrap().is_known = is_known;
                 }
                 (0..12 * count).for_each(|_| case.add(&[], [only("pass", "pass")]));
             }
-            // A sick cluster, which is the only one for the last spec.
+            // An unhealthy cluster, which is the only one that can run the last spec.
             2..4 => {
-                let sickness = pick(rng, &["fail", "fail", "skip", "kill"]);
+                let symptom = pick(rng, &["fail", "fail", "skip", "kill"]);
                 let marks = pick(rng, &[&[][..], &["Serial"]]);
-                (0..12 * count).for_each(|_| case.add(marks, [only(sickness, "pass")]));
+                (0..12 * count).for_each(|_| case.add(marks, [only(symptom, "pass")]));
                 case.add(marks, [only(pick(rng, &["pass", "fail"]), "skip")]);
             }
-            // A step that skips itself everywhere. No cluster may be lost for the others to meet.
+            // A step that skips itself everywhere. The first spec waits for the other clusters, so none may be lost.
             4 => {
                 case.add(&["Ordered"], [only("pass", "pass"), only("skip", "skip")]);
                 case.add_groups(rng, &["pass"]);
@@ -86,19 +86,22 @@ impl Case {
             _ => case.add_groups(rng, &["pass", "skip", "fail", "fail", "hang", "stall"]),
         }
         match rng.u8(..40) {
-            0..10 => (case.is_synchronized, case.again) = (true, pick(rng, &["fail", "exit=7"])),
-            10..14 => case.before[odd] = pick(rng, &["fail", "skip", "exit=7", "kill"]),
-            14..16 => case.after[odd] = pick(rng, &["fail", "exit=7", "kill"]),
+            0..10 => {
+                (case.is_synchronized, case.repeated_before) =
+                    (true, pick(rng, &["fail", "exit=7"]))
+            }
+            10..14 => case.before[outlier] = pick(rng, &["fail", "skip", "exit=7", "kill"]),
+            14..16 => case.after[outlier] = pick(rng, &["fail", "exit=7", "kill"]),
             // The after-suite needs the full grace period.
-            16 if !case.has("stall") => {
-                case.before[odd] = "hang";
+            16 if !case.has_action("stall") => {
+                case.before[outlier] = "hang";
                 // With work for all clusters this takes 16 s. Otherwise it can take a minute.
                 (0..3 * count).for_each(|_| case.add(&[], [only("pass", "pass")]));
             }
             _ => {}
         }
         // If process 1 is lost and all specs are serial, one of them runs again for the final suite nodes.
-        let loses = ["kill", "stall", "hang"].iter().any(|action| case.has(action));
+        let loses = ["kill", "stall", "hang"].iter().any(|action| case.has_action(action));
         if loses && case.groups.iter().all(|marks| marks.contains(&"Serial")) {
             case.add(&[], [only("pass", "pass")]);
         }
@@ -114,13 +117,13 @@ impl Case {
             let steps = if marks.is_empty() { 1 } else { rng.u8(2..4) };
             marks.extend((rng.u8(..4) == 0).then_some("Serial"));
             // The steps of a container tend to have trouble on the same cluster.
-            let odd = rng.usize(..count);
+            let outlier = rng.usize(..count);
             let steps = (0..steps).map(|_| {
                 let (shape, usual) = (rng.u8(..6), pick(rng, actions));
-                let action = |at| match shape {
+                let action = |index| match shape {
                     0 => usual,
                     1 => pick(rng, actions),
-                    2..5 if at == odd => pick(rng, actions),
+                    2..5 if index == outlier => pick(rng, actions),
                     4 => "skip",
                     _ => "pass",
                 };
@@ -129,7 +132,9 @@ impl Case {
             self.add(&marks, steps);
         }
         if rng.u8(..3) == 0 {
-            let failing = self.specs[first..].iter_mut().filter(|it| it.actions.contains(&"fail"));
+            let failing = self.specs[first..]
+                .iter_mut()
+                .filter(|candidate| candidate.actions.contains(&"fail"));
             failing.for_each(|spec| spec.is_known = rng.u8(..4) > 0);
         }
     }
@@ -146,7 +151,7 @@ impl Case {
     }
 
     /// Whether some spec has this action.
-    pub(super) fn has(&self, action: &str) -> bool {
+    pub(super) fn has_action(&self, action: &str) -> bool {
         self.specs.iter().any(|spec| spec.actions.contains(&action))
     }
 
@@ -154,11 +159,11 @@ impl Case {
     pub(super) fn write(&self) -> GeneratedSuite {
         let on_each = |actions: &Actions| {
             let each = self.clusters.iter().zip(actions);
-            Vec::from_iter(each.map(|(cluster, does)| format!("on={cluster}:{does}"))).join("+")
+            Vec::from_iter(each.map(|(cluster, action)| format!("on={cluster}:{action}"))).join("+")
         };
         let (before, after) = (on_each(&self.before), on_each(&self.after));
         let mut nodes = if self.is_synchronized {
-            let before = format!("again={}+{before}", self.again);
+            let before = format!("again={}+{before}", self.repeated_before);
             vec![
                 synchronized("SynchronizedBeforeSuite", &[&before], &["pass"]),
                 synchronized("SynchronizedAfterSuite", &[&after], &["pass"]),
@@ -178,17 +183,18 @@ impl Case {
         }
         nodes.push(json!({"kind": "Describe", "text": "suite", "children": groups}));
         // With another title, known failures would make passed specs run again to check `TestMain`.
-        let suite =
-            GeneratedSuite::described(json!({"title": "Kubernetes e2e suite", "nodes": nodes}));
+        let suite = GeneratedSuite::from_description(
+            json!({"title": "Kubernetes e2e suite", "nodes": nodes}),
+        );
         // A skipped spec waits this long for a before-suite.
-        let patience = if self.before.contains(&"hang") { "20s" } else { "10m" };
+        let give_up_after = if self.before.contains(&"hang") { "20s" } else { "10m" };
         suite.run_file(|file| {
             file.target("t", self.clusters)
                 .processes(self.processes)
                 .set(&["seed"], self.seed)
-                .set(&["limits", "noWorkerGiveUp"], patience)
+                .set(&["limits", "noWorkerGiveUp"], give_up_after)
                 .set(&["specTimeout", "byTag"], json!([{"match": "hangs", "timeout": "1s"}]))
-                .set(&["limits", "grace"], if self.has("stall") { "1s" } else { "30s" })
+                .set(&["limits", "grace"], if self.has_action("stall") { "1s" } else { "30s" })
         });
         let known = self.specs.iter().filter(|spec| spec.is_known);
         let known = String::from_iter(known.map(|spec| format!("known {}\n", spec.name)));

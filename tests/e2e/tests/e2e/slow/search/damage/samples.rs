@@ -11,10 +11,10 @@ use crate::support::github::prepare;
 use crate::support::lab::{Lab, shaped, target};
 
 pub(super) struct Sample {
-    /// Its folder.
+    /// The name of the sample's directory.
     pub(super) name: String,
     pub(super) has_passed: bool,
-    /// The run in it that commands are given; empty for the whole folder.
+    /// The id of the run that commands are given; empty for the whole directory.
     run: String,
     /// The commands that read it, each with the forms that it takes.
     pub(super) readers: Vec<(Reader, Vec<Form>)>,
@@ -23,11 +23,11 @@ pub(super) struct Sample {
 impl Sample {
     /// The path of its copy in this form.
     pub(super) fn input(&self, form: Form) -> String {
-        if form == Form::Folder { format!("in/{}", self.run) } else { "packed".to_owned() }
+        if form == Form::Directory { format!("in/{}", self.run) } else { "packed".to_owned() }
     }
 }
 
-/// Makes the samples in a directory.
+/// Creates the samples in the scratch directory.
 pub(super) fn samples(scratch: &Scratch) -> Vec<Sample> {
     let run = |variables: &[(&str, &str)], line: &str, status: i32| {
         let mut command = scratch.multibeam(line.split(' '));
@@ -56,7 +56,7 @@ pub(super) fn samples(scratch: &Scratch) -> Vec<Sample> {
     scratch.run_file("plugged.yaml", few().set(&["plugins"], json!([{"path": "plugin.yaml"}])));
     let fails = [("SHAPED_FAIL", "Events")];
 
-    // Shards, and a later try of one of them that fails.
+    // Shards, and a failed retry of one of them.
     run(&[], "run --plain -f few.yaml --shard 1/2 --results shards", 0);
     run(&[], "run --plain -f few.yaml --shard 2/2 --results shards", 0);
     sh("cp -a shards retried");
@@ -86,7 +86,7 @@ pub(super) fn samples(scratch: &Scratch) -> Vec<Sample> {
     job("commands-failed/2", "yes", &format!("{quirks} second.test"), 1);
     job("focused/1", "", &focused, 197);
 
-    // A history in which a test has begun to fail, and archives of Sonobuoy.
+    // A history with a newly failing test, and Sonobuoy archives.
     sh("cp -a merged nights-failed");
     for _ in 0..3 {
         run(&fails, "run --plain -f few.yaml --results nights-failed", 1);
@@ -98,37 +98,39 @@ pub(super) fn samples(scratch: &Scratch) -> Vec<Sample> {
         sh(&format!("cp {from}/*/t/conformance.yaml {to}/plugins/e2e/results/global"));
     }
 
-    let (folder, archives) = (vec![Form::Folder], ARCHIVES.to_vec());
+    let (directory, archives) = (vec![Form::Directory], ARCHIVES.to_vec());
     let tars = Vec::from_iter(ARCHIVES.into_iter().filter(|form| *form != Form::Zip));
-    let merge = vec![(Reader::Merge, folder.clone()), (Reader::Merge, archives.clone())];
-    let shown = [Reader::Page, Reader::JobSummary, Reader::Status, Reader::Compare, Reader::Export];
-    let mut of_run = Vec::from_iter(shown.map(|reader| (reader, folder.clone())));
-    of_run.extend(merge.clone());
-    let mut with_ledger = of_run.clone();
-    with_ledger
-        .extend([Reader::Rewrite, Reader::RewriteElsewhere].map(|reader| (reader, folder.clone())));
-    let verify = vec![(Reader::Verify, folder.clone()), (Reader::Verify, tars.clone())];
-    let foreign = vec![
+    let merge = vec![(Reader::Merge, directory.clone()), (Reader::Merge, archives.clone())];
+    let viewers =
+        [Reader::HtmlReport, Reader::JobSummary, Reader::Status, Reader::Compare, Reader::Export];
+    let mut run_readers = Vec::from_iter(viewers.map(|reader| (reader, directory.clone())));
+    run_readers.extend(merge.clone());
+    let mut with_ledger = run_readers.clone();
+    with_ledger.extend(
+        [Reader::Rewrite, Reader::RewriteElsewhere].map(|reader| (reader, directory.clone())),
+    );
+    let verify = vec![(Reader::Verify, directory.clone()), (Reader::Verify, tars.clone())];
+    let sonobuoy_readers = vec![
         (Reader::Verify, tars.clone()),
         (Reader::Sonobuoy, tars),
-        (Reader::Page, archives.clone()),
+        (Reader::HtmlReport, archives.clone()),
         (Reader::Compare, archives),
     ];
-    let gate = vec![(Reader::Gate, folder)];
+    let gate = vec![(Reader::Gate, directory)];
     let all = [
         ("shards", true, &merge),
         ("retried", false, &merge),
         ("commands", true, &merge),
         ("commands-failed", false, &merge),
         ("focused", false, &merge),
-        ("merged", true, &of_run),
-        ("merged-failed", false, &of_run),
+        ("merged", true, &run_readers),
+        ("merged-failed", false, &run_readers),
         ("plugged", true, &with_ledger),
         ("plugged-failed", false, &with_ledger),
         ("conformance", true, &verify),
         ("conformance-failed", false, &verify),
-        ("sonobuoy", true, &foreign),
-        ("sonobuoy-failed", false, &foreign),
+        ("sonobuoy", true, &sonobuoy_readers),
+        ("sonobuoy-failed", false, &sonobuoy_readers),
         ("nights-failed", false, &gate),
     ];
     let sample = |(name, has_passed, readers): (&str, bool, &Vec<(Reader, Vec<Form>)>)| {

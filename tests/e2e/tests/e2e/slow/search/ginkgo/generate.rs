@@ -46,9 +46,10 @@ pub(super) enum Names {
     Equal,
     /// One line, and another order of declaration at each start, as in a loop over a map.
     Shuffled,
-    /// Other texts at each start.
+    /// Different texts at each start.
     Random,
-    /// Other texts at each start and one line, so each process has its own order. Ginkgo can only run that in one.
+    /// Different texts at each start and one line, so each process has its own order. Ginkgo can run that only in one
+    /// process.
     RandomOrder,
 }
 
@@ -62,7 +63,7 @@ pub(super) struct Generator {
     has_focus: bool,
     has_set_up: bool,
     /// Whether failures and crashes also happen outside of specs.
-    has_suite_trouble: bool,
+    has_suite_failures: bool,
 }
 
 impl Generator {
@@ -79,7 +80,7 @@ impl Generator {
             has_stops: one_in(&mut rng, 8),
             has_focus: one_in(&mut rng, 7),
             has_set_up: one_in(&mut rng, 2),
-            has_suite_trouble: one_in(&mut rng, 4),
+            has_suite_failures: one_in(&mut rng, 4),
             rng,
         }
     }
@@ -90,20 +91,20 @@ impl Generator {
 
     pub(super) fn suite(&mut self) -> Suite {
         let mut suite = Suite { nodes: self.children(0), ..Suite::default() };
-        if self.has_set_up || self.has_suite_trouble {
+        if self.has_set_up || self.has_suite_failures {
             suite.nodes.extend(self.suite_nodes());
         }
         if self.one_in(5) {
             suite.config.push(self.pick(&CONFIGS));
         }
-        if self.has_suite_trouble {
+        if self.has_suite_failures {
             match self.rng.u32(..10) {
                 0 => suite.main.before = Some(self.pick(&["exit=0", "exit=1", "goroutine"])),
                 1 => suite.main.beside = Some("fail"),
                 2 => suite.main.after = Some("fail"),
                 3 => {
-                    let does = vec![self.pick(&CRASHES)];
-                    suite.nodes.push(Node { does, ..self.named("Describe") });
+                    let actions = vec![self.pick(&CRASHES)];
+                    suite.nodes.push(Node { does: actions, ..self.named_node("Describe") });
                 }
                 _ => {}
             }
@@ -115,9 +116,9 @@ impl Generator {
     /// Makes one or two small changes. Many keep the number of specs, and some that of the selected specs too.
     pub(super) fn change(&mut self, suite: &mut Suite) {
         for _ in 0..self.rng.u32(1..=2) {
-            let ids = |wanted: fn(&Node) -> bool| {
+            let ids = |predicate: fn(&Node) -> bool| {
                 Vec::from_iter(
-                    suite.all().into_iter().filter(|node| wanted(node)).map(|node| node.id),
+                    suite.all().into_iter().filter(|node| predicate(node)).map(|node| node.id),
                 )
             };
             let (specs, named) = (ids(|node| node.kind == "It"), ids(|node| node.line.is_some()));
@@ -125,16 +126,16 @@ impl Generator {
                 suite.nodes.push(self.spec());
                 continue;
             }
-            let (spec, other, any) = (self.pick(&specs), self.pick(&specs), self.pick(&named));
+            let (spec, other, any_node) = (self.pick(&specs), self.pick(&specs), self.pick(&named));
             match self.rng.u32(..12) {
                 0 => suite.nodes.push(self.spec()),
-                1 => edit(suite, any, |node| match node.kind {
+                1 => edit(suite, any_node, |node| match node.kind {
                     "It" => node.text = self.text(node.id),
                     _ => node.children.push(self.spec()),
                 }),
                 2 => {
-                    suite.nodes.retain(|node| node.id != any);
-                    suite.visit(|node| node.children.retain(|child| child.id != any));
+                    suite.nodes.retain(|node| node.id != any_node);
+                    suite.visit(|node| node.children.retain(|child| child.id != any_node));
                 }
                 3 => edit(suite, spec, |node| *node = self.spec()),
                 4 => edit(suite, spec, |node| self.give_behaviour(node)),
@@ -148,14 +149,14 @@ impl Generator {
                     edit(suite, spec, |node| take_decorators(node, &second));
                     edit(suite, other, |node| take_decorators(node, &first));
                 }
-                8 => edit(suite, any, |node| toggle(node, "Ordered")),
+                8 => edit(suite, any_node, |node| toggle(node, "Ordered")),
                 _ => {
                     let focus = if self.has_focus { "Focus" } else { "Pending" };
                     let marks = ["Pending", "Serial", "Label=red", "SpecPriority=1", focus];
                     let mark = self.pick(&marks);
                     // Taking a mark away brings a spec in, which a stale list would leave out.
                     let marked = suite.all().into_iter().find(|node| node.has(mark));
-                    let id = marked.map_or(any, |node| node.id);
+                    let id = marked.map_or(any_node, |node| node.id);
                     edit(suite, id, |node| toggle(node, mark));
                 }
             }
@@ -187,7 +188,7 @@ impl Generator {
 
     fn container(&mut self, depth: u32) -> Node {
         let is_table = self.one_in(5);
-        let mut node = self.named(if is_table { "DescribeTable" } else { "Describe" });
+        let mut node = self.named_node(if is_table { "DescribeTable" } else { "Describe" });
         if self.one_in(2) {
             node.marks.push("Ordered");
             node.marks.extend(self.one_in(3).then_some("ContinueOnFailure"));
@@ -202,7 +203,7 @@ impl Generator {
     }
 
     fn spec(&mut self) -> Node {
-        let mut node = self.named("It");
+        let mut node = self.named_node("It");
         self.give_behaviour(&mut node);
         node
     }
@@ -240,7 +241,7 @@ impl Generator {
     }
 
     /// A spec or a container.
-    fn named(&mut self, kind: &'static str) -> Node {
+    fn named_node(&mut self, kind: &'static str) -> Node {
         let mut node = self.node(kind);
         node.text = self.text(node.id);
         node.line = Some(match self.names {
@@ -307,10 +308,10 @@ impl Generator {
         let mut node = self.node(kind);
         let is_set_up = matches!(kind, "BeforeSuite" | "FirstBeforeSuite");
         node.marks.extend((is_set_up && self.one_in(2)).then_some("Cleans"));
-        if self.has_suite_trouble && self.one_in(3) {
+        if self.has_suite_failures && self.one_in(3) {
             let (crash, skip) = (self.pick(&CRASHES), if is_set_up { "skip" } else { "panic" });
-            let troubles = [&["fail"][..], &[skip], &[crash], &["fail", "pass"], &[crash, "pass"]];
-            node.does = self.pick(&troubles).to_vec();
+            let failures = [&["fail"][..], &[skip], &[crash], &["fail", "pass"], &[crash, "pass"]];
+            node.does = self.pick(&failures).to_vec();
         }
         node
     }
@@ -339,7 +340,7 @@ fn edit(suite: &mut Suite, id: u32, mut edit: impl FnMut(&mut Node)) {
 
 fn toggle(node: &mut Node, mark: &'static str) {
     if node.has(mark) {
-        node.marks.retain(|own| *own != mark);
+        node.marks.retain(|existing| *existing != mark);
     } else {
         node.marks.push(mark);
     }

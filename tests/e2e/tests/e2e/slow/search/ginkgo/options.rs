@@ -47,7 +47,7 @@ impl LaunchMode {
 
 #[derive(Clone, Debug)]
 pub(super) struct Options {
-    pub(super) way: LaunchMode,
+    pub(super) mode: LaunchMode,
     /// The number of shards, if there are any. Their results are merged.
     pub(super) shards: Option<u32>,
     /// Whether the last shard has a cache of its own, as on another machine.
@@ -62,12 +62,12 @@ impl Options {
     pub(super) fn new(rng: &mut Rng, names: Names) -> Self {
         let has_one_order = names != Names::RandomOrder;
         let shards = (has_one_order && one_in(rng, 4)).then(|| pick(rng, &[1, 2, 2, 2, 3]));
-        let way = match pick(
+        let mode = match pick(
             rng,
             &[LaunchMode::Ginkgo, LaunchMode::GinkgoWithResults, LaunchMode::Run],
         ) {
             LaunchMode::Run if has_one_order && one_in(rng, 3) => LaunchMode::RunOnTwoClusters,
-            way => way,
+            mode => mode,
         };
         let mut flags =
             Vec::from_iter((0..pick(rng, &[0, 0, 0, 1, 1, 2])).map(|_| pick(rng, &FILTERS)));
@@ -83,11 +83,11 @@ impl Options {
         ] {
             flags.extend(one_in(rng, count).then_some(flag));
         }
-        if !way.is_run() && shards.is_none() && one_in(rng, 12) {
+        if !mode.is_run() && shards.is_none() && one_in(rng, 12) {
             flags.push("repeat=1");
         }
         Self {
-            way,
+            mode,
             shards,
             has_second_cache: one_in(rng, 3),
             processes: if has_one_order { pick(rng, &[1, 1, 2, 3]) } else { 1 },
@@ -110,38 +110,38 @@ impl Options {
     }
 
     /// The same selection in one process, which does not stop at a failure.
-    pub(super) fn calm(&self) -> Self {
-        let mut calm = Self { processes: 1, ..self.clone() };
-        calm.flags.retain(|flag| *flag != "fail-fast");
-        calm
+    pub(super) fn baseline(&self) -> Self {
+        let mut baseline = Self { processes: 1, ..self.clone() };
+        baseline.flags.retain(|flag| *flag != "fail-fast");
+        baseline
     }
 
     /// Whether the suite runs without the engine.
     pub(super) fn is_direct(&self) -> bool {
-        self.way == LaunchMode::Ginkgo && self.shards.is_none()
+        self.mode == LaunchMode::Ginkgo && self.shards.is_none()
     }
 
-    pub(super) fn has(&self, wanted: &str) -> bool {
-        self.flags.iter().any(|flag| name(flag) == wanted)
+    pub(super) fn has(&self, flag_name: &str) -> bool {
+        self.flags.iter().any(|flag| name(flag) == flag_name)
     }
 
     /// The flags of `ginkgo` and `multibeam ginkgo`, for a shell.
     pub(super) fn for_ginkgo(&self) -> String {
-        let flags = self.flags.iter().map(|flag| word("--", flag));
+        let flags = self.flags.iter().map(|flag| shell_argument("--", flag));
         format!("--procs={}{}{}", self.processes, self.seed_flag(), String::from_iter(flags))
     }
 
     /// The flags of `multibeam run`, for a shell. They end with the arguments of the suite.
     pub(super) fn for_run(&self) -> String {
-        let (mut own, mut passed_on) = (String::new(), String::new());
+        let (mut run_flags, mut suite_args) = (String::new(), String::new());
         for flag in &self.flags {
             if FLAGS_OF_RUN.contains(&name(flag)) {
-                own += &word("--", flag);
+                run_flags += &shell_argument("--", flag);
             } else {
-                passed_on += &word("--ginkgo.", flag);
+                suite_args += &shell_argument("--ginkgo.", flag);
             }
         }
-        format!("--processes={}{}{own} --{passed_on}", self.processes, self.seed_flag())
+        format!("--processes={}{}{run_flags} --{suite_args}", self.processes, self.seed_flag())
     }
 
     /// These options as a run file with two clusters.
@@ -167,15 +167,15 @@ impl Options {
         file.set(&["suite", "args"], args).text()
     }
 
-    /// Whether one session runs all specs, so that the suite begins and ends once.
+    /// Whether one session runs all specs, so that the suite starts and finishes once.
     pub(super) fn has_one_session(&self) -> bool {
-        self.shards.is_none() && self.way != LaunchMode::RunOnTwoClusters
+        self.shards.is_none() && self.mode != LaunchMode::RunOnTwoClusters
     }
 
     pub(super) fn use_one_session(&mut self) {
         self.shards = None;
-        if self.way == LaunchMode::RunOnTwoClusters {
-            self.way = LaunchMode::Run;
+        if self.mode == LaunchMode::RunOnTwoClusters {
+            self.mode = LaunchMode::Run;
         }
     }
 
@@ -188,7 +188,7 @@ fn name(flag: &'static str) -> &'static str {
     flag.split('=').next().unwrap()
 }
 
-fn word(prefix: &str, flag: &str) -> String {
+fn shell_argument(prefix: &str, flag: &str) -> String {
     match flag.split_once('=') {
         Some((name, value)) => format!(" {prefix}{name}='{value}'"),
         None => format!(" {prefix}{flag}"),

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use multibeam_e2e::{Program, Results, Scratch, program_path, suites};
 
+use super::artifacts::{CommandArtifacts, Report};
 use super::options::{LaunchMode, Options};
-use super::seen::{CommandArtifacts, Report};
 use super::suite::Suite;
 
 /// A command takes about a second. One that takes this long hangs.
@@ -17,9 +17,9 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(90);
 /// How many lines of each command's output a failure shows.
 const SHOWN_LINES: usize = 25;
 
-const REPORTS: &str = "--no-color --json-report=report.json --junit-report=junit.xml";
+const REPORT_FLAGS: &str = "--no-color --json-report=report.json --junit-report=junit.xml";
 
-/// Answers the questions by which Multibeam knows Kubernetes' suite.
+/// A wrapper that answers the flags by which Multibeam recognizes Kubernetes' suite.
 const LIKE_KUBERNETES: &str = r#"#!/bin/sh
 case " $* " in
   *"-version "*) echo v1.36.0 ;;
@@ -63,8 +63,8 @@ impl Session {
         session
     }
 
-    /// Begins a step. The suite changes because a variable names another file, or because its file changes.
-    pub(super) fn describe(&mut self, suite: &Suite, is_new_file: bool) {
+    /// Starts a step. The suite changes because a variable names another file, or because its file changes.
+    pub(super) fn start_step(&mut self, suite: &Suite, is_new_file: bool) {
         self.step += 1;
         self.output.clear();
         self.script.push(format!("\n# Step {}", self.step));
@@ -74,8 +74,8 @@ impl Session {
         self.write(&self.description.clone(), &suite.text());
     }
 
-    /// Runs another suite than that of this step with the real `ginkgo`.
-    pub(super) fn run_calm(&mut self, suite: &Suite, options: &Options) -> CommandArtifacts {
+    /// Runs the baseline variant of this step's suite with the real `ginkgo`.
+    pub(super) fn run_baseline(&mut self, suite: &Suite, options: &Options) -> CommandArtifacts {
         self.write("calm.json", &suite.text());
         let program = self.start_ginkgo("calm", "calm.json", options);
         self.finish_ginkgo("calm", program)
@@ -96,21 +96,21 @@ impl Session {
         let directory = format!("{name}-{}", self.step);
         self.start(format!(
             "GENERATED_SUITE=$PWD/{description} GENERATED_STATE=$PWD/{directory} \
-             \"$GINKGO\" {} {REPORTS} --output-dir={directory} generated.test",
+             \"$GINKGO\" {} {REPORT_FLAGS} --output-dir={directory} generated.test",
             options.for_ginkgo()
         ))
     }
 
     fn finish_ginkgo(&mut self, name: &str, program: Program) -> CommandArtifacts {
         let statuses = vec![self.wait(name, program)];
-        let directory = self.at(&format!("{name}-{}", self.step));
+        let directory = self.path_of(&format!("{name}-{}", self.step));
         let reports = Vec::from_iter(read_reports(&directory));
         CommandArtifacts { statuses, reports, ..CommandArtifacts::from_state(&directory) }
     }
 
     fn run_multibeam(&mut self, options: &Options) -> CommandArtifacts {
         let earlier = self.runs();
-        if options.way == LaunchMode::RunOnTwoClusters {
+        if options.mode == LaunchMode::RunOnTwoClusters {
             self.write("run.yaml", &options.run_file());
         }
         let statuses = (1..=options.shards.unwrap_or(1)).map(|shard| {
@@ -126,23 +126,23 @@ impl Session {
         // The directory has the same name in each step, so that no variable changes unless the case wants it.
         let directory = format!("ours-{}", self.step);
         self.shell(format!("mkdir -p ours && mv ours {directory}"));
-        let directory = self.at(&directory);
-        let mut seen =
+        let directory = self.path_of(&directory);
+        let mut artifacts =
             CommandArtifacts { statuses, merged, ..CommandArtifacts::from_state(&directory) };
         if options.shards.is_none() {
-            seen.reports.extend(read_reports(&directory));
+            artifacts.reports.extend(read_reports(&directory));
         }
         // There is no run if no spec is selected, and there are two with `--repeat`.
         if let [run] = Vec::from_iter(self.runs().difference(&earlier))[..] {
             let summary = Results::at(run.clone()).summary();
-            seen.verdict = summary["verdict"].as_str().map(str::to_owned);
+            artifacts.verdict = summary["verdict"].as_str().map(str::to_owned);
             for target in summary["targets"].as_array().unwrap() {
                 let files = run.join(target["dir"].as_str().unwrap());
                 let report = Report::read(&files.join("report.json"), &files.join("junit_01.xml"));
-                seen.reports.extend(report);
+                artifacts.reports.extend(report);
             }
         }
-        seen
+        artifacts
     }
 
     fn multibeam_line(&self, options: &Options, shard: u32) -> String {
@@ -158,9 +158,10 @@ impl Session {
         }
         let run = format!("\"$MULTIBEAM\" run --plain --results {results}");
         let flags = options.for_ginkgo();
-        let ginkgo =
-            format!("\"$MULTIBEAM\" ginkgo {flags} {REPORTS} --output-dir=ours generated.test");
-        match options.way {
+        let ginkgo = format!(
+            "\"$MULTIBEAM\" ginkgo {flags} {REPORT_FLAGS} --output-dir=ours generated.test"
+        );
+        match options.mode {
             LaunchMode::Ginkgo if options.shards.is_none() => format!("{line} {ginkgo}"),
             LaunchMode::Ginkgo | LaunchMode::GinkgoWithResults => {
                 format!("{line} MULTIBEAM_RESULTS={results} {ginkgo}")
@@ -176,7 +177,7 @@ impl Session {
         self.scratch.runs().iter().map(|run| run.path().to_owned()).collect()
     }
 
-    fn at(&self, name: &str) -> PathBuf {
+    fn path_of(&self, name: &str) -> PathBuf {
         self.scratch.path().join(name)
     }
 
@@ -189,7 +190,7 @@ impl Session {
         self.script.push(line);
     }
 
-    /// The program takes the place of the shell, so that it can be killed if it hangs.
+    /// The command replaces the shell, so that it can be killed if it hangs.
     fn start(&mut self, line: String) -> Program {
         let program = self.spawn(&format!("exec env {}", line.replace("$PWD", "\"$PWD\"")));
         self.script.push(line);
@@ -206,16 +207,16 @@ impl Session {
     }
 
     fn wait(&mut self, name: &str, mut program: Program) -> i32 {
-        let begun = Instant::now();
+        let started = Instant::now();
         while !program.has_ended() {
-            assert!(begun.elapsed() < COMMAND_TIMEOUT, "{name} hangs");
+            assert!(started.elapsed() < COMMAND_TIMEOUT, "{name} hangs");
             std::thread::sleep(Duration::from_millis(5));
         }
-        let ended = program.wait();
-        let lines = Vec::from_iter(ended.stdout.lines().chain(ended.stderr.lines()));
-        let end = lines[lines.len().saturating_sub(SHOWN_LINES)..].join("\n  ");
-        self.output.push(format!("--- {name} has exited with {}:\n  {end}", ended.code()));
-        ended.code()
+        let output = program.wait();
+        let lines = Vec::from_iter(output.stdout.lines().chain(output.stderr.lines()));
+        let tail = lines[lines.len().saturating_sub(SHOWN_LINES)..].join("\n  ");
+        self.output.push(format!("--- {name} has exited with {}:\n  {tail}", output.code()));
+        output.code()
     }
 }
 
@@ -232,7 +233,7 @@ impl Drop for Session {
             String::from_iter(variables),
             self.script.join("\n")
         );
-        let _ = fs::write(self.at("repeat.sh"), &script);
+        let _ = fs::write(self.path_of("repeat.sh"), &script);
         eprintln!("{}\n--- repeat.sh, which repeats this case:\n{script}", self.output.join("\n"));
     }
 }

@@ -7,7 +7,7 @@ pub(super) struct Suite {
     pub(super) main: Main,
     /// The options that the suite's code sets.
     pub(super) config: Vec<&'static str>,
-    /// How many more specs there are. They are pending.
+    /// The number of extra specs, which are all pending.
     pub(super) padding: u32,
     pub(super) nodes: Vec<Node>,
 }
@@ -36,7 +36,7 @@ pub(super) struct Node {
     pub(super) line: Option<u32>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) marks: Vec<&'static str>,
-    /// What it does the first time, the second time, and so on. The last entry repeats.
+    /// The node's action at its first run, its second, and so on. The last entry repeats.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) does: Vec<&'static str>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -44,13 +44,13 @@ pub(super) struct Node {
 }
 
 /// Whether an action ends its process.
-pub(super) fn is_crash(does: &str) -> bool {
-    does == "goroutine" || does.starts_with("exit=")
+pub(super) fn is_crash(action: &str) -> bool {
+    action == "goroutine" || action.starts_with("exit=")
 }
 
 /// Whether an action ends its suite.
-pub(super) fn is_stop(does: &str) -> bool {
-    matches!(does, "abort" | "hang-suite")
+pub(super) fn is_stop(action: &str) -> bool {
+    matches!(action, "abort" | "hang-suite")
 }
 
 /// How traces and reports name a spec. Several specs can have the same key.
@@ -97,10 +97,10 @@ impl Suite {
     }
 
     pub(super) fn visit(&mut self, mut visit: impl FnMut(&mut Node)) {
-        let mut open = Vec::from_iter(&mut self.nodes);
-        while let Some(node) = open.pop() {
+        let mut pending = Vec::from_iter(&mut self.nodes);
+        while let Some(node) = pending.pop() {
             visit(node);
-            open.extend(&mut node.children);
+            pending.extend(&mut node.children);
         }
     }
 
@@ -113,7 +113,7 @@ impl Suite {
     }
 
     pub(super) fn has_serial_spec_with_random_name(&self) -> bool {
-        let has_both = |node: &Node, own, inner| node.has(own) && node.contains(inner);
+        let has_both = |node: &Node, outer, inner| node.has(outer) && node.contains(inner);
         self.all().iter().any(|node| {
             has_both(node, "Serial", "RandomName") || has_both(node, "RandomName", "Serial")
         })
@@ -129,31 +129,33 @@ impl Suite {
     }
 
     /// Whether this node fails in one process only. Which one that is depends on timing.
-    pub(super) fn is_uneven(&self, id: u32) -> bool {
+    pub(super) fn fails_in_one_process(&self, id: u32) -> bool {
         self.node(id).is_some_and(|node| node.is_suite_node() && node.does.len() > 1)
     }
 
     /// Whether something in it can keep selected specs from running.
     pub(super) fn can_end_early(&self) -> bool {
         let ends = |node: &&Node| {
-            self.is_uneven(node.id) || node.does.iter().any(|does| is_crash(does) || is_stop(does))
+            self.fails_in_one_process(node.id)
+                || node.does.iter().any(|action| is_crash(action) || is_stop(action))
         };
         self.main.before.is_some() || self.all().iter().any(ends)
     }
 
     /// The same suite, but what would end a process or the suite only fails its spec. No run of the original can
     /// do more than a run of this one.
-    pub(super) fn calm(&self) -> Self {
-        let mut calm = Self { main: Main::default(), ..self.clone() };
-        calm.visit(|node| {
+    pub(super) fn baseline(&self) -> Self {
+        let mut baseline = Self { main: Main::default(), ..self.clone() };
+        baseline.visit(|node| {
             if node.is_suite_node() || node.kind == "Describe" {
-                node.does.retain(|does| *does == "skip");
+                node.does.retain(|action| *action == "skip");
             }
-            for does in node.does.iter_mut().filter(|does| is_crash(does) || is_stop(does)) {
-                *does = "fail";
+            for action in node.does.iter_mut().filter(|action| is_crash(action) || is_stop(action))
+            {
+                *action = "fail";
             }
         });
-        calm
+        baseline
     }
 
     /// JSON with one line for each top-level node.

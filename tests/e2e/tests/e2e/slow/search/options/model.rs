@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::pick;
 use crate::support::generated::{check_after, it, node, ordered};
 
-/// Texts and labels. Some begin with another one, or differ from it only in a tag or a label.
+/// Spec texts and labels. Some have another one as a prefix, or differ from it only in a tag or a label.
 const NAMES: [(&str, &str); 6] = [
     ("keeps an item [Slow]", ""),
     ("keeps an item after a restart [Slow]", ""),
@@ -26,8 +26,8 @@ pub(super) struct Spec {
     text: &'static str,
     label: &'static str,
     /// An action of the generated suite, or [`FLAKE`] to fail only the first time.
-    pub(super) does: &'static str,
-    is_noted: bool,
+    pub(super) action: &'static str,
+    is_known_failure: bool,
     is_serial: bool,
 }
 
@@ -44,41 +44,41 @@ pub(super) enum NonSpecFailure {
 #[derive(Debug)]
 pub(super) struct Model {
     pub(super) specs: Vec<Spec>,
-    /// So many of the first specs are in an Ordered container.
+    /// The number of leading specs that are in an Ordered container.
     ordered: usize,
-    pub(super) outside: Option<NonSpecFailure>,
+    pub(super) non_spec_failure: Option<NonSpecFailure>,
 }
 
-/// What the oracle needs to know beside the suite.
+/// Facts about the run that the oracle needs besides the suite.
 #[derive(Clone, Copy)]
 pub(super) struct Conditions {
     /// Whether failed specs got a second run.
     pub(super) forgives_flakes: bool,
-    /// A small suite may be over before its second cluster begins.
+    /// A small suite may finish before its second cluster starts.
     pub(super) has_used_east: bool,
 }
 
 impl Model {
-    /// The oracle.
-    pub(super) fn passes(&self, given: Conditions) -> bool {
+    /// The oracle: whether the job must pass.
+    pub(super) fn passes(&self, conditions: Conditions) -> bool {
         let mut is_container_broken = false;
-        for (at, spec) in self.specs.iter().enumerate() {
-            let is_ordered = at < self.ordered;
-            let needs_note = match spec.does {
+        for (index, spec) in self.specs.iter().enumerate() {
+            let is_ordered = index < self.ordered;
+            let needs_note = match spec.action {
                 _ if is_ordered && is_container_broken => true,
                 "pass" => false,
-                FLAKE => !given.forgives_flakes,
+                FLAKE => !conditions.forgives_flakes,
                 "race" | "leak" | "goroutine" | "exit=0" => return false,
                 _ => true,
             };
-            if needs_note && !spec.is_noted {
+            if needs_note && !spec.is_known_failure {
                 return false;
             }
             is_container_broken |= needs_note;
         }
-        match self.outside {
+        match self.non_spec_failure {
             None => true,
-            Some(NonSpecFailure::LastCheck) => !given.has_used_east,
+            Some(NonSpecFailure::LastCheck) => !conditions.has_used_east,
             Some(_) => false,
         }
     }
@@ -88,58 +88,60 @@ impl Model {
     pub(super) fn new(
         rng: &mut Rng,
         faults: &[&'static str],
-        outside: &[NonSpecFailure],
+        non_spec_failures: &[NonSpecFailure],
         has_flake: bool,
     ) -> Self {
         let mut names = NAMES;
         let count = rng.usize(2..=4);
-        // Similar names are neighbours.
+        // Similar names are adjacent.
         names.rotate_left(pick(rng, &[0, 0, 0, 3, 4]));
         rng.shuffle(&mut names[..count]);
         let spec = |&(text, label)| Spec {
             text,
             label,
-            does: "pass",
-            is_noted: rng.bool(),
+            action: "pass",
+            is_known_failure: rng.bool(),
             is_serial: rng.u8(..4) == 0,
         };
         let specs = names[..count].iter().map(spec).collect();
-        let mut this = Self { specs, ordered: pick(rng, &[0, 0, 0, 2, count]), outside: None };
+        let mut model =
+            Self { specs, ordered: pick(rng, &[0, 0, 0, 2, count]), non_spec_failure: None };
         let forgiven = rng.usize(..count);
         if has_flake || rng.u8(..3) == 0 {
-            this.specs[forgiven].does = if has_flake { FLAKE } else { "fail" };
-            this.specs[forgiven].is_noted = !has_flake;
+            model.specs[forgiven].action = if has_flake { FLAKE } else { "fail" };
+            model.specs[forgiven].is_known_failure = !has_flake;
         }
         let faulty = (forgiven + rng.usize(1..count)) % count;
         match rng.u8(..8) {
             0 => {}
-            1..3 => this.outside = Some(pick(rng, outside)),
-            _ => this.specs[faulty].does = pick(rng, faults),
+            1..3 => model.non_spec_failure = Some(pick(rng, non_spec_failures)),
+            _ => model.specs[faulty].action = pick(rng, faults),
         }
-        this
+        model
     }
 
-    /// The whole names of the noted specs, as Ginkgo prints them.
+    /// The notes file, with the full names of the known failures as Ginkgo prints them.
     pub(super) fn notes(&self) -> String {
-        let line = |(at, spec): (usize, &Spec)| {
-            let container = if at < self.ordered { "A basket " } else { "" };
-            let label = match (spec.label, spec.is_serial && at >= self.ordered) {
+        let line = |(index, spec): (usize, &Spec)| {
+            let container = if index < self.ordered { "A basket " } else { "" };
+            let label = match (spec.label, spec.is_serial && index >= self.ordered) {
                 ("", _) => String::new(),
                 (label, false) => format!(" [{label}]"),
                 (label, true) => format!(" [{label}, Serial]"),
             };
             format!("known {container}{}{label}\n", spec.text)
         };
-        self.specs.iter().enumerate().filter(|(_, spec)| spec.is_noted).map(line).collect()
+        self.specs.iter().enumerate().filter(|(_, spec)| spec.is_known_failure).map(line).collect()
     }
 
     /// The description for the generated suite. `pause` chooses a spec or a suite node that waits before it acts.
     pub(super) fn description(&self, pause: Option<usize>) -> Value {
-        let spec = |(at, spec): (usize, &Spec)| {
-            let does = if spec.does == FLAKE { vec!["fail", "pass"] } else { vec![spec.does] };
+        let spec = |(index, spec): (usize, &Spec)| {
+            let action =
+                if spec.action == FLAKE { vec!["fail", "pass"] } else { vec![spec.action] };
             let label = (!spec.label.is_empty()).then(|| format!("Label={}", spec.label));
-            let serial = (spec.is_serial && at >= self.ordered).then(|| "Serial".to_owned());
-            let mut node = it(spec.text, &does);
+            let serial = (spec.is_serial && index >= self.ordered).then(|| "Serial".to_owned());
+            let mut node = it(spec.text, &action);
             node["marks"] = label.into_iter().chain(serial).collect();
             node
         };
@@ -147,19 +149,23 @@ impl Model {
         for kind in ["BeforeSuite", "AfterSuite", "ReportAfterSuite"] {
             nodes.push(node(
                 kind,
-                &[if self.outside == Some(NonSpecFailure::Node(kind)) { "fail" } else { "pass" }],
+                &[if self.non_spec_failure == Some(NonSpecFailure::Node(kind)) {
+                    "fail"
+                } else {
+                    "pass"
+                }],
             ));
         }
-        if let Some(at) = pause.map(|pause| pause % nodes.len()) {
-            let does = nodes[at]["does"][0].as_str().unwrap().to_owned();
+        if let Some(index) = pause.map(|pause| pause % nodes.len()) {
+            let action = nodes[index]["does"][0].as_str().unwrap().to_owned();
             // A stop interrupts a spec, but waits for the last suite nodes.
-            let then = if at < self.specs.len() { "hang" } else { &does };
-            nodes[at]["does"] = json!([format!("pause+{then}"), does]);
+            let then = if index < self.specs.len() { "hang" } else { &action };
+            nodes[index]["does"] = json!([format!("pause+{then}"), action]);
         }
         let container: Vec<_> = nodes.drain(..self.ordered).collect();
         nodes.push(ordered("A basket", &container));
         let mut main = json!({});
-        match self.outside {
+        match self.non_spec_failure {
             Some(NonSpecFailure::GoTest) => main["beside"] = json!("fail"),
             Some(NonSpecFailure::TestMain(how)) => main["after"] = json!(how),
             Some(NonSpecFailure::LastCheck) => nodes.extend([

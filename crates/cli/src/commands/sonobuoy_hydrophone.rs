@@ -1,0 +1,33 @@
+//! `multibeam sonobuoy` and `multibeam hydrophone`: drop-in replacements for those tools.
+
+use std::io;
+
+use multibeam_files::BlockingWriter;
+use multibeam_rt::drain::Signals;
+use multibeam_switching::{Tool, internal};
+
+use crate::args::RawArgs;
+use crate::error::{CliError, Exit, OrExitStatus as _};
+use crate::notices::stderr_notices;
+
+/// Runs a Sonobuoy or Hydrophone command line. As in both tools, every error gives exit status 1.
+pub(super) async fn run(tool: Tool, args: RawArgs) -> Result<Exit, CliError> {
+    let has_succeeded = run_tool(tool, args).await.map_err(CliError::print_now).unwrap_or(false);
+    Ok(if has_succeeded { Exit::SUCCESS } else { Exit::FAILED })
+}
+
+async fn run_tool(tool: Tool, args: RawArgs) -> Result<bool, CliError> {
+    let args: Result<Vec<String>, _> = args.args.into_iter().map(|arg| arg.into_string()).collect();
+    let args = args.map_err(|arg| CliError::input(format!("expected UTF-8, got {arg:?}")))?;
+    let mut signals = Signals::new().or_exit_status(Exit::ENVIRONMENT)?;
+    let mut out = BlockingWriter(io::stdout());
+    let notices = stderr_notices();
+    tokio::select! {
+        result = internal::run_command_line(tool, &args, env!("MULTIBEAM_VERSION"), &mut out, &notices) => Ok(result?),
+        _ = signals.recv() => {
+            let cleanup_command = if tool == Tool::Sonobuoy { "sonobuoy delete" } else { "hydrophone --cleanup" };
+            Err(CliError::environment("interrupted")
+                .hint(format!("a run that has started continues; `{cleanup_command}` ends it")))
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! Records which targets a run or a merge should have, so that the CI check `multibeam grid --gate` can detect missing
+//! results.
+
+use std::path::Path;
+
+use multibeam_ginkgo::argv::given::take_flag_values;
+use multibeam_model::run::TargetSpec;
+use multibeam_reader::own;
+use multibeam_results::expected::{
+    EXPECTED_JSON, EXPECTED_JSON_FORMAT, ExpectedResults, ExpectedTarget, MatrixScope,
+    RunFileOutline,
+};
+use multibeam_runfile::Severity;
+use multibeam_state::RunDirOwner;
+use multibeam_text::truncate_to_bytes;
+use sha2::{Digest as _, Sha256};
+
+use super::checksums::write_with_checksum;
+use crate::setup::run_file::load::LoadedRunFile;
+use crate::support::clock::now_as_go_time;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+
+/// The environment variables that hold the pipeline id on GitHub, GitLab, and Buildkite. The id stays the same when a
+/// job is retried.
+const PIPELINE_ID_VARIABLES: [&str; 3] = ["GITHUB_RUN_ID", "CI_PIPELINE_ID", "BUILDKITE_BUILD_ID"];
+
+/// The flags of a suite that select specs.
+const FILTER_FLAGS: [&str; 6] = [
+    "ginkgo.sem-ver-filter",
+    "ginkgo.focus",
+    "ginkgo.skip",
+    "ginkgo.label-filter",
+    "ginkgo.focus-file",
+    "ginkgo.skip-file",
+];
+
+/// The reason why a run did not start is truncated to this length.
+const MAX_REASON_BYTES: usize = 500;
+
+/// The pipeline or workflow run of this job.
+pub(crate) fn ci_pipeline_id() -> Option<String> {
+    PIPELINE_ID_VARIABLES
+        .iter()
+        .find_map(|name| std::env::var(name).ok().filter(|value| !value.is_empty()))
+}
+
+/// Creates the expected results of a run that starts now. The caller fills in `known_failures_text`. `file` is the
+/// user's run file.
+pub(crate) fn new_record(
+    scope: MatrixScope,
+    targets: &[TargetSpec],
+    file: Option<&LoadedRunFile>,
+) -> ExpectedResults {
+    let run_file = file.map(|file| RunFileOutline {
+        name: file.run.name.clone(),
+        file: Path::new(&file.name).file_name().unwrap_or_default().to_string_lossy().into_owned(),
+        targets: file.all_targets.clone(),
+    });
+    let mut filter_digest = Sha256::new();
+    for TargetSpec { suite, .. } in targets {
+        let flags = FILTER_FLAGS.map(|flag| take_flag_values(&mut suite.args.clone(), &[flag]));
+        let filters = serde_json::json!([suite.focus, suite.skip, suite.label_filter, flags]);
+        filter_digest.update(filters.to_string());
+    }
+    let is_unmerged = scope != MatrixScope::Merged;
+    let targets = targets.iter().map(|target| {
+        (
+            target.name.clone(),
+            ExpectedTarget { labels: target.labels.clone(), ..ExpectedTarget::default() },
+        )
+    });
+    ExpectedResults {
+        format: EXPECTED_JSON_FORMAT,
+        created: now_as_go_time(),
+        scope,
+        run_file,
+        targets: targets.collect(),
+        known_failures_text: None,
+        name: None,
+        filters_digest: is_unmerged.then(|| hex::encode(filter_digest.finalize())),
+        pipeline: ci_pipeline_id().filter(|_| is_unmerged),
+        not_started_reason: None,
+    }
+}
+
+/// Records why a run did not start. Only the error's first line is kept, because later lines may quote suite output or
+/// a run file, which may contain secrets.
+pub(crate) fn with_start_failure(expected: ExpectedResults, error: &Error) -> ExpectedResults {
+    let findings = error.findings().and_then(|findings| findings.in_file.as_ref());
+    let first_error = findings.and_then(|diagnostics| {
+        diagnostics.items.iter().find(|diagnostic| diagnostic.severity == Severity::Error)
+    });
+    let reason = truncate_to_bytes(
+        first_error
+            .map_or(error.message(), |diagnostic| &diagnostic.message)
+            .lines()
+            .next()
+            .unwrap_or_default(),
+        MAX_REASON_BYTES,
+    );
+    // If the line ends in a clause such as "; its output:", that clause only introduces the omitted lines, so drop it
+    // too.
+    let reason = reason
+        .strip_suffix(':')
+        .and_then(|reason| reason.rsplit_once("; "))
+        .map_or(reason, |(reason, _)| reason);
+    ExpectedResults { not_started_reason: Some(reason.to_owned()), ..expected }
+}
+
+/// Copies the expected results of the newest run. This is the fallback for a new run that has no run file and whose
+/// targets cannot be determined. Returns `None` if the newest run had a run file, had a scope other than `Whole` (such
+/// as a merge), or is not named `name`.
+pub(crate) fn copy_from_latest_run(
+    results_dir: &Path,
+    name: Option<&str>,
+) -> Option<ExpectedResults> {
+    let latest_record = own::all_run_directories(results_dir)
+        .iter()
+        .rev()
+        .find_map(|run| own::read_expected_results(run.path()).ok()?)?;
+    let is_similar = latest_record.run_file.is_none()
+        && latest_record.scope == MatrixScope::Whole
+        && name.is_none_or(|name| latest_record.name.as_deref() == Some(name));
+    is_similar.then(|| ExpectedResults {
+        created: now_as_go_time(),
+        pipeline: ci_pipeline_id(),
+        not_started_reason: None,
+        ..latest_record
+    })
+}
+
+/// Writes the record, if the run has one.
+pub(crate) fn write_record(
+    dir_lock: &RunDirOwner,
+    expected: Option<ExpectedResults>,
+) -> Result<(), Error> {
+    let Some(expected) = expected else { return Ok(()) };
+    let json = serde_json::to_string_pretty(&expected).or_fail(ErrorKind::Environment)?;
+    write_with_checksum(dir_lock, EXPECTED_JSON, (json + "\n").as_bytes())
+}

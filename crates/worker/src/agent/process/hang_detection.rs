@@ -1,0 +1,210 @@
+//! Interrupts a hung spec, without hitting the spec after it.
+//!
+//! The coordinator orders the interrupt, but its information may be stale. So the worker times the running spec too,
+//! and interrupts it only after seeing it exceed its time limit.
+//!
+//! Ginkgo reports a spec only after its clean-up. If a spec fails and then hangs in its clean-up, killing the process
+//! would lose that failure. Instead, further interrupts make Ginkgo skip the clean-up. The process is killed when the
+//! report arrives, and the report counts only if the spec had failed before it was interrupted.
+
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use multibeam_ginkgo::protocol::Request;
+use multibeam_model::link::{ProcessOrder, StopMode};
+use multibeam_rt::clock::Stopwatch;
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until};
+
+use super::ProcessSupervisor;
+use crate::driver::{Driver, Input, Ticket, is_non_interrupt_failure};
+use crate::guard::wire::Signal;
+use crate::suite::server::IncomingRequest;
+
+/// How often the running spec's elapsed time is checked.
+const HANG_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The delay between requesting a hung spec's progress report and interrupting the spec.
+const PROGRESS_REPORT_WAIT: Duration = Duration::from_secs(2);
+
+/// How long a signal may take to arrive. If the spec ends within this time, the process is kept waiting, so that the
+/// signal cannot hit the next spec.
+const SIGNAL_TIME: Duration = Duration::from_secs(1);
+
+/// How long to wait for a hung spec's report after its grace period. Ginkgo needs up to two more interrupts before it
+/// sends the report.
+const LAST_REPORT_TIME: Duration = Duration::from_secs(5);
+
+/// Times the running spec, and tracks the steps of stopping it if it hangs.
+#[derive(Debug)]
+pub(super) struct HangDetector {
+    running_for: Stopwatch,
+    /// The request on which the process is blocked between two specs.
+    blocked_on: Option<Ticket>,
+    stage: HangStage,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum HangStage {
+    Normal,
+    /// The coordinator says that a spec hangs.
+    Suspected,
+    /// The spec was asked for its progress after it had run for this long.
+    ProgressRequested(Duration),
+    Interrupted(Instant),
+    /// The spec has ended within its grace period.
+    Ended,
+    /// The spec has outlasted its grace period, and is interrupted again at each tick.
+    Forced,
+}
+
+/// The timer for checking the running spec. All processes tick at the same moments, so the worker wakes up only once
+/// for them.
+pub(super) fn hang_check_timer() -> Interval {
+    static FIRST: LazyLock<Instant> = LazyLock::new(Instant::now);
+    let mut ticks = interval_at(*FIRST, HANG_CHECK_INTERVAL);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    ticks
+}
+
+impl HangDetector {
+    pub(super) fn new() -> Self {
+        Self { running_for: Stopwatch::start(), blocked_on: None, stage: HangStage::Normal }
+    }
+
+    pub(super) fn suspect_hang(&mut self) {
+        if self.stage == HangStage::Normal {
+            self.stage = HangStage::Suspected;
+        }
+    }
+
+    /// Notes when a request shows that the process is between two specs.
+    pub(super) async fn on_request(&mut self, ticket: Ticket, request: &Request) {
+        use Request::{Counter, DidRun, HaveNonprimaryProcsFinished};
+
+        if matches!(request, Counter | DidRun(_) | HaveNonprimaryProcsFinished) {
+            self.blocked_on = Some(ticket);
+            match self.stage {
+                HangStage::ProgressRequested(_) => self.stage = HangStage::Suspected,
+                HangStage::Interrupted(at) => {
+                    sleep_until(at + SIGNAL_TIME).await;
+                    self.stage = HangStage::Ended;
+                }
+                HangStage::Normal | HangStage::Suspected | HangStage::Ended | HangStage::Forced => {
+                }
+            }
+        }
+    }
+
+    /// The request on which the process is blocked until its next spec, if any.
+    pub(super) fn request_between_specs(&self) -> Option<Ticket> {
+        self.blocked_on
+    }
+
+    /// How long the spec has run; `None` between two specs.
+    pub(super) fn spec_elapsed(&mut self) -> Option<Duration> {
+        self.blocked_on.is_none().then(|| self.running_for.elapsed())
+    }
+
+    pub(super) fn on_answer(&mut self, ticket: Ticket) {
+        if self.blocked_on.take_if(|waiting| *waiting == ticket).is_some() {
+            self.running_for = Stopwatch::start();
+        }
+    }
+
+    /// The signal that is due for the running spec. `limit` looks up the spec's time limit, and is called only once
+    /// the coordinator suspects a hang.
+    fn due_signal(&mut self, limit: impl FnOnce() -> Option<Duration>) -> Option<Signal> {
+        let elapsed = self.running_for.elapsed();
+        match self.stage {
+            HangStage::Suspected if self.blocked_on.is_none() && elapsed >= limit()? => {
+                self.stage = HangStage::ProgressRequested(elapsed);
+                Some(Signal::Progress)
+            }
+            HangStage::ProgressRequested(since) if elapsed >= since + PROGRESS_REPORT_WAIT => {
+                self.stage = HangStage::Interrupted(Instant::now());
+                Some(Signal::Interrupt)
+            }
+            HangStage::Forced => Some(Signal::Interrupt),
+            _ => None,
+        }
+    }
+}
+
+impl ProcessSupervisor {
+    /// Sends the signal that is due. For the first interrupt, returns the input that notifies the driver.
+    pub(super) async fn stop_if_hung(&mut self, driver: &Driver) -> Option<Input> {
+        let target = &self.context.target;
+        let signal =
+            self.hang_detector.due_signal(|| target.timeout_for(driver.running_spec()?))?;
+        if signal == Signal::Progress || self.hang_detector.stage == HangStage::Forced {
+            self.guard_control.signal(signal).await;
+            return None;
+        }
+        self.interrupt();
+        self.kill_after(self.context.target.limits.grace);
+        Some(Input::Order(ProcessOrder::Stop(StopMode::Hung)))
+    }
+
+    /// Kills a process whose grace period is over, unless its hung spec still has to be reported.
+    pub(super) async fn on_grace_period_end(&mut self) {
+        if let HangStage::Interrupted(_) = self.hang_detector.stage {
+            self.hang_detector.stage = HangStage::Forced;
+            self.kill_after(LAST_REPORT_TIME);
+        } else {
+            self.guard_control.kill().await;
+        }
+    }
+
+    /// Kills the process when a repeatedly interrupted spec finally sends its report. Returns `None` to discard that
+    /// report if the interrupt is the spec's only failure. All other requests are passed through.
+    pub(super) async fn filter_hung_spec_report(
+        &mut self,
+        incoming: IncomingRequest,
+    ) -> Option<IncomingRequest> {
+        if let (HangStage::Forced, Request::DidRun(report)) =
+            (self.hang_detector.stage, &incoming.request)
+        {
+            self.guard_control.kill().await;
+            if !is_non_interrupt_failure(&report.header) {
+                // Withhold the answer, so that the process cannot continue before it dies.
+                let ticket = self.next_ticket();
+                self.replies.insert(ticket, incoming.reply);
+                return None;
+            }
+        }
+        Some(incoming)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The signals that a spec with a 5 s limit gets within `seconds`, each with its time.
+    async fn signals(detector: &mut HangDetector, seconds: u32) -> Vec<(u32, Signal)> {
+        let mut sent = Vec::new();
+        for second in 1..=seconds {
+            tokio::time::advance(Duration::from_secs(1)).await;
+            sent.extend(
+                detector.due_signal(|| Some(Duration::from_secs(5))).map(|signal| (second, signal)),
+            );
+        }
+        sent
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_spec_is_interrupted_only_if_the_worker_sees_it_exceed_its_limit() {
+        let mut detector = HangDetector::new();
+        assert_eq!(signals(&mut detector, 9).await, [], "nobody has ordered it");
+        detector.suspect_hang();
+        assert_eq!(signals(&mut detector, 1).await, [(1, Signal::Progress)]);
+        detector.on_request(Ticket(1), &Request::Counter).await;
+        assert_eq!(signals(&mut detector, 9).await, [], "it waits between two specs");
+        detector.on_answer(Ticket(1));
+        tokio::time::advance(Duration::from_secs(600)).await;
+        assert_eq!(
+            signals(&mut detector, 9).await,
+            [(4, Signal::Progress), (6, Signal::Interrupt)]
+        );
+    }
+}
