@@ -357,7 +357,7 @@ fn members_join_as_learners_and_can_be_removed() {
     let other = members.iter().map(|member| member.id).find(|id| *id != next).unwrap();
     group.stop(other);
     group.run(10);
-    assert_eq!(members.len(), 2);
+    assert_eq!(group.nodes[&next].status().members.len(), 2);
 }
 
 #[test]

@@ -141,7 +141,8 @@ fn slow_the_findings_of_shards_survive_a_merge_without_secrets() {
     for shard in ["1/2", "2/2"] {
         let mut job =
             scratch.multibeam(split_args("run -f run.yaml --confirm-failures --results jobs"));
-        assert!(job.env("MULTIBEAM_SHARD", shard).output().unwrap().status.code() <= Some(1));
+        let code = job.env("MULTIBEAM_SHARD", shard).output().unwrap().status.code();
+        assert!(matches!(code, Some(0 | 1)), "{code:?}");
     }
     shell(&scratch, "tar -czf jobs.tgz --exclude .multibeam jobs");
     let (printed, merged) = new_run(&scratch, "merge jobs.tgz", 1);
