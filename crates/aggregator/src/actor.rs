@@ -100,7 +100,7 @@ pub(crate) enum OwnerRequest {
     },
     /// A request that is not a proposal.
     Node { request: NodeRequest, answer: oneshot::Sender<Answer> },
-    /// Accept nothing more, finish what is waiting, and stop.
+    /// Reject new requests, finish the queued ones, and stop.
     Close,
 }
 

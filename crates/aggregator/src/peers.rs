@@ -79,7 +79,7 @@ impl Peers {
         Self { shared: Arc::new(TransportState::new(config, connect, events, spawner)) }
     }
 
-    /// The service that receives what other members send. The layer in front of it
+    /// The service that receives messages from other members. The layer in front of it
     /// ([`multibeam_rt::access::RequireRole`]) must identify the caller; without that, nothing is accepted.
     #[must_use]
     pub fn server(&self) -> RaftServer<RaftService> {

@@ -136,7 +136,7 @@ pub enum PayloadError {
 /// Writes one file. `target` is `None` for the files of the whole run.
 ///
 /// # Errors
-/// If there is no such file, or something that it is made from cannot be read or written. The output is then
+/// If the file is unknown, its source data cannot be read, or writing fails. The output is then
 /// incomplete.
 pub fn render(
     ledger: &LedgerHandle,

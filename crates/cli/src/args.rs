@@ -90,7 +90,7 @@ Options: --color WHEN, --log FILTER, --version. See `multibeam COMMAND --help` f
 Exit status of run, attach, and status --watch: 0 passed, 1 specs failed, 2 incomplete,
 3 invalid input, 4 environment error.")]
 struct CommandLine {
-    /// What to do.
+    /// The subcommand.
     #[command(subcommand)]
     command: Command,
 
@@ -142,7 +142,7 @@ impl From<ColorChoice> for Option<bool> {
     }
 }
 
-/// What to do.
+/// The subcommands of `multibeam`.
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Print a commented example of a run file or product file.

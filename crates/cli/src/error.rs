@@ -82,7 +82,7 @@ pub enum CliError {
     /// The output went unread because its pipe was closed, as by `| head`. No message is printed, and the exit status
     /// is 0.
     Unread,
-    /// Already printed by [`CliError::print_now`].
+    /// The error has already been printed.
     Printed(Exit),
 }
 

@@ -53,7 +53,7 @@ pub struct Operation {
     pub category: String,
     /// Group, version, and kind of the objects that it is about; empty for discovery.
     pub object: [String; 3],
-    /// What it does: `list`, `get`, `post`, `connect`, and so on; empty for discovery.
+    /// The operation's action: `list`, `get`, `post`, `connect`, and so on; empty for discovery.
     pub action: String,
     /// Whether the OpenAPI description marks it as deprecated, as it does for all `/watch/` paths.
     pub deprecated: bool,

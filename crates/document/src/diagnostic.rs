@@ -84,7 +84,7 @@ pub enum Code {
 pub struct Diagnostic {
     /// How serious it is.
     pub severity: Severity,
-    /// What kind of finding it is.
+    /// The kind of finding.
     pub code: Code,
     /// Line, from 1.
     pub line: usize,

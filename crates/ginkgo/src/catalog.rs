@@ -100,7 +100,7 @@ pub struct RequiredTest {
     /// The release that added the test to the conformance suite, and later releases that changed the test:
     /// `v1.9, v1.18`.
     pub release: String,
-    /// What the test demands of a cluster. Workers of earlier versions do not send it.
+    /// The cluster behavior that the test requires. Workers of earlier versions do not send it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub description: String,
 }

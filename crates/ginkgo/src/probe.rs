@@ -108,7 +108,7 @@ pub struct ProbeOutcome {
     pub suite: SuiteReport,
 }
 
-/// What to do after a request.
+/// The action to take after a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProbeAction {
     /// Answer the request.

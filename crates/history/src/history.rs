@@ -314,7 +314,7 @@ impl History {
             .expect("writing to memory cannot fail and every type has a known shape")
     }
 
-    /// Reads what [`History::encode`] wrote.
+    /// Decodes the output of [`History::encode`].
     ///
     /// # Errors
     /// An unknown format or damaged bytes.

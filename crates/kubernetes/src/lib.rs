@@ -12,7 +12,7 @@
 //! | `plugins` | runs plugins in Sonobuoy's format | [`plugins::PluginPod`] |
 //! | `observe` | reads objects, changes, and logs, to explain failures | [`snapshot`], [`inspect`], [`watch`] |
 //!
-//! Decisions are made by small pure functions, such as [`lock::decide`] and [`cleanup::plan`], and applied by a thin
+//! Decisions are made by small pure functions, such as [`lock::decide()`] and [`cleanup::plan()`], and applied by a thin
 //! asynchronous layer around `kube`. The crate keeps these invariants:
 //!
 //! - It never puts a secret (token, key, output of an exec plugin) in an error, a log line, or a `Debug`

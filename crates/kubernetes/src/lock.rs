@@ -1,7 +1,7 @@
 //! One run at a time on a cluster: a `coordination.k8s.io/v1` Lease that the run's workers hold
 //! together.
 //!
-//! [`decide`] interprets the Lease; [`RunLock`] reads, writes, and renews it. Times in the Lease are the API
+//! [`decide()`] interprets the Lease; [`RunLock`] reads, writes, and renews it. Times in the Lease are the API
 //! server's, so workers with different clocks agree.
 //!
 //! The Lease is in kube-system, where all versions of Multibeam look for it. If a cluster rejects it there, `default`

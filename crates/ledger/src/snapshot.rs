@@ -75,7 +75,7 @@ impl Ledger {
         bytes
     }
 
-    /// Reads what [`Ledger::snapshot`] wrote.
+    /// Decodes the output of [`Ledger::snapshot`].
     ///
     /// # Errors
     /// An unknown format, or bytes that differ from those that were written.

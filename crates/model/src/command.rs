@@ -98,7 +98,7 @@ pub enum Command {
 /// A change of one run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
-    /// A coordinator decides something. Refused when its epoch is not the newest.
+    /// Records a coordinator's decisions. Refused if a coordinator with a newer epoch has taken over.
     Decide {
         /// The coordinator's epoch.
         epoch: Epoch,

@@ -19,7 +19,7 @@ use crate::time::Timestamp;
 /// The version of the event format. It is in the first line of every stream.
 pub const EVENT_FORMAT: u32 = 1;
 
-/// One thing that happened in a run.
+/// An event in a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Event {
@@ -92,7 +92,7 @@ pub enum EventKind {
         cluster: ClusterId,
         /// The target.
         target: TargetId,
-        /// Why, and what to do.
+        /// The reason, and how to fix it.
         reason: String,
     },
     /// A worker that was refused may serve the target after all.
@@ -143,7 +143,7 @@ pub enum EventKind {
         #[serde(default)]
         since: Timestamp,
     },
-    /// How the specs of a target have ended according to the ledger. This replaces what earlier events said.
+    /// A target's spec results according to the ledger. They replace the results from earlier events.
     /// Sent after [`EventKind::TargetPrepared`] if the run was resumed or taken over, and before
     /// [`EventKind::TargetEnded`].
     TargetCounted {

@@ -158,7 +158,7 @@ pub struct RefusedWorker {
     pub worker: String,
     /// The worker's cluster.
     pub cluster: ClusterId,
-    /// Why, and what to do.
+    /// The reason, and how to fix it.
     pub reason: String,
 }
 

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | [`table()`], [`state_cell`] | rows with a caption, and a matrix of states |
 //! | [`State`], [`badge`], [`verdict_banner`] | an outcome, as a symbol and a label |
-//! | [`card`], [`definition_list`], [`collapsible`] | one item with its details |
+//! | [`card()`], [`definition_list`], [`collapsible`] | one item with its details |
 //! | [`code_block`], [`log_block`] | messages and logs, truncated if too long |
 //! | [`key_figures`], [`stacked_bar`], [`bar`], [`sparkline`] | numbers |
 //! | [`filter_input`] | a search box that hides the rows that do not match |

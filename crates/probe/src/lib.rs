@@ -3,7 +3,7 @@
 //!
 //! This crate opens no socket and reads no clock. `multibeam_kubernetes::probe` creates the pods, and reports their
 //! state to a [`CheckTracker`]. The tracker chooses the next checks, and finally yields [`Observations`], which
-//! [`diagnose`] turns into faults.
+//! [`diagnose()`] turns into faults.
 //!
 //! The `needs` module has a table of the other requirements that specs have of a cluster, and the steps that check each
 //! one.

@@ -56,7 +56,7 @@ pub struct Cause<'a> {
 pub struct RecognizedCause {
     /// What is wrong.
     pub title: String,
-    /// What to do.
+    /// How to fix it.
     pub advice: String,
     /// Evidence from the cluster; empty if the cause was recognized only from the text of the failures.
     pub proof: Vec<String>,

@@ -95,7 +95,7 @@ pub struct ConformanceListEntry {
 pub struct Problem {
     /// What is wrong, in a few words: `required tests are missing`.
     pub title: String,
-    /// What to do.
+    /// How to fix it.
     pub advice: String,
     /// Whether the problem prevents certification.
     pub counts: bool,

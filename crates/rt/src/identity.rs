@@ -79,7 +79,7 @@ pub struct Identity {
     pub name: String,
 }
 
-/// A certificate does not say who its holder is.
+/// A certificate does not identify its holder.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IdentityError {
     /// The certificate is not an X.509 certificate.

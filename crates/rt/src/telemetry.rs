@@ -17,7 +17,7 @@ use tracing_subscriber::{Layer, Registry, fmt};
 #[cfg(feature = "otlp")]
 pub use environment::Collector;
 
-/// What to log, and where traces go.
+/// Logging and tracing settings.
 #[derive(Clone, Debug)]
 pub struct Telemetry {
     /// The service's name in traces, such as `multibeam-worker`.
@@ -218,7 +218,7 @@ impl TelemetryGuard {
         self.warning.as_deref()
     }
 
-    /// Sends what has not been sent yet. This blocks for a few seconds at most. Call it outside of the
+    /// Flushes pending traces. This blocks for a few seconds at most. Call it outside of the
     /// runtime's worker threads, or in `spawn_blocking`.
     pub fn flush(self) {
         #[cfg(feature = "otlp")]

@@ -82,7 +82,7 @@ pub enum TlsError {
         #[source]
         source: webpki::Error,
     },
-    /// The certificate does not say who its holder is.
+    /// The certificate does not identify its holder.
     #[error("{path} cannot be used")]
     Identity {
         /// The certificate.

@@ -8,7 +8,7 @@
 //! A file is read in four steps:
 //!
 //! 1. `multibeam_document` reads the text into a tree whose nodes have their positions;
-//! 2. it checks the tree against the tables in `settings`, which also give the [`schema`];
+//! 2. it checks the tree against the tables in `settings`, which also give the [`schema()`];
 //! 3. `settings` reads the valid values into structs that still contain references;
 //! 4. `resolve` expands the matrices, and checks what depends on several values at once.
 //!

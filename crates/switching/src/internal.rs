@@ -9,7 +9,7 @@ use crate::perform::{failed_specs, forget_ended_run, perform_translation};
 use crate::request::Tool;
 use crate::translate::{scope_of_run, translate_hydrophone, translate_sonobuoy};
 
-/// Translates a command line and executes it, as [`perform`](crate::perform) does.
+/// Translates a command line and executes it, as [`perform`](crate::perform()) does.
 ///
 /// # Errors
 /// When the command line is rejected or cannot be executed. A child command that has printed its own error gives

@@ -1,7 +1,7 @@
 //! `multibeam sonobuoy` and `multibeam hydrophone`: drop-in replacements for those tools, so that existing scripts keep
 //! working.
 //!
-//! [`translate`] turns a command line into a [`Request`], without side effects. [`perform`] executes the request,
+//! [`translate`] turns a command line into a [`Request`], without side effects. [`perform()`] executes the request,
 //! mostly by printing and running the equivalent `multibeam` command (a [`NativeCommand`]). This crate itself
 //! implements only what those commands lack: tracking one current run per cluster, and Sonobuoy's output formats.
 

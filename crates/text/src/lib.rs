@@ -3,7 +3,7 @@
 //! | part | for |
 //! |---|---|
 //! | [`sanitize_line`], [`escape_unprintable`], [`escaped`], [`without_colours`] | untrusted text in a terminal or in HTML |
-//! | [`width`], [`fit_to_width`], [`pad`], [`shorten`], [`truncate_to_bytes`] | measuring and shortening |
+//! | [`width()`], [`fit_to_width`], [`pad`], [`shorten`], [`truncate_to_bytes`] | measuring and shortening |
 //! | [`count`], [`plural`], [`join_with_and`], [`format_byte_size`] | numbers and lists in sentences |
 //! | [`format_error_chain`] | an error in one line |
 //! | [`Table`] | aligned columns |

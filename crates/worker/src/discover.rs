@@ -49,7 +49,7 @@ use crate::suite::process::GuardProgram;
 /// The dry run of a suite takes seconds. If it takes longer than this, the suite hangs.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// What to discover, and how.
+/// Settings for discovering the specs of a suite.
 #[derive(Debug, Clone)]
 pub struct DiscoverOptions {
     /// The suite binary.

@@ -5,7 +5,7 @@
 //! coordinator. A ticket identifies a request until it is answered. The supervisor (`agent::process`) owns the sockets
 //! and the child process.
 //!
-//! What it guarantees:
+//! Guarantees:
 //! - A process is never more than two specs ahead of the ledger: the one that it runs, and one that passed and
 //!   whose report is on its way. Any other `/did-run` is answered only when the report is durable
 //!   (docs/decisions/0012).

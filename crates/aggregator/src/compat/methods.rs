@@ -116,7 +116,7 @@ impl DiskSpace {
 
 #[cfg(feature = "fixtures")]
 impl crate::store::MemoryDisk {
-    /// A disk that loses unsynced writes in a [`MemoryDisk::crash`]. It stores everything twice.
+    /// A disk that loses unsynced writes in a [`Self::crash`]. It stores everything twice.
     #[must_use]
     pub fn forgetful() -> Self {
         Self::losing_unsynced_writes()

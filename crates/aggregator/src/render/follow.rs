@@ -62,7 +62,7 @@ impl LogFollower {
     /// Passes new lines to `emit`, one spec at a time, until it returns `false`. Returns whether the log has ended.
     ///
     /// # Errors
-    /// If something stored cannot be read.
+    /// If stored data cannot be read.
     pub fn advance(
         &mut self,
         mut emit: impl FnMut(Vec<String>) -> bool,

@@ -49,7 +49,7 @@ impl TargetReport {
     /// Merges the ledger's reports of a target. Reads every report once, for its summary.
     ///
     /// # Errors
-    /// If the target has no catalog, or something stored cannot be read.
+    /// If the target has no catalog, or stored data cannot be read.
     pub fn open(
         ledger: &LedgerHandle,
         record: &RunRecord,

@@ -146,7 +146,7 @@ fn split_into_messages(lines: Vec<String>) -> Vec<Vec<String>> {
     parts
 }
 
-/// Sends what is written to it, and blocks while the reader is behind.
+/// A writer that streams its bytes to a client, and blocks while the client is behind.
 struct ChunkWriter {
     chunks: mpsc::Sender<Result<wire::Chunk, Status>>,
 }

@@ -105,7 +105,7 @@ pub trait Disk: Send + 'static {
     /// If the storage fails.
     fn stage(&mut self, entries: &[LogEntry]) -> Result<(), StoreError>;
 
-    /// Drops what was staged.
+    /// Discards the staged data.
     ///
     /// # Errors
     /// If the storage fails.

@@ -104,7 +104,7 @@ impl EntrySet {
         bytes
     }
 
-    /// Reads what [`EntrySet::encode`] wrote; `None` if these bytes are something else.
+    /// Decodes the output of [`EntrySet::encode`]; `None` if the bytes are invalid.
     pub(super) fn decode(mut bytes: &[u8]) -> Option<Self> {
         let mut set = Self::default();
         while !bytes.is_empty() {

@@ -76,7 +76,7 @@ pub(super) fn encode_record(record: &RootRecord) -> Vec<u8> {
     bytes
 }
 
-/// Reads what [`encode_record`] wrote; `None` if these bytes are something else.
+/// Decodes the output of [`encode_record`]; `None` if the bytes are invalid.
 pub(super) fn decode_record(bytes: &[u8]) -> Option<RootRecord> {
     let (sum, body) = bytes.split_first_chunk::<CHECKSUM_BYTES>()?;
     let is_intact = checksum(ROOT_RECORD_POSITION.0, ROOT_RECORD_POSITION.1, body) == *sum;

@@ -9,7 +9,7 @@ use multibeam_runner::Run;
 
 use super::selection::parse_time_limit;
 
-/// The newer flags of `run`. The runner checks which of them go together.
+/// The newer flags of `run`. The runner rejects combinations that conflict.
 #[doc(hidden)]
 #[derive(Args, Debug, Default)]
 pub struct AddedFlags {

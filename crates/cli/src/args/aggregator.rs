@@ -12,15 +12,15 @@ use super::location::TlsArgs;
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub struct AggregatorArgs {
-    /// A command for a group or a directory. Without one, the aggregator starts.
+    /// A maintenance command. Without one, the aggregator starts.
     #[command(subcommand)]
     pub command: Option<AggregatorCommand>,
-    /// Settings for serving.
+    /// Settings of the aggregator service.
     #[command(flatten)]
     pub serve: AggregatorServeArgs,
 }
 
-/// Settings for serving.
+/// Settings of the aggregator service.
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Example of a group of three, each member on its own host:
@@ -64,7 +64,7 @@ pub struct AggregatorServeArgs {
     /// Address for /live, /ready, and /metrics. Default: disabled.
     #[arg(long, value_name = "ADDR")]
     pub admin: Option<std::net::SocketAddr>,
-    /// Certificates.
+    /// TLS settings.
     #[command(flatten)]
     pub tls: TlsArgs,
 }
@@ -92,7 +92,7 @@ impl FromStr for MemberArg {
     }
 }
 
-/// A command for a group or a directory.
+/// A command that maintains a replicated group of aggregators, or the data directory of one member.
 #[derive(Debug, Subcommand)]
 pub enum AggregatorCommand {
     /// List the members of a group and their state.
@@ -100,7 +100,7 @@ pub enum AggregatorCommand {
     /// The answer comes from the leader. Without a leader, it is the last state that another member knows,
     /// marked as possibly outdated, and the exit status is 4.
     List {
-        /// The group.
+        /// Settings for connecting to the aggregator group.
         #[command(flatten)]
         location: GroupLocation,
         /// Do not ask the leader. Any member may answer, and the answer may be outdated.
@@ -126,7 +126,7 @@ pub enum AggregatorCommand {
         /// Do not wait until it votes.
         #[arg(long)]
         no_wait: bool,
-        /// The group.
+        /// Settings for connecting to the aggregator group.
         #[command(flatten)]
         location: GroupLocation,
     },
@@ -138,7 +138,7 @@ pub enum AggregatorCommand {
         /// Remove it even if fewer than a majority of the others are alive.
         #[arg(long)]
         force: bool,
-        /// The group.
+        /// Settings for connecting to the aggregator group.
         #[command(flatten)]
         location: GroupLocation,
     },
@@ -185,13 +185,13 @@ pub enum AggregatorCommand {
     },
 }
 
-/// A group of aggregators.
+/// Settings for connecting to the aggregator group.
 #[derive(Args, Clone, Debug)]
 pub struct GroupLocation {
     /// URL of any member. Can be repeated: the URLs are tried in turn.
     #[arg(long, value_name = "URL", default_value = "https://localhost:7401")]
     pub aggregator: Vec<String>,
-    /// Certificates. Changing the group needs that of an aggregator, listing its members that of a user.
+    /// TLS settings. Changing the group requires an aggregator certificate; listing it requires a user certificate.
     #[command(flatten)]
     pub tls: TlsArgs,
 }

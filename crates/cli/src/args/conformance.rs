@@ -96,12 +96,12 @@ pub enum ReportFormat {
 /// `multibeam conformance`
 #[derive(Args, Debug)]
 pub struct ConformanceArgs {
-    /// What to show.
+    /// The subcommand.
     #[command(subcommand)]
     pub command: ConformanceCommand,
 }
 
-/// What to show.
+/// The subcommands of `multibeam conformance`.
 #[derive(Debug, Subcommand)]
 pub enum ConformanceCommand {
     /// List the releases that can be certified now, the oldest first.
@@ -134,7 +134,7 @@ pub struct ReleasesArgs {
     pub json: bool,
 }
 
-/// The lists to show.
+/// Selects lists of required conformance tests.
 #[derive(Args, Debug)]
 pub struct ListsArgs {
     /// Releases such as v1.36 or v1.36.5, conformance.yaml files, or suite binaries. For a release that is newer than
@@ -154,7 +154,7 @@ pub struct ListsArgs {
 /// `multibeam conformance stats`
 #[derive(Args, Debug)]
 pub struct StatsArgs {
-    /// The list.
+    /// The list of tests to count.
     #[command(flatten)]
     pub lists: ListsArgs,
 

@@ -35,7 +35,7 @@ pub struct CoordinatorArgs {
     /// Become the active coordinator immediately, even if another one is active and healthy.
     #[arg(long)]
     pub take_over: bool,
-    /// Certificates.
+    /// TLS settings.
     #[command(flatten)]
     pub tls: TlsArgs,
 }

@@ -28,12 +28,12 @@ pub struct CoverageArgs {
     /// The coverage database. Default: coverage.db in the results directory.
     #[arg(long, value_name = "FILE", global = true)]
     pub store: Option<PathBuf>,
-    /// What to do.
+    /// The subcommand.
     #[command(subcommand)]
     pub command: CoverageCommand,
 }
 
-/// What to do.
+/// The subcommands of `multibeam coverage`.
 #[derive(Debug, Subcommand)]
 pub enum CoverageCommand {
     /// Read audit logs, or listen as an audit webhook. Events are counted only once.
@@ -73,7 +73,7 @@ pub enum CoverageCommand {
     Sql(SqlArgs),
 }
 
-/// What an answer is about.
+/// The release and run to query, and the output format.
 #[derive(Args, Debug)]
 pub struct ScopeArgs {
     /// The release. Default: the newest one with a log.
@@ -107,7 +107,7 @@ pub struct AddArgs {
     /// Print JSON.
     #[arg(long)]
     pub json: bool,
-    /// The webhook.
+    /// Settings of the audit webhook.
     #[command(flatten)]
     pub webhook: WebhookArgs,
 }
@@ -145,7 +145,7 @@ pub struct PolicyArgs {
     pub installer: Option<Installer>,
 }
 
-/// What sets up an API server.
+/// The kind of cluster installation to print an audit configuration for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Installer {
     /// A configuration for `kubeadm init --config`.
@@ -163,7 +163,7 @@ pub enum Installer {
 /// `multibeam coverage summary`
 #[derive(Args, Debug)]
 pub struct SummaryArgs {
-    /// What it is about.
+    /// The release and run to query, and the output format.
     #[command(flatten)]
     pub scope: ScopeArgs,
     /// Group the operations by this property.
@@ -171,7 +171,7 @@ pub struct SummaryArgs {
     pub by: Option<Grouping>,
 }
 
-/// What operations are counted by.
+/// The property by which API operations are grouped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Grouping {
     /// The SIG whose tests use them.
@@ -185,7 +185,7 @@ pub enum Grouping {
 /// `multibeam coverage untested`
 #[derive(Args, Debug)]
 pub struct UntestedArgs {
-    /// What it is about.
+    /// The release and run to query, and the output format.
     #[command(flatten)]
     pub scope: ScopeArgs,
     /// List all operations that no test uses: also beta and alpha ones, and those that need no conformance test.
@@ -199,7 +199,7 @@ pub struct TestsArgs {
     /// The operation, such as createCoreV1NamespacedPod.
     #[arg(value_name = "OPERATION")]
     pub operation: String,
-    /// What it is about.
+    /// The release and run to query, and the output format.
     #[command(flatten)]
     pub scope: ScopeArgs,
 }
@@ -210,7 +210,7 @@ pub struct OperationsArgs {
     /// The name of a test, or a part of it. Default: all tests.
     #[arg(value_name = "TEST")]
     pub test: Option<String>,
-    /// What it is about.
+    /// The release and run to query, and the output format.
     #[command(flatten)]
     pub scope: ScopeArgs,
 }
@@ -312,7 +312,7 @@ pub struct WatchArgs {
     /// The release. Default: the newest one with a log.
     #[arg(long, value_name = "vX.Y")]
     pub release: Option<MinorRelease>,
-    /// The webhook.
+    /// Settings of the audit webhook.
     #[command(flatten)]
     pub webhook: WebhookArgs,
 }

@@ -64,7 +64,7 @@ pub struct DoctorArgs {
     #[arg(long, value_name = "DIR")]
     pub snapshot: Option<PathBuf>,
 
-    /// How the snapshot gets journals.
+    /// Settings for collecting node journals in the snapshot.
     #[command(flatten)]
     pub journals: JournalArgs,
 

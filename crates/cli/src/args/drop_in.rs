@@ -5,7 +5,7 @@ use std::ffi::OsString;
 
 use clap::Args;
 
-/// The arguments of such a command, as they were given.
+/// The unparsed arguments of a `sonobuoy`, `hydrophone`, or `ginkgo` command.
 #[derive(Args, Debug)]
 #[command(disable_help_flag = true, disable_version_flag = true)]
 pub struct RawArgs {

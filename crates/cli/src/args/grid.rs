@@ -29,7 +29,7 @@ pub struct GridArgs {
     /// Directories with the results of runs. Default: the runs at --endpoint, or else in --results.
     #[arg(value_name = "PATH")]
     pub paths: Vec<PathBuf>,
-    /// Where the runs are, without a PATH.
+    /// The location of the runs, if no PATH is given.
     #[command(flatten)]
     pub location: RunLocation,
     /// Show only this target. Can be repeated.

@@ -12,12 +12,12 @@ pub struct HistoryArgs {
     /// Use the durations in this run file's results directory, as `plan` and `run` do.
     #[arg(short, long, value_name = "FILE", global = true)]
     pub file: Option<PathBuf>,
-    /// What to do with the durations.
+    /// The subcommand.
     #[command(subcommand)]
     pub command: HistoryCommand,
 }
 
-/// What to do with the durations of earlier runs.
+/// The subcommands that manage the spec durations of earlier runs.
 #[derive(Debug, Subcommand)]
 pub enum HistoryCommand {
     /// List the expected duration of each spec, the longest first.

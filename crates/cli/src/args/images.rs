@@ -8,12 +8,12 @@ use clap::{Args, Subcommand};
 /// `multibeam images`
 #[derive(Args, Debug)]
 pub struct ImagesArgs {
-    /// What to do.
+    /// The subcommand.
     #[command(subcommand)]
     pub command: ImagesCommand,
 }
 
-/// What to do with images.
+/// The subcommands of `multibeam images`.
 #[derive(Debug, Subcommand)]
 pub enum ImagesCommand {
     /// List the images that the specs of a suite use.

@@ -18,7 +18,7 @@ pub struct RunLocation {
     #[arg(long, value_name = "URL", env = "MULTIBEAM_ENDPOINT", value_delimiter = ',')]
     pub endpoint: Option<Vec<String>>,
 
-    /// Certificates for the connection, made with `multibeam pki`.
+    /// TLS settings for the connection. `multibeam pki` generates the certificates.
     #[command(flatten)]
     pub tls: TlsArgs,
 }
@@ -31,7 +31,7 @@ impl RunLocation {
     }
 }
 
-/// Certificates.
+/// TLS settings.
 #[derive(Args, Clone, Debug, Default)]
 pub struct TlsArgs {
     /// CA certificate (PEM).

@@ -8,7 +8,7 @@ use multibeam_runner::shards::{Shard, Sharding};
 
 use super::added_flags::AddedFlags;
 
-/// Which part of a run this job is.
+/// Selects the shard that this CI job runs.
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Shards")]
 pub struct ShardArgs {

@@ -7,12 +7,12 @@ use clap::{Args, Subcommand, ValueEnum};
 /// `multibeam pki`
 #[derive(Args, Debug)]
 pub struct PkiArgs {
-    /// What to make.
+    /// The subcommand.
     #[command(subcommand)]
     pub command: PkiCommand,
 }
 
-/// What to make.
+/// The subcommands of `multibeam pki`.
 #[derive(Debug, Subcommand)]
 pub enum PkiCommand {
     /// Create a certificate authority (CA).
@@ -38,7 +38,7 @@ pub enum PkiCommand {
     },
 }
 
-/// Who a certificate is for.
+/// The role of a certificate's holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum RoleArg {
     /// A coordinator.

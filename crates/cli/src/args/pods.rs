@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-/// Where the workers of a run are.
+/// Flags that run the workers as pods.
 #[derive(Args, Clone, Debug, Default)]
 pub struct PodArgs {
     /// Run the workers as pods in the clusters, instead of on this machine. `pods` in the run file does the

@@ -45,7 +45,7 @@ pub struct PlanArgs {
     /// Also use the durations in this file, and balance shards with them. Default: $MULTIBEAM_DURATIONS.
     #[arg(long, value_name = "FILE")]
     pub durations: Option<PathBuf>,
-    /// What to run without a run file.
+    /// The suite, specs, and clusters, if there is no run file.
     #[command(flatten)]
     pub selection: SelectionArgs,
 }
@@ -72,10 +72,10 @@ pub struct ListArgs {
     /// Ginkgo's random seed (0 to 2147483647).
     #[arg(long, value_parser = clap::value_parser!(i64).range(0..=2_147_483_647))]
     pub seed: Option<i64>,
-    /// What to run without a run file.
+    /// The suite, specs, and clusters, if there is no run file.
     #[command(flatten)]
     pub selection: SelectionArgs,
-    /// The part to list.
+    /// The shard to list.
     #[command(flatten)]
     pub shards: ShardArgs,
 }
@@ -156,19 +156,19 @@ pub struct RunArgs {
     #[arg(long)]
     pub no_probe: bool,
 
-    /// What to run without a run file.
+    /// The suite, specs, and clusters, if there is no run file.
     #[command(flatten)]
     pub selection: SelectionArgs,
 
-    /// Where else its reports go.
+    /// An additional directory for the JUnit report.
     #[command(flatten)]
     pub reports: ReportDirArgs,
 
-    /// The part to run.
+    /// The shard to run.
     #[command(flatten)]
     pub shards: ShardArgs,
 
-    /// Its plugins.
+    /// Sonobuoy plugins to run after the suite.
     #[command(flatten)]
     pub plugins: PluginArgs,
 
@@ -176,11 +176,11 @@ pub struct RunArgs {
     #[arg(long)]
     pub snapshot: bool,
 
-    /// How the snapshot gets journals.
+    /// Settings for collecting node journals in the snapshot.
     #[command(flatten)]
     pub journals: JournalArgs,
 
-    /// Where its workers run.
+    /// Settings for running the workers as pods.
     #[command(flatten)]
     pub pods: PodArgs,
 

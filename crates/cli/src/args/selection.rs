@@ -34,7 +34,7 @@ pub(super) const SELECTION_FLAGS: [&str; 16] = [
     "args",
 ];
 
-/// What to run, and where, without a run file.
+/// Flags that select the suite, specs, and clusters when there is no run file.
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Without a run file")]
 pub struct SelectionArgs {
@@ -103,7 +103,7 @@ pub struct SelectionArgs {
     pub save: Option<PathBuf>,
 }
 
-/// A fixed place for reports.
+/// Flags that also write the JUnit report to a fixed path, for CI systems.
 #[derive(Args, Clone, Debug, Default)]
 pub struct ReportDirArgs {
     /// Also write junit_01.xml here, with the files from the suite's own --report-dir, such as pod logs of failed
@@ -112,6 +112,7 @@ pub struct ReportDirArgs {
     pub report_dir: Option<PathBuf>,
 
     /// Name the JUnit file junit_<PREFIX>01.xml.
+    #[allow(rustdoc::invalid_html_tags, reason = "the comment is the help text")]
     #[arg(long, value_name = "PREFIX", requires = "report_dir")]
     pub report_prefix: Option<String>,
 }

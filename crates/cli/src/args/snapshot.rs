@@ -3,7 +3,7 @@
 use clap::Args;
 use multibeam_runner::snapshot::JournalAccess;
 
-/// How a snapshot gets the journals of nodes.
+/// Settings for collecting node journals in a cluster snapshot.
 #[derive(Args, Clone, Debug, Default)]
 pub struct JournalArgs {
     /// With --snapshot: start a privileged pod on each node whose kubelet does not expose its journal. IMAGE needs

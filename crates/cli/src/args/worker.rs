@@ -64,7 +64,7 @@ pub struct WorkerArgs {
     /// Address for /live, /ready, and /metrics. Default: disabled.
     #[arg(long, value_name = "ADDR")]
     pub admin: Option<std::net::SocketAddr>,
-    /// Certificates.
+    /// TLS settings.
     #[command(flatten)]
     pub tls: TlsArgs,
 }

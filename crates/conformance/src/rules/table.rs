@@ -46,7 +46,7 @@ macro_rules! rules {
         /// A rule.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Rule {
-            $(#[doc = concat!("`", $id, "`: ", $title, ".")] $rule,)*
+            $(#[doc = concat!("`", $id, "`: `` ", $title, " ``")] $rule,)*
         }
 
         impl Rule {

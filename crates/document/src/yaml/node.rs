@@ -120,7 +120,7 @@ impl Node {
         }
     }
 
-    /// What the node is, in words, for "expected X, found Y".
+    /// Describes the node for a message of the form "expected X, found Y".
     #[doc(hidden)]
     pub fn describe_type(&self) -> &'static str {
         self.node_type().description()

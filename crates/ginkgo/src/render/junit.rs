@@ -29,7 +29,7 @@ pub fn write<S: ReportSource + ?Sized>(
 /// Writes the file of Ginkgo's `--junit-report`, which leaves nothing out and keeps the order of the report.
 ///
 /// # Errors
-/// As [`write`].
+/// As [`write()`].
 pub fn write_complete<S: ReportSource + ?Sized>(
     source: &S,
     dialect: ReportDialect,
@@ -297,7 +297,7 @@ pub enum Outcome {
     },
 }
 
-/// The name and outcome of a case, as [`write`] writes them.
+/// The name and outcome of a case, as [`write()`] writes them.
 ///
 /// # Errors
 /// If the failure cannot be printed.

@@ -29,7 +29,7 @@ impl KnownFailureNotes {
 }
 
 impl<'a> Series<'a> {
-    /// How many of the recent runs are [good](RunState::Good).
+    /// How many of the recent runs are [good](crate::RunState::Good).
     #[must_use]
     pub fn good(&self) -> usize {
         self.good_run_count()

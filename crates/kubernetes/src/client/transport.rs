@@ -28,7 +28,7 @@ use super::tls::TlsError;
 pub(crate) type HttpClient =
     BoxCloneSyncService<Request<Full<Bytes>>, Response<Incoming>, BoxError>;
 
-/// How connections are made.
+/// Connection options.
 pub(crate) struct ConnectOptions<'a> {
     pub(crate) tls: ClientConfig,
     /// The name in the server's certificate, if it is not the one in the URL.

@@ -1,9 +1,9 @@
 //! Removes what a killed suite process left behind, so that its specs can run again.
 //!
 //! A [`Baseline`] is taken when the run starts. After a process was killed, [`clean_up`] reads the cluster's state
-//! again, [`plan`] decides what to remove, and a [`CleanupReport`] lists the results.
+//! again, [`plan()`] decides what to remove, and a [`CleanupReport`] lists the results.
 //!
-//! # Which process left what?
+//! # Attributing objects to processes
 //! Nothing is deleted that may belong to a running process. A worker puts a unique [`SuiteMark`](crate::SuiteMark) into
 //! the `argv[0]` of each suite process. The API server then records that mark in the field manager name of each object,
 //! label, taint, and cordon that the process creates. Merely changing an object does not make a process its owner.

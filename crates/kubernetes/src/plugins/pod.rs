@@ -57,7 +57,7 @@ pub enum PluginPodError {
     /// The plugin does not work.
     #[error("{0}")]
     Failed(String),
-    /// The API server does not answer, or refuses something.
+    /// The API server is unreachable, or rejects a request.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
     /// The results cannot be stored.

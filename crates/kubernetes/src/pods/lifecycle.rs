@@ -40,7 +40,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Why worker pods cannot be started.
 #[derive(Debug, thiserror::Error)]
 pub enum PodError {
-    /// The API server does not answer, or refuses something.
+    /// The API server is unreachable, or rejects a request.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
     /// The namespace that the user named is not ready for workers.

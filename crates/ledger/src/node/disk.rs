@@ -195,7 +195,7 @@ impl LogEntry {
         bytes
     }
 
-    /// Reads what [`LogEntry::encode`] wrote; `None` if these bytes are not an entry.
+    /// Decodes the output of [`LogEntry::encode`]; `None` if the bytes are invalid.
     #[must_use]
     pub fn decode(index: u64, bytes: Bytes) -> Option<Self> {
         let kind = match bytes.first()? {

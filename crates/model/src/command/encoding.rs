@@ -62,7 +62,7 @@ impl Command {
         encode(self.format(), self)
     }
 
-    /// Reads what [`Command::encode`] wrote, in this or an earlier version.
+    /// Decodes the output of [`Command::encode`] from this or an earlier version.
     ///
     /// # Errors
     /// An unknown format or damaged bytes.
@@ -82,7 +82,7 @@ impl Reply {
         encode(FIRST_FORMAT, self)
     }
 
-    /// Reads what [`Reply::encode`] wrote.
+    /// Decodes the output of [`Reply::encode`].
     ///
     /// # Errors
     /// An unknown format or damaged bytes.

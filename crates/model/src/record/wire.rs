@@ -53,7 +53,7 @@ macro_rules! wire {
                 encode(RECORD_FORMAT, self)
             }
 
-            /// Reads what `encode` wrote, in this or an earlier version.
+            /// Decodes the output of `encode` from this or an earlier version.
             ///
             /// # Errors
             /// An unknown format or damaged bytes.

@@ -5,7 +5,7 @@
 //! 3. [`prepare_run`] saves the run's options, locks the directory of a resumed run, or connects to a coordinator service.
 //! 4. [`start_in_this_process`] starts a coordinator, a ledger (the store of results), and workers in this process. A run on services
 //!    is submitted instead.
-//! 5. [`follow`] relays events until the suite finishes or is stopped.
+//! 5. [`follow()`] relays events until the suite finishes or is stopped.
 //! 6. [`collect_results`] writes the result files, saves the durations and the API coverage, and takes snapshots.
 //! 7. [`EmbeddedServices::shutdown`] deletes worker pods and closes the ledger, even after an error.
 //! 8. [`run_plugins`] runs the plugins, if there are any, and then takes the snapshots in place of step 6.

@@ -101,7 +101,7 @@ pub fn create_with_parents(path: &Path) -> io::Result<File> {
     path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| File::create(path))
 }
 
-/// Writes a file [atomically](write_atomically).
+/// Writes a file atomically.
 ///
 /// # Errors
 /// When it cannot be written.
@@ -122,7 +122,7 @@ pub(crate) fn write_json(path: &Path, value: &impl serde::Serialize) -> Result<(
     write_file_with(path, |out| Ok(serde_json::to_writer(out, value)?))
 }
 
-/// Writes a large file [atomically](write_atomically), and creates its parent directories.
+/// Writes a large file atomically, and creates its parent directories.
 ///
 /// # Errors
 /// When it cannot be written, or `write` fails.

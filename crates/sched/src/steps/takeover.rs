@@ -27,7 +27,7 @@ use crate::state::run::{FailoverState, Run};
 use crate::state::session::{BeforeSuiteState, ProcessNumberState, Session};
 use crate::state::target::{HaltMode, Target};
 
-// === what the ledger says ===
+// === restoring from the ledger ===
 
 impl Run {
     /// Restores the earlier coordinator's open sessions.
@@ -174,7 +174,7 @@ impl Run {
     }
 }
 
-// === what the workers say ===
+// === adopting the workers' processes ===
 
 impl Run {
     /// Takes over the processes in a worker's inventory.

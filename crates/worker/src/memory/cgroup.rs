@@ -48,7 +48,7 @@ impl MemoryCgroup {
         Self { directory: directory.to_owned() }
     }
 
-    /// What the cgroup uses at this moment. `None` once it has no limit.
+    /// The cgroup's current memory usage. `None` once it has no limit.
     pub(super) fn usage(&self) -> Option<MemoryUsage> {
         let limit = read_number(&self.directory, "memory.max")?;
         let current = read_number(&self.directory, "memory.current")?;

@@ -62,7 +62,7 @@ impl StderrPipe {
     pub fn take_unread(&mut self) -> String {
         let mut rest = Vec::new();
         if let Some(pipe) = self.pipe.take() {
-            // What was read before an error is kept.
+            // On an error, keep the bytes that were already read.
             let _ = pipe.take(PIPE_CAPACITY_BYTES.into()).read_to_end(&mut rest);
         }
         String::from_utf8_lossy(&rest).into_owned()

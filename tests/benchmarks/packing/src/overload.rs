@@ -3,7 +3,7 @@
 //! The cluster can handle some weight. With more, all work slows down in proportion, and a little
 //! more for the crowding. Of each spec a part is work and the rest is waiting, which takes the same
 //! time in any case. The true weights are not those that the scheduler knows. A spec fails if its
-//! work is [`FATAL`] times as slow as usual on average. This is a model: it shows that the policy
+//! work is `FATAL` times as slow as usual on average. This is a model: it shows that the policy
 //! is stable and reacts in time, not how a real cluster behaves.
 
 use std::collections::{BTreeMap, VecDeque};

@@ -44,7 +44,7 @@ impl SpecReportFeed {
     /// Passes new items to `emit`.
     ///
     /// # Errors
-    /// If something stored cannot be read.
+    /// If stored data cannot be read.
     pub fn advance(&mut self, emit: &mut impl FnMut(ReportFeedItem<'_>)) -> Result<(), FileError> {
         if !self.applied_index.has_changed().unwrap_or(false) {
             return Ok(());
@@ -85,7 +85,7 @@ impl SpecReportFeed {
     /// Emits the remaining items, including specs that left no report, and returns the whole report.
     ///
     /// # Errors
-    /// If the suite is not known, or something stored cannot be read.
+    /// If the suite is not known, or stored data cannot be read.
     pub fn end(
         mut self,
         emit: &mut impl FnMut(ReportFeedItem<'_>),

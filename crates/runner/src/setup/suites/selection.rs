@@ -50,7 +50,7 @@ pub(crate) enum RunFilePurpose {
 /// How long a cluster may take to report its version.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What to run, and where, without a run file. By default, the conformance suite of each cluster's own release.
+/// The suite, specs, and clusters of a run without a run file. The default is each cluster's conformance suite.
 #[derive(Clone, Debug, Default)]
 pub struct Selection {
     /// The clusters. A suite other than Kubernetes' needs none.
