@@ -77,8 +77,8 @@ pub use hints::Hints;
 #[doc(hidden)]
 pub use messages::SchedulerNotice;
 pub use messages::{Input, Order, Output};
-use policy::availability::table::AvailabilityTable;
 pub use policy::limit::ConcurrencyBounds;
+use state::availability::AvailabilityTable;
 pub use state::pace::DurationRatios;
 #[doc(hidden)]
 pub use state::pool::POOL_VISIT_COUNT;

@@ -1,5 +1,6 @@
 //! The scheduler's state: plain data types and their transitions.
 
+pub(crate) mod availability;
 pub(crate) mod cluster;
 pub(crate) mod group;
 pub(crate) mod health;

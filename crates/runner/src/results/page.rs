@@ -2,7 +2,7 @@
 
 mod certificate;
 mod evidence;
-mod html_report;
+pub(super) mod html_report;
 mod other_tools;
 mod run_data;
 

@@ -6,7 +6,7 @@
 //! Conditions on whole clusters are cached in a [`table`] once per scheduling pass. Conditions that change with each
 //! assignment are checked by [`CandidateProcess`].
 
-pub(crate) mod table;
+mod table;
 
 use multibeam_model::{ClusterId, GroupId, TargetId};
 

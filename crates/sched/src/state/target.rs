@@ -10,6 +10,7 @@ use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::{BuiltInLimit, TargetPlan};
 use multibeam_model::{ClusterId, GroupId, LossCause, Moment, NotRunCause, SessionId, TargetId};
 
+use super::availability::AvailabilityTable;
 use super::group::{Group, GroupEnd};
 use super::health::HealthTracker;
 use super::pace::{HistogramsByDuration, PaceHistogram};
@@ -19,7 +20,6 @@ use super::tallies::AttemptTallies;
 use super::unfinished::UnfinishedSuites;
 use crate::SchedulerTarget;
 use crate::hints::Hints;
-use crate::policy::availability::table::AvailabilityTable;
 use crate::policy::suite_nodes::SuiteNodeTimes;
 use crate::state::horizon::Horizon;
 use crate::tuning::PACE_PRIOR_WEIGHT;

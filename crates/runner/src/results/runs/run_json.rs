@@ -14,7 +14,7 @@ use multibeam_state::{Activity, FinishingStep, Phase, RunDirOwner};
 use super::masked_failures;
 use crate::addons::plugins::records;
 use crate::results::certification;
-use crate::results::page::HtmlReport;
+use crate::results::page::html_report::HtmlReport;
 use crate::support::files::{WriteError, read_limited, write_atomically};
 
 /// Builds a run's full summary from the suite's summary, the run's phase, and the other files in its directory.

@@ -1,95 +1,19 @@
-//! The availability and health of each cluster of a multi-cluster target. Every full scheduling pass recomputes the
-//! table.
+//! Computes the [`AvailabilityTable`] of a multi-cluster target, and uses it to decide which clusters may run a group.
 //!
 //! Poor health never excludes a cluster, it only lowers the cluster's rank. A group goes to the best cluster that can
 //! take it now. Quarantined clusters rank last, and among the rest, those that have already lost an attempt of the
 //! group. Even the worst cluster gets the groups that no other cluster can run.
 
-use std::collections::BTreeMap;
-
-use multibeam_model::{ClusterId, Moment, TargetId};
+use multibeam_model::{ClusterId, TargetId};
 
 use super::{Ineligibility, refuse_if};
+use crate::state::availability::{Availability, AvailabilityRow, AvailabilityTable};
 use crate::state::group::Group;
 use crate::state::health::ClusterHealth;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::target::{SampledBatch, Target};
 use crate::tuning::PREPARE_TIMEOUT;
-
-/// One row per cluster. A target with a single cluster has no rows, and so no restrictions.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct AvailabilityTable(BTreeMap<ClusterId, Row>);
-
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Row {
-    availability: Availability,
-    health: ClusterHealth,
-    /// Set while the cluster has no prepared worker: since when, and the deadline for one to appear.
-    worker_wait: Option<(Moment, Moment)>,
-    /// The earliest time at which the cluster gets another group. Set while the cluster is suspected to be unhealthy,
-    /// provided that a healthy cluster is available for comparison.
-    throttled_until: Option<Moment>,
-    /// Whether the cluster may not run some of the waiting groups.
-    is_restricted: bool,
-}
-
-/// When a cluster can run groups.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Availability {
-    /// The cluster has a worker that has discovered the target's specs (is prepared), or is doing so.
-    Now,
-    /// The cluster's API server, worker, or before-suite is not ready. Only groups that skipped themselves elsewhere
-    /// wait for this cluster.
-    #[default]
-    Later,
-    Never,
-}
-
-impl AvailabilityTable {
-    pub(crate) fn new(clusters: &[ClusterId]) -> Self {
-        Self(clusters.iter().map(|id| (*id, Row::default())).collect())
-    }
-
-    /// The clusters that can run groups now or later. A self-skipped group waits to be retried on these clusters.
-    pub(crate) fn potential_clusters(&self) -> impl Iterator<Item = ClusterId> {
-        self.0.iter().filter(|(_, row)| row.availability != Availability::Never).map(|(id, _)| *id)
-    }
-
-    pub(crate) fn health(&self, id: ClusterId) -> &ClusterHealth {
-        self.0.get(&id).map_or(&ClusterHealth::Healthy, |row| &row.health)
-    }
-
-    /// Whether a cluster is quarantined, and another one can do its work.
-    pub(crate) fn is_quarantine_enforced(&self, id: ClusterId) -> bool {
-        self.is_quarantined(id) && self.available_now().any(|other| !self.is_quarantined(other))
-    }
-
-    /// Whether other clusters can rely on this one to run any waiting group.
-    pub(crate) fn accepts_any_group(&self, id: ClusterId) -> bool {
-        self.0.get(&id).is_none_or(|row| !row.is_restricted && row.throttled_until.is_none())
-    }
-
-    pub(super) fn throttled_until(&self, id: ClusterId) -> Option<Moment> {
-        self.0.get(&id)?.throttled_until
-    }
-
-    /// The times at which a throttle or a wait for a worker expires.
-    pub(crate) fn deadlines(&self) -> impl Iterator<Item = Moment> {
-        self.0
-            .values()
-            .flat_map(|row| [row.throttled_until, row.worker_wait.map(|(_, until)| until)])
-            .flatten()
-    }
-
-    fn available_now(&self) -> impl Iterator<Item = ClusterId> {
-        self.0.iter().filter(|(_, row)| row.availability == Availability::Now).map(|(id, _)| *id)
-    }
-
-    fn is_quarantined(&self, id: ClusterId) -> bool {
-        matches!(self.health(id), ClusterHealth::Quarantined(_))
-    }
-}
 
 impl Target {
     /// Whether a cluster may run a parallel group.
@@ -181,10 +105,13 @@ impl Run {
 
     /// Computes a cluster's row, without its throttle and restrictions. A cluster without a prepared worker has a
     /// deadline for getting one, after which it counts as never available.
-    fn availability_row(&self, id: TargetId, cluster: ClusterId) -> Row {
+    fn availability_row(&self, id: TargetId, cluster: ClusterId) -> AvailabilityRow {
         let (target, now) = (&self.targets[&id], self.now);
         let Some(state) = self.clusters.get(&cluster) else {
-            return Row { availability: Availability::Never, ..Row::default() };
+            return AvailabilityRow {
+                availability: Availability::Never,
+                ..AvailabilityRow::default()
+            };
         };
         let workers = || self.workers_on(cluster).map(|(_, worker)| worker);
         let is_prepared = workers().any(|worker| worker.prepared_targets.contains(&id));
@@ -220,11 +147,11 @@ impl Run {
             } else {
                 Availability::Now
             };
-        Row {
+        AvailabilityRow {
             availability,
             health: target.health.cluster_health(cluster),
             worker_wait,
-            ..Row::default()
+            ..AvailabilityRow::default()
         }
     }
 }
