@@ -4,6 +4,7 @@ mod adapt;
 mod auto_concurrency;
 mod builder;
 mod certifiable;
+mod check;
 pub(crate) mod compat;
 mod confirm_failures;
 pub(crate) mod conflicts;
