@@ -12,7 +12,7 @@ pub(crate) mod doctor;
 pub(crate) mod grid;
 pub(crate) mod history;
 pub(crate) mod job_summary;
-mod json;
+pub(crate) mod json;
 mod live;
 pub(crate) mod members;
 mod plain;

@@ -61,6 +61,8 @@ pub use addons::{coverage, plugins, shards, snapshot};
 pub use results::certification;
 pub use results::{history, page, runs};
 pub use setup::{doctor, run_file, suites};
+#[doc(hidden)]
+pub use support::json_object::JsonObject;
 pub use support::{blocking, clock, error, files, location, notice, shown_path};
 
 pub use compat::look_at_auto;

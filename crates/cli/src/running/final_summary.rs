@@ -16,7 +16,7 @@ use multibeam_view::failed::{RunFailureDetails, SpecFailureDetails};
 use multibeam_view::summary::render_summary;
 
 use super::last_json_line::{LastJsonLine, with_conclusion};
-use crate::error::{CliError, Exit};
+use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::terminal::{print_message, print_text, shown_path};
 use crate::view::DisplayOptions;
 
@@ -52,7 +52,9 @@ pub(crate) fn summary_json(run_json: String, conclusion: &Conclusion) -> Result<
     Ok(if conclusion.display_sections().is_empty() {
         run_json
     } else {
-        with_conclusion(&run_json, conclusion)?
+        with_conclusion(&run_json, conclusion)
+            .and_then(|object| serde_json::to_string_pretty(&object))
+            .or_exit_status(Exit::ENVIRONMENT)?
     } + "\n")
 }
 

@@ -3,10 +3,11 @@
 
 use multibeam_model::event::{EVENT_FORMAT, EventKind};
 use multibeam_model::status::RunStatus;
-use multibeam_runner::{Conclusion, Event};
+use multibeam_runner::{Conclusion, Event, JsonObject};
 
 use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::terminal::print_line;
+use crate::view::json::HeaderLine;
 
 /// The buffered last line. If it is dropped without a conclusion, as after an error, it is printed unchanged.
 #[derive(Debug, Default)]
@@ -27,8 +28,8 @@ impl LastJsonLine {
 
     /// Buffers the status of a run that had already ended, unless a line is buffered.
     pub(crate) fn set_if_empty(&mut self, status: &RunStatus) {
-        let line = |status| format!(r#"{{"format":{EVENT_FORMAT},"status":{status}}}"#);
-        self.0 = self.0.take().or_else(|| serde_json::to_string(status).ok().map(line));
+        let line = HeaderLine { format: EVENT_FORMAT, status: Some(status) };
+        self.0 = self.0.take().or_else(|| serde_json::to_string(&line).ok());
     }
 
     /// Prints the buffered line, if any, with the conclusion. Returns the exit status.
@@ -37,7 +38,9 @@ impl LastJsonLine {
         conclusion: &Conclusion,
     ) -> Result<Exit, CliError> {
         if let Some(line) = self.0.take() {
-            print_line(with_conclusion(&line, conclusion)?)?;
+            let line = with_conclusion(&line, conclusion)
+                .and_then(|object| serde_json::to_string(&object));
+            print_line(line.or_exit_status(Exit::ENVIRONMENT)?)?;
         }
         Ok(Exit(conclusion.exit_status()))
     }
@@ -49,9 +52,12 @@ impl Drop for LastJsonLine {
     }
 }
 
-/// Appends the key `conclusion` to a JSON object, leaving the rest of the text unchanged.
-pub(crate) fn with_conclusion(object: &str, conclusion: &Conclusion) -> Result<String, CliError> {
-    let unclosed = object.trim_end().strip_suffix('}').unwrap_or(object).trim_end();
-    let conclusion = serde_json::to_string(conclusion).or_exit_status(Exit::ENVIRONMENT)?;
-    Ok(format!(r#"{unclosed},"conclusion":{conclusion}}}"#))
+/// Parses a JSON object, and appends the key `conclusion`.
+pub(crate) fn with_conclusion(
+    json: &str,
+    conclusion: &Conclusion,
+) -> serde_json::Result<JsonObject> {
+    let mut object: JsonObject = serde_json::from_str(json)?;
+    object.append("conclusion", conclusion)?;
+    Ok(object)
 }

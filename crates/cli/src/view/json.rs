@@ -22,10 +22,10 @@ pub(crate) struct JsonView<W> {
 
 /// The first line.
 #[derive(Serialize)]
-struct HeaderLine<'a> {
-    format: u32,
+pub(crate) struct HeaderLine<'a> {
+    pub(crate) format: u32,
     #[serde(skip_serializing_if = "Option::is_none")]
-    status: Option<&'a RunStatus>,
+    pub(crate) status: Option<&'a RunStatus>,
 }
 
 /// The end event of a target or run that was stopped.

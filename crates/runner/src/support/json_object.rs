@@ -6,11 +6,11 @@ use std::fmt;
 
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use serde_json::value::RawValue;
+use serde_json::value::{RawValue, to_raw_value};
 
 /// The entries of a JSON object in their original order, with unparsed values.
-#[derive(Default)]
-pub(crate) struct JsonObject(Vec<(String, Box<RawValue>)>);
+#[derive(Debug, Default)]
+pub struct JsonObject(Vec<(String, Box<RawValue>)>);
 
 impl JsonObject {
     /// Inserts an entry before all others, unless its key exists. Returns whether it was inserted.
@@ -27,6 +27,15 @@ impl JsonObject {
             serde_json::from_str(&serde_json::to_string_pretty(&BTreeMap::from([(key, value)]))?)?;
         self.0.splice(..0, entry);
         Ok(true)
+    }
+
+    /// Adds an entry after all others. Its value is written on one line.
+    ///
+    /// # Errors
+    /// If the value cannot be serialized.
+    pub fn append(&mut self, key: &str, value: &impl Serialize) -> serde_json::Result<()> {
+        self.0.push((key.to_owned(), to_raw_value(value)?));
+        Ok(())
     }
 }
 
@@ -70,5 +79,15 @@ mod tests {
         let expected =
             "{\n  \"new\": [\n    7\n  ],\n  \"z\": 1.50,\n  \"a\": {\"y\":1, \"b\":2}\n}";
         assert_eq!(serde_json::to_string_pretty(&object).unwrap(), expected);
+    }
+
+    #[test]
+    fn appending_keeps_an_object_on_one_line() {
+        for (before, after) in [("{}", r#"{"a":[7]}"#), (r#"{"z":1.50}"#, r#"{"z":1.50,"a":[7]}"#)]
+        {
+            let mut object: JsonObject = serde_json::from_str(before).unwrap();
+            object.append("a", &[7]).unwrap();
+            assert_eq!(serde_json::to_string(&object).unwrap(), after);
+        }
     }
 }
