@@ -135,8 +135,8 @@ fn file_error_to_status(error: &FileError) -> Status {
         | FileError::Summary(_)
         | FileError::Payload(_)
         | FileError::Render(_) => {
-            tracing::error!(?error, "a file cannot be made");
-            Status::internal("the file cannot be made")
+            tracing::error!(?error, "cannot generate a result file");
+            Status::internal("cannot generate the result file")
         }
     }
 }

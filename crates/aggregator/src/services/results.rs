@@ -55,7 +55,7 @@ impl Results for ResultsService {
             let mut out = BufWriter::with_capacity(multibeam_proto::CHUNK_BYTES, out);
             let rendered = render(&ledger, &RunId(run), target.map(TargetId), &file, &mut out);
             let result = match rendered {
-                Ok(()) => out.flush().map_err(|_| Status::cancelled("nobody reads")),
+                Ok(()) => out.flush().map_err(|_| Status::cancelled("the client has disconnected")),
                 Err(error) => {
                     // Discard the buffered output, so that dropping the writer does not send more of an incomplete
                     // file.

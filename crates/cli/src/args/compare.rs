@@ -15,7 +15,7 @@ status is 0 when the comparison was made, even if specs failed.
 Examples:
   multibeam compare                                    # the targets of the newest run
   multibeam compare --earlier results/RUN1 --earlier results/RUN2 --html night.html
-  multibeam compare OLD NEW --markdown >> CHANGES.md   # two runs: `run` is one of the labels")]
+  multibeam compare OLD NEW --markdown >> CHANGES.md   # two runs: the run id is compared like a label")]
 pub struct CompareArgs {
     /// Runs whose targets are compared. Default: the newest run.
     #[arg(value_name = "RUN")]
@@ -26,7 +26,7 @@ pub struct CompareArgs {
     /// An earlier run, to classify failures as new, flaky, or consistent. Can be repeated.
     #[arg(long, value_name = "RUN")]
     pub earlier: Vec<String>,
-    /// Use only these labels in explanations.
+    /// Consider only these target labels when explaining why results differ.
     #[arg(long, value_name = "KEY", value_delimiter = ',')]
     pub by: Vec<String>,
     /// Print JSON.

@@ -264,7 +264,8 @@ pub struct GateArgs {
     /// Kubernetes' ineligible_endpoints.yaml.
     #[arg(long, value_name = "FILE")]
     pub not_eligible: Option<PathBuf>,
-    /// The same for operations that need one later, or Kubernetes' pending_eligible_endpoints.yaml.
+    /// File with operations whose conformance test is still pending: one per line, or Kubernetes'
+    /// pending_eligible_endpoints.yaml.
     #[arg(long, value_name = "FILE")]
     pub pending: Option<PathBuf>,
     /// Output format.

@@ -72,7 +72,7 @@ impl<'a> SuiteCache<'a> {
         let run = foreign::run_from_memory_report(report).or_fail(ErrorKind::Environment);
         match run.and_then(|run| self.write_html(run)) {
             Ok(_) => self.announce_html_report(context),
-            Err(error) => context.notices.note(format_args!("the run has no page: {error}")),
+            Err(error) => context.notices.note(format_args!("the run has no HTML report: {error}")),
         }
     }
 

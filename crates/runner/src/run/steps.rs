@@ -410,7 +410,7 @@ async fn start_on_service(
         run.startup.control.unless_stopped(submit_run(&mut client, request, &run.notices));
     submitted.await.map_err(|error| match error.kind() {
         ErrorKind::Interrupted => {
-            error.hint("`multibeam runs` shows whether the service has taken it")
+            error.hint("`multibeam runs` shows whether the service has accepted the run")
         }
         _ => error,
     })?;

@@ -58,7 +58,7 @@ pub(super) async fn run_command(
         .await
         .map_err(|error| Error::environment("cannot call multibeam").caused_by(error))?;
     if status.code() == Some(BROKEN_PIPE_EXIT_STATUS.into()) {
-        return Err(Error::environment("nobody reads the output any more, and the run continues"));
+        return Err(Error::environment("the output was closed; the run continues"));
     }
     Ok(status.success().then_some(text))
 }
