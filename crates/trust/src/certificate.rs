@@ -5,6 +5,7 @@
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use rustls::CertificateError;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, UnixTime};
 
@@ -21,9 +22,15 @@ pub(crate) struct Validity {
 }
 
 impl Validity {
-    pub(crate) fn contains(&self, now: UnixTime) -> bool {
+    pub(crate) fn check(&self, now: UnixTime) -> Result<(), CertificateError> {
         let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
-        (self.from.as_second()..=self.until.as_second()).contains(&now)
+        if now < self.from.as_second() {
+            Err(CertificateError::NotValidYet)
+        } else if now > self.until.as_second() {
+            Err(CertificateError::Expired)
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -123,9 +130,12 @@ mod tests {
     fn both_ends_are_included() {
         let time = |second| Timestamp::from_second(second).unwrap();
         let validity = Validity { from: time(10), until: time(20) };
-        let inside =
-            |second| validity.contains(UnixTime::since_unix_epoch(Duration::from_secs(second)));
-        assert_eq!([9, 10, 20, 21].map(inside), [false, true, true, false]);
+        let check =
+            |second| validity.check(UnixTime::since_unix_epoch(Duration::from_secs(second)));
+        assert_eq!(
+            [9, 10, 20, 21].map(check),
+            [Err(CertificateError::NotValidYet), Ok(()), Ok(()), Err(CertificateError::Expired)]
+        );
     }
 
     #[test]

@@ -56,11 +56,8 @@ impl ServerCertVerifier for TrustListVerifier {
         // validity period. WebPKI would reject it if it is a CA certificate.
         if self.trusted.contains(server_cert) {
             client::verify_server_name(&ParsedCertificate::try_from(server_cert)?, name)?;
-            return match certificate::validity(server_cert) {
-                Some(times) if !times.contains(now) => Err(CertificateError::Expired.into()),
-                Some(_) => Ok(ServerCertVerified::assertion()),
-                None => Err(CertificateError::BadEncoding.into()),
-            };
+            certificate::validity(server_cert).ok_or(CertificateError::BadEncoding)?.check(now)?;
+            return Ok(ServerCertVerified::assertion());
         }
         match &self.chain_verifier {
             Some(chain_verifier) => {
