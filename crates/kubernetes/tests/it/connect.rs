@@ -11,6 +11,13 @@ use serde_json::json;
 
 const TOKEN: &str = "{token: sesame-open}";
 
+/// A socket that is bound but not listening: it refuses connections, and no other test can get its port.
+fn closed_port() -> tokio::net::TcpSocket {
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    socket
+}
+
 fn unreachable_reason(error: &ClusterError) -> &UnreachableReason {
     match error {
         ClusterError::Unreachable { obstacle, .. } => obstacle,
@@ -276,8 +283,8 @@ async fn a_slow_server_times_out() {
 #[tokio::test]
 async fn an_unreachable_server_is_reported_with_the_cause() {
     let server = FakeApiServer::start().await;
-    // The listener is dropped at once, so the port is closed.
-    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let socket = closed_port();
+    let closed = socket.local_addr().unwrap();
     let brief = Timeouts { request: Duration::from_secs(3), ..long_timeouts() };
     let error = connect_error(&server.access_to(&format!("https://{closed}"), TOKEN), brief).await;
     assert_eq!(unreachable_reason(&error), &UnreachableReason::Refused);
@@ -346,7 +353,8 @@ async fn readiness_tells_not_ready_from_unreachable() {
         "{slow:?}"
     );
 
-    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let socket = closed_port();
+    let closed = socket.local_addr().unwrap();
     let access = server.access_to(&format!("https://{closed}"), TOKEN);
     let offline = Cluster::open(&access, long_timeouts()).await.unwrap();
     let offline = offline.check_readiness(limit).await;

@@ -194,7 +194,7 @@ fn slow_a_repeated_run_gives_rates_and_stays_out_of_histories() {
     assert_contains(&output(&scratch, "grid", 3), "do not count");
     assert_contains(&output(&scratch, "merge results", 3), "it is a run of --repeat");
     let _ = scratch.run(split_args("durations import results"));
-    assert!(!scratch.run(split_args("durations export")).stdout.contains("States passes"));
+    assert!(!output(&scratch, "durations export", 0).contains("States passes"));
 
     let (_, again) = new_run(&scratch, &format!("run --rerun-failed {}", run.run()), 1);
     assert_eq!(again.summary()["targets"].as_array().unwrap().len(), 1);
