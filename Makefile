@@ -40,6 +40,8 @@ lint: ## formatting, lints, and the notices of dependencies
 	python3 deploy/licenses/notices.py
 	cargo fmt --all --check
 	cargo clippy --workspace --all-targets --features multibeam-fuzz/libfuzzer,multibeam-packing/benchmarks --locked -- -D warnings
+	@# Tests enable features, such as the fixtures, that the installed binary must compile without.
+	cargo check --locked -p multibeam
 
 check: lint ## the same, and licenses and rules of dependencies; needs micromamba or cargo-deny
 	tools/deny
