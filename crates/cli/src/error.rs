@@ -75,12 +75,11 @@ impl From<Exit> for ExitCode {
 pub enum CliError {
     /// A single error with a message.
     Failed(Failure),
-    /// Errors in a file that the user wrote, each rendered with its source line.
+    /// Validation findings for a file that the user wrote, each rendered with its source line.
     Findings(String),
     /// One error, and others after it. The first one decides the exit status.
     Several(Box<Self>, Vec<Self>),
-    /// The output went unread because its pipe was closed, as by `| head`. No message is printed, and the exit status
-    /// is 0.
+    /// A broken pipe on standard output, as after `| head`. No message is printed, and the exit status is 0.
     Unread,
     /// The error has already been printed.
     Printed(Exit),

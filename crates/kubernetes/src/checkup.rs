@@ -18,8 +18,8 @@ use crate::client::{Cluster, message_without_cluster};
 pub use crate::diagnosis::admission::{add_mutation_sources, detect_admission_mutations};
 use crate::diagnosis::doctor::capacity::PodAllowance;
 use crate::diagnosis::doctor::{
-    Finding, INCONCLUSIVE_PROBE_CHECK, RunRequirements, Severity, abbreviated_list,
-    diagnose_during_run,
+    Finding, INCONCLUSIVE_PROBE_CHECK, RunRequirements, Severity, UNREADABLE_RESOURCES_CHECK,
+    abbreviated_list, diagnose_during_run,
 };
 use crate::diagnosis::probe::deadline::{ChecksOutcome, DeadlineExtension};
 use crate::diagnosis::probe::{INCONCLUSIVE_PROBE_ADVICE, ProbeSettings};
@@ -52,7 +52,8 @@ pub async fn run_read_only_checks(
     else {
         return checkup;
     };
-    let could_read_everything = diagnosis.findings.iter().all(|finding| finding.check != "unseen");
+    let could_read_everything =
+        diagnosis.findings.iter().all(|finding| finding.check != UNREADABLE_RESOURCES_CHECK);
     for need in NEEDS.iter().filter(|need| {
         need.doctor_trust.is_some_and(|trust| is_run_start || trust == DoctorTrust::Always)
     }) {

@@ -14,13 +14,13 @@ const MAX_NICENESS: i32 = 19;
 /// The niceness with which a thread gets about a tenth of the time of a normal one.
 const TENTH_SHARE_NICENESS: i32 = 10;
 
-/// How much the work yields to other threads on this machine. It makes no difference while CPUs are idle.
+/// The CPU priority of background work, from highest to lowest. It makes no difference while CPUs are idle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Priority {
     /// Gets about a tenth of a normal thread's CPU time on a busy machine. For work that takes tenths of a second and
     /// must be done within seconds.
     Tenth,
-    /// Gets the smallest possible share of CPU time on a busy machine. For short work.
+    /// Runs with niceness 19, and so gets about 1.5% of a normal thread's CPU time on a busy machine. For short work.
     SmallShare,
     /// The thread gets only idle CPU time, and any thread that wakes up preempts it at once (`SCHED_IDLE` in
     /// `sched(7)`). A niced thread would still hold a CPU for milliseconds at a time. For work that takes seconds.

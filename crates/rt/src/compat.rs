@@ -32,7 +32,7 @@ pub(crate) mod tls_names {
 pub(crate) mod limits_names {
     pub use crate::limits::{
         MAX_CONNECTIONS as CONNECTIONS, MAX_HANDSHAKES as HANDSHAKES,
-        MAX_TRACE_ITEMS as TRACE_ITEMS,
+        MAX_TRACE_ITEMS as TRACE_ITEMS, RESPONSE_HEADER_BYTES as ANSWER_HEADER_BYTES,
     };
 }
 

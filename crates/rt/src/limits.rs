@@ -4,8 +4,8 @@ use std::time::Duration;
 
 pub use crate::compat::limits_names::*;
 
-/// How long a unary call may take on the server, unless its method has its own limit. A call can thus wait out a leader
-/// election among the aggregators, but still fails before a worker's lease expires.
+/// How long a unary call may take on the server, unless its method has its own limit. This is longer than a leader
+/// election among the aggregators, and shorter than a worker's default lease.
 pub const CALL_DEADLINE: Duration = Duration::from_secs(30);
 
 /// How long an upload, such as a suite's list of specs, may take: megabytes over a slow link.
@@ -38,7 +38,7 @@ pub const CONCURRENT_STREAMS: u32 = 256;
 pub const REQUEST_HEADER_BYTES: u32 = 16 << 10;
 
 /// The maximum size of a response's headers, which carry error messages.
-pub const ANSWER_HEADER_BYTES: u32 = 64 << 10;
+pub const RESPONSE_HEADER_BYTES: u32 = 64 << 10;
 
 /// The flow control window per stream. HTTP/2's default (64 KiB) makes a single large spec report wait for several
 /// round trips.

@@ -20,7 +20,7 @@ pub(crate) fn configure_endpoint(endpoint: Endpoint) -> Endpoint {
         .connect_timeout(limits::CONNECT_TIMEOUT)
         .initial_stream_window_size(limits::STREAM_WINDOW_BYTES)
         .initial_connection_window_size(limits::CONNECTION_WINDOW_BYTES)
-        .http2_max_header_list_size(limits::ANSWER_HEADER_BYTES)
+        .http2_max_header_list_size(limits::RESPONSE_HEADER_BYTES)
         .http2_keep_alive_interval(limits::KEEP_ALIVE_INTERVAL)
         .keep_alive_timeout(limits::KEEP_ALIVE_TIMEOUT)
         .keep_alive_while_idle(true)

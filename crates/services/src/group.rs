@@ -49,7 +49,7 @@ impl AggregatorGroup {
         retry_with_timeout(STATUS_TIMEOUT, || self.list_members(false)).await
     }
 
-    /// The members, as any member knows them. This may be outdated.
+    /// The list of members, according to whichever member answers. It may be outdated.
     ///
     /// # Errors
     /// When no member answers.

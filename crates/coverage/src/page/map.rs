@@ -1,14 +1,14 @@
-//! Renders the coverage report's icicle chart of the Kubernetes API: stability levels, groups, and operations.
+//! Renders the coverage report's map of the Kubernetes API: an icicle chart of stability levels, groups, and operations.
 
 use multibeam_pages::{Column, Markup, State, badge, collapsible, escape_unprintable, html, table};
 
 use crate::answers::{Counts, OperationCoverage};
 
-/// The colour and legend text for each degree of coverage, best first. The test result states are used only for their
-/// colours. "Helpers" are other clients, such as controllers, whose requests are credited to a test.
+/// The colour and legend text for each degree of coverage, best first. Each [`State`] only selects a colour.
 const STATES: [(State, &str); 5] = [
     (State::Passed, "conformance test"),
     (State::Flaky, "other tests"),
+    // A helper is an API client that acts on behalf of a test, such as a controller.
     (State::Running, "only helpers of a test"),
     (State::Failed, "untested"),
     (State::Skipped, "untested, not required"),
@@ -25,7 +25,7 @@ pub(super) fn state_and_legend(coverage: &OperationCoverage) -> (State, &'static
     STATES[conditions.iter().position(|holds| *holds).unwrap_or(conditions.len())]
 }
 
-/// Renders the chart of sorted operations, and its counts as a table. Each operation links to its row in the report.
+/// Renders the map of sorted operations, and its counts as a table. Each operation links to its row in the report.
 pub(super) fn render_map(sorted_operations: &[&OperationCoverage]) -> Markup {
     let mut row_numbers = 0..;
     html! {
@@ -35,16 +35,17 @@ pub(super) fn render_map(sorted_operations: &[&OperationCoverage]) -> Markup {
                 div.level {
                     (group_button(&level[0].level, level))
                     div {
-                        @for part in level.chunk_by(|a, b| a.category == b.category) {
+                        @for group in level.chunk_by(|a, b| a.category == b.category) {
                             div.part {
-                                (group_button(&part[0].category, part))
-                                div { @for (covered, row) in part.iter().zip(&mut row_numbers) { (operation_link(covered, row)) } }
+                                (group_button(&group[0].category, group))
+                                div { @for (coverage, row) in group.iter().zip(&mut row_numbers) { (operation_link(coverage, row)) } }
                             }
                         }
                     }
                 }
             }
         }
+        // The script describes the element under the pointer here.
         p #pointed .muted {}
         (collapsible("The same figures as a table", &counts_table(sorted_operations)))
     }
@@ -59,9 +60,9 @@ fn group_button(name: &str, members: &[&OperationCoverage]) -> Markup {
     html! { button type="button" tabindex="-1" title=(title) { span { (name) } } }
 }
 
-fn operation_link(covered: &OperationCoverage, row: usize) -> Markup {
+fn operation_link(coverage: &OperationCoverage, row: usize) -> Markup {
     let ((state, legend), name) =
-        (state_and_legend(covered), escape_unprintable(&covered.operation));
+        (state_and_legend(coverage), escape_unprintable(&coverage.operation));
     html! { a class=(state.class()) href={ "#o" (row) } tabindex="-1" title={ (name) ": " (legend) } { span { (name) } } }
 }
 
@@ -73,14 +74,14 @@ fn counts_table(sorted_operations: &[&OperationCoverage]) -> Markup {
             tr {
                 th scope="row" { (members[0].level) ", " (escape_unprintable(name)) }
                 td.number { (members.len()) }
-                @for (_, legend) in STATES { td.number { (members.iter().filter(|row| state_and_legend(row).1 == legend).count()) } }
+                @for (_, legend) in STATES { td.number { (members.iter().filter(|coverage| state_and_legend(coverage).1 == legend).count()) } }
             }
         }
     };
     let rows = html! {
         @for level in sorted_operations.chunk_by(|a, b| a.level == b.level) {
             (row("all groups", level))
-            @for part in level.chunk_by(|a, b| a.category == b.category) { (row(&part[0].category, part)) }
+            @for group in level.chunk_by(|a, b| a.category == b.category) { (row(&group[0].category, group)) }
         }
     };
     table("Operations by who uses them", &columns, &rows)

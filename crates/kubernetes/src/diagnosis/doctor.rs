@@ -42,6 +42,9 @@ const CLUSTER_STARTING_CHECK: &str = "starting";
 /// The [`Finding::check`] used when the probe, which tests a cluster by starting pods, could not reach a result.
 pub(crate) const INCONCLUSIVE_PROBE_CHECK: &str = "unprobed";
 
+/// The [`Finding::check`] used when other checks were skipped, because their resources could not be read.
+pub(crate) const UNREADABLE_RESOURCES_CHECK: &str = "unseen";
+
 /// The run that the cluster is checked for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RunRequirements {
@@ -72,7 +75,7 @@ pub struct Finding {
     pub severity: Severity,
     /// A summary of the problem.
     pub what: String,
-    /// The problem's effect on a run.
+    /// Why the problem matters for a run.
     pub why: String,
     /// The suggested fix.
     pub todo: String,
@@ -110,7 +113,7 @@ pub struct Diagnosis {
 }
 
 impl Diagnosis {
-    /// Adds findings of other checks, such as [`PullReport::findings`](crate::pull::Pulled::findings).
+    /// Adds findings of other checks, such as [`PullReport::findings`](crate::pull::PullReport::findings).
     #[doc(hidden)]
     pub fn add_findings(&mut self, findings: impl IntoIterator<Item = Finding>) {
         self.findings.extend(findings);
@@ -127,9 +130,9 @@ impl Diagnosis {
     #[doc(hidden)]
     #[must_use]
     pub fn is_inconclusive(&self) -> bool {
-        self.findings
-            .iter()
-            .any(|finding| [INCONCLUSIVE_PROBE_CHECK, "unseen"].contains(&finding.check))
+        self.findings.iter().any(|finding| {
+            [INCONCLUSIVE_PROBE_CHECK, UNREADABLE_RESOURCES_CHECK].contains(&finding.check)
+        })
     }
 
     /// Whether a run would fail, or could not be certified.

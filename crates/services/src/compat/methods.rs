@@ -6,7 +6,7 @@ use multibeam_runner::{Error, Notices};
 use crate::group::AggregatorGroup;
 
 impl AggregatorGroup {
-    /// The members, as any member knows them. This may be outdated.
+    /// The list of members, according to whichever member answers. It may be outdated.
     pub async fn known_members(&self) -> Result<ListMembersResponse, Error> {
         self.possibly_stale_members().await
     }

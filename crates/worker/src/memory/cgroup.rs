@@ -63,8 +63,8 @@ impl MemoryCgroup {
 
 /// The directories of a process's cgroup and its ancestors, from the text of `/proc/self/cgroup`. For cgroup v2, pass
 /// an empty `controller`.
-pub(super) fn cgroup_ancestors(cgroup: &str, controller: &str, mount: &Path) -> Vec<PathBuf> {
-    let mut lines = cgroup.lines().filter_map(|line| line.split_once(':')?.1.split_once(":/"));
+pub(super) fn cgroup_ancestors(proc_file: &str, controller: &str, mount: &Path) -> Vec<PathBuf> {
+    let mut lines = proc_file.lines().filter_map(|line| line.split_once(':')?.1.split_once(":/"));
     let Some((_, path)) = lines.find(|(names, _)| names.split(',').any(|name| name == controller))
     else {
         return Vec::new();
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn the_nearest_limit_applies_with_the_oom_group_of_any_cgroup_below_it() {
+    fn the_nearest_limit_applies_and_a_child_cgroup_can_enable_group_kills() {
         let slice = ("a", "4294967296", "0");
         assert_eq!(find("/a/b", &[slice, ("a/b", "max", "1")]), Some("a".into()));
         assert_eq!(find("/a/b", &[slice, ("a/b", "max", "0")]), None);

@@ -8,7 +8,10 @@ use multibeam_text::count;
 
 use super::collect::ObservedCluster;
 use super::startup::{StartupState, UserWaitFlags};
-use super::{CLUSTER_STARTING_CHECK, ClusterFacts, Diagnosis, Finding, RunRequirements, Severity};
+use super::{
+    CLUSTER_STARTING_CHECK, ClusterFacts, Diagnosis, Finding, RunRequirements, Severity,
+    UNREADABLE_RESOURCES_CHECK,
+};
 
 /// How many objects a finding names.
 const MAX_NAMES: usize = 5;
@@ -135,7 +138,7 @@ impl ClusterChecker<'_> {
         );
         let fix = format!("use credentials that can read them; the first error is: {first_error}");
         self.add_finding(
-            "unseen",
+            UNREADABLE_RESOURCES_CHECK,
             Severity::Warning,
             (description, "they may hide another problem", fix),
         );

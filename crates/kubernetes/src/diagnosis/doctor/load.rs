@@ -88,8 +88,8 @@ fn local_cpu_quota(machine: &str) -> f64 {
 }
 
 impl NodeRequests {
-    /// Reads the resource requests of all current pods. Read before a run, they show how much capacity other workloads
-    /// occupy.
+    /// Reads the resource requests of all current pods. Call this before a run, to learn how much capacity other
+    /// workloads occupy.
     ///
     /// # Errors
     /// If the pods cannot be read.
@@ -258,21 +258,25 @@ mod tests {
         assert_eq!(requested.sum_free_capacity(&nodes), Some(capacity));
         assert_eq!(requested.sum_free_capacity(&nodes[2..]), None);
 
-        let on = |os: &str, machine: &str, name| NodeView {
+        let node_on = |os: &str, machine: &str, name| NodeView {
             os: os.to_owned(),
             boot_id: machine.to_owned(),
             ..node(name)
         };
-        let size = |nodes: &[NodeView]| {
+        let free_capacity = |nodes: &[NodeView]| {
             requested
                 .sum_free_capacity(nodes)
                 .map(|left| (left.millicores, left.memory / 1_000_000_000, left.pods))
         };
-        let kind = ["a", "b", "c"].map(|name| on("linux", "one", name));
-        assert_eq!(size(&kind), Some((3500, 7, 329)), "one machine counts once");
-        let mixed = [on("linux", "one", "a"), on("windows", "3", "b"), on("windows", "3", "c")];
-        assert_eq!(size(&mixed), Some((3500, 7, 109)));
-        assert_eq!(size(&mixed[1..]), Some((8000, 16, 220)));
+        let kind = ["a", "b", "c"].map(|name| node_on("linux", "one", name));
+        assert_eq!(free_capacity(&kind), Some((3500, 7, 329)), "one machine counts once");
+        let mixed = [
+            node_on("linux", "one", "a"),
+            node_on("windows", "3", "b"),
+            node_on("windows", "3", "c"),
+        ];
+        assert_eq!(free_capacity(&mixed), Some((3500, 7, 109)));
+        assert_eq!(free_capacity(&mixed[1..]), Some((8000, 16, 220)));
         let host = |nodes: &[NodeView]| NodeSnapshot(nodes.to_vec()).shared_host();
         assert_eq!(host(&kind), Some(HostId("one".to_owned())));
         assert_eq!([&mixed[..], &mixed[1..], &nodes, &[]].map(host), [None, None, None, None]);
@@ -299,7 +303,7 @@ mod tests {
             waiting(50, "ContainerCreating"),
             waiting(9, "ContainerCreating"),
         ];
-        assert_eq!(median_wait(&pods, now), Duration::ZERO, "two say nothing");
+        assert_eq!(median_wait(&pods, now), Duration::ZERO, "two waiting pods are too few");
         pods.push(pod(1, json!({})));
         assert_eq!(median_wait(&pods, now), Duration::from_secs(9));
     }
