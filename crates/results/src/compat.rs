@@ -13,7 +13,7 @@ use multibeam_model::outcome::NotRunCause;
 use crate::conclusion::Conclusion;
 use crate::plugins::ONLY_PLUGINS_REASON;
 use crate::problem::{Problem, ProblemKind};
-use crate::run_json::{RunJson, TargetJson};
+use crate::run_json::{RunJson, STOPPED_CAUSE, TargetJson};
 use crate::summary::{RunState, Summary};
 use crate::triage::{KnownFailureComparison, Triage};
 
@@ -27,9 +27,6 @@ const UNCERTIFIED_MARKER: &str = "does not ask for a certified run";
 #[doc(hidden)]
 pub const REQUIRED_TESTS_UNKNOWN_NOTE: &str =
     "the required tests of its release are not known, so its suite's own list counts";
-
-/// The `cause` of a target whose run was stopped.
-pub(crate) const STOPPED_CAUSE: &str = "the run was stopped";
 
 /// Parses a target's `cause` into a [`NotRunCause`], which does not distinguish a stop from a cancellation.
 pub(crate) fn parse_cause(text: &str) -> NotRunCause {

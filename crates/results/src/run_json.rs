@@ -12,9 +12,11 @@ use multibeam_model::run::RunMode;
 use multibeam_model::{SpecState, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::compat::STOPPED_CAUSE;
 pub use crate::compat::run_json_names::*;
 use crate::layout::is_single_path_component;
+
+/// The `cause` of a target whose run was stopped.
+pub(crate) const STOPPED_CAUSE: &str = "the run was stopped";
 
 /// The format version of `run.json`. It is increased when existing readers would misread a new file.
 pub const RUN_JSON_FORMAT: u32 = 1;

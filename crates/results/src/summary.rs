@@ -20,9 +20,8 @@ use multibeam_model::status::{Failure, RunStatus, TargetStatus};
 pub use self::counts::SpecResultCounts;
 pub use self::interruption::Interruption;
 pub use self::state::RunState;
-use crate::compat::STOPPED_CAUSE;
 use crate::conclusion::Conclusion;
-use crate::run_json::RunJson;
+use crate::run_json::{RunJson, STOPPED_CAUSE};
 use crate::status::final_status;
 
 /// A snapshot of a run, for display.
