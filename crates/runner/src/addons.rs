@@ -1,4 +1,4 @@
-//! Optional features of a run. `run/steps.rs` calls each add-on that the user has enabled.
+//! Optional features of a run. The steps in `run` call each add-on that the user has enabled.
 
 pub mod coverage;
 pub mod plugins;

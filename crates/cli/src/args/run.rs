@@ -160,7 +160,7 @@ pub struct RunArgs {
     #[command(flatten)]
     pub selection: SelectionArgs,
 
-    /// An additional directory for the JUnit report.
+    /// An additional directory for the JUnit report and the suite's own report files.
     #[command(flatten)]
     pub reports: ReportDirArgs,
 

@@ -103,7 +103,7 @@ pub struct SelectionArgs {
     pub save: Option<PathBuf>,
 }
 
-/// Flags that also write the JUnit report to a fixed path, for CI systems.
+/// Flags that also write the JUnit report and the suite's own report files to a fixed directory.
 #[derive(Args, Clone, Debug, Default)]
 pub struct ReportDirArgs {
     /// Also write junit_01.xml here, with the files from the suite's own --report-dir, such as pod logs of failed
