@@ -36,7 +36,12 @@ pub(crate) fn with_launcher(scratch: &Scratch, file: RunFile) -> RunFile {
         "#include <unistd.h>\nint main(int count, char **words) {{ return execv({:?}, words); }}",
         program_path()
     );
-    let source = scratch.write("launcher.c", &source);
+    with_c_program(scratch, file, &source)
+}
+
+/// Compiles `source`, and has it uploaded to the pods in place of `multibeam`.
+fn with_c_program(scratch: &Scratch, file: RunFile, source: &str) -> RunFile {
+    let source = scratch.write("launcher.c", source);
     let program = scratch.path().join("multibeam");
     let compiled = Command::new("cc").arg("-o").arg(&program).arg(source).status();
     assert!(compiled.unwrap().success(), "cc");
@@ -210,6 +215,27 @@ fn a_run_that_is_interrupted_while_its_pods_start_leaves_nothing() {
     let program = start(&scratch, in_cluster_run_file(60, &[&east]));
     // This cluster runs no pods, so the signal always arrives while the pod is pending.
     wait_for("a pod", || pods(&east).first().cloned());
+    program.signal(Signal::SIGINT);
+    let output = program.wait().expect(2);
+    assert!(output.stderr.contains("interrupted"), "{}", output.stderr);
+    assert_eq!(objects(&east), [""; 0]);
+}
+
+#[test]
+fn a_run_that_is_interrupted_while_it_installs_its_binary_leaves_nothing() {
+    let lab = Lab::new();
+    let east = lab.cluster("east");
+    east.server.run_pods();
+    let scratch = Scratch::new();
+    // The installation runs the uploaded binary once. This one blocks until the scratch directory is deleted.
+    let started = scratch.path().join("started");
+    let source = format!(
+        "#include <fcntl.h>\n#include <unistd.h>\n\
+         int main() {{ creat({started:?}, 0600); while (!access({started:?}, F_OK)) usleep(50000); }}"
+    );
+    let file = with_c_program(&scratch, in_cluster_run_file(60, &[&east]), &source);
+    let program = start_without_launcher(&scratch, file);
+    wait_for("the uploaded binary to start", || started.exists().then_some(()));
     program.signal(Signal::SIGINT);
     let output = program.wait().expect(2);
     assert!(output.stderr.contains("interrupted"), "{}", output.stderr);
