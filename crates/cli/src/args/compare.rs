@@ -15,7 +15,7 @@ status is 0 when the comparison was made, even if specs failed.
 Examples:
   multibeam compare                                    # the targets of the newest run
   multibeam compare --earlier results/RUN1 --earlier results/RUN2 --html night.html
-  multibeam compare OLD NEW --markdown >> CHANGES.md   # two runs: the run id is compared like a label")]
+  multibeam compare OLD NEW --markdown >> CHANGES.md   # two runs, with `run` as another label")]
 pub struct CompareArgs {
     /// Runs whose targets are compared. Default: the newest run.
     #[arg(value_name = "RUN")]
