@@ -211,9 +211,14 @@ fn a_pod_that_cannot_start_is_named_and_nothing_is_left() {
 fn a_run_that_is_interrupted_while_its_pods_start_leaves_nothing() {
     let lab = Lab::new();
     let east = lab.cluster("east");
+    east.server.run_pods();
+    // The pod is stored but never started, so the signal always arrives while it is pending.
+    east.server.on(|request, objects| {
+        (request.method == "POST" && request.path.ends_with("/pods"))
+            .then(|| objects.answer(request))
+    });
     let scratch = Scratch::new();
     let program = start(&scratch, in_cluster_run_file(60, &[&east]));
-    // This cluster runs no pods, so the signal always arrives while the pod is pending.
     wait_for("a pod", || pods(&east).first().cloned());
     program.signal(Signal::SIGINT);
     let output = program.wait().expect(2);
