@@ -5,6 +5,7 @@
 
 use std::path::Path;
 use std::process::{Command, ExitCode};
+use std::time::Duration;
 
 use libtest_mimic::{Arguments, Trial};
 use multibeam_fixtures::{WAIT_TIMEOUT, suites};
@@ -30,6 +31,7 @@ fn main() -> ExitCode {
     let tests = vec![
         test("a_run_reports_each_spec_once", a_run_reports_each_spec_once),
         test("a_stopped_run_is_resumed", a_stopped_run_is_resumed),
+        test("a_slow_caller_gets_the_events_of_a_stop", a_slow_caller_gets_the_events_of_a_stop),
         test("a_missing_run_file_starts_nothing", a_missing_run_file_starts_nothing),
     ];
     let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
@@ -62,6 +64,29 @@ async fn a_stopped_run_is_resumed(dir: &Path) {
     let resumed = Run::resume(None, false).at(location(dir)).start().finish().await.unwrap();
     assert_eq!(resumed.summary.run, stopped.summary.run);
     assert_all_passed(&resumed);
+}
+
+async fn a_slow_caller_gets_the_events_of_a_stop(dir: &Path) {
+    open_gate(dir, "parallel");
+    let mut run = start(dir);
+    next_finished_spec(&mut run).await;
+    run.control().stop();
+    let mut has_worker_left = false;
+    loop {
+        match run.next_event().await.unwrap() {
+            Event::Run(event) => {
+                has_worker_left |= matches!(event.what, EventKind::WorkerLeft { .. })
+            }
+            // Fall behind while the worker shuts down. The events have to arrive however long this takes.
+            Event::Stopping { elapsed: Duration::ZERO, .. } => {
+                tokio::time::sleep(Duration::from_secs(3)).await
+            }
+            Event::Stopped => break,
+            _ => {}
+        }
+    }
+    run.finish().await.unwrap();
+    assert!(has_worker_left);
 }
 
 async fn a_missing_run_file_starts_nothing(dir: &Path) {

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use multibeam_model::Timestamp;
 use multibeam_model::status::RunStatus;
 use multibeam_proto::coordinator::v1::watch_response::Update;
 use multibeam_proto::coordinator::v1::{WatchRequest, WatchResponse};
 use multibeam_rt::backoff::{Recover as _, Recovery};
+use tokio::sync::watch;
 use tonic::{Code, Status, Streaming};
 
 use super::control::Control;
@@ -37,12 +39,17 @@ pub(super) async fn follow_run(
     caller: &CallerChannel,
 ) -> Result<RunStatus, Error> {
     let control = &caller.control;
+    let relayed_until = watch::Sender::new(Timestamp::default());
     let stopped = async {
         let Some(embedded) = embedded else { return std::future::pending().await };
         control.wait_for_stop_request().await;
+        let stop = async {
+            stop_workers(embedded, caller).await;
+            wait_for_pending_events(client, relayed_until.subscribe()).await;
+        };
         // If the disk stalls, the user can abort this wait. That error is ignored here, because the next steps then
         // fail too and report it.
-        let _ = embedded.await_disk_work(stop_workers(embedded, caller)).await;
+        let _ = embedded.await_disk_work(stop).await;
         if control.is_cancelled() {
             // The run was also cancelled, so the coordinator will end it. Keep relaying its events until then.
             std::future::pending().await
@@ -59,7 +66,7 @@ pub(super) async fn follow_run(
     };
     caller.send(Event::Following).await;
     tokio::select! {
-        relayed = relay_updates(client, embedded.is_none(), updates, &mut status, caller) => relayed?,
+        relayed = relay_updates(client, embedded.is_none(), updates, &mut status, &relayed_until, caller) => relayed?,
         () = stopped => caller.send(Event::Stopped).await,
         interruption = control.wait_for_stop_following(embedded.is_none()) => return Err(interruption),
     }
@@ -91,12 +98,24 @@ async fn stop_workers(embedded: &EmbeddedServices, caller: &CallerChannel) {
     }
 }
 
-/// Forwards updates until the run has ended.
+/// Waits until the caller has every event that the coordinator has published so far, such as the warnings of workers
+/// that have just stopped. A stopped run has no final event that would mark the end of its stream.
+async fn wait_for_pending_events(
+    client: &RunClient,
+    mut relayed_until: watch::Receiver<Timestamp>,
+) {
+    if let Ok(current) = fetch_current_status(client).await {
+        let _ = relayed_until.wait_for(|time| *time >= current.updated).await;
+    }
+}
+
+/// Forwards updates until the run has ended. `relayed_until` is set to the time of the newest forwarded event.
 async fn relay_updates(
     client: &RunClient,
     is_other_process: bool,
     mut updates: Streaming<WatchResponse>,
     status: &mut RunStatus,
+    relayed_until: &watch::Sender<Timestamp>,
     caller: &CallerChannel,
 ) -> Result<(), Error> {
     // The exit of the run's process usually appears as `Unavailable`. It appears as `Aborted` if the coordinator drops
@@ -111,6 +130,7 @@ async fn relay_updates(
                 if let Some(event) = parse_update(response.update)? {
                     event.update_status(status);
                     caller.send(event).await;
+                    relayed_until.send_replace(status.updated);
                 }
             }
             Err(error) if client.is_service() && error.recovery() == Recovery::Retry => {
