@@ -38,6 +38,9 @@ pub fn find_run_directory(results_dir: &Path, run: Option<&str>) -> Result<RunDi
 /// When no run qualifies, or a newer run has the same selection of targets and specs.
 pub(crate) fn newest_unfinished(results_dir: &Path) -> Result<RunDirectory, Error> {
     let mut newer = own::all_run_directories(results_dir);
+    if newer.is_empty() {
+        return Err(ReadError::NoRun { results: results_dir.to_owned(), run: None }.into());
+    }
     let is_unfinished = |run: &RunDirectory| {
         own::no_results_reason(run).is_none() && !observe_phase(run).is_final()
     };
@@ -177,6 +180,8 @@ mod tests {
         let results = tempfile::tempdir().unwrap();
         let newest = || newest_unfinished(results.path()).map(|run| run.name());
         assert_eq!(newest().unwrap_err().kind(), ErrorKind::Input);
+        let no_run = find_run_directory(results.path(), None).unwrap_err();
+        assert_eq!(newest().unwrap_err().message(), no_run.message());
         for run in ["1", "2", "3"] {
             std::fs::create_dir_all(results.path().join(run).join(".multibeam/ledger")).unwrap();
         }
