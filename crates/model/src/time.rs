@@ -37,7 +37,7 @@ impl Sub<Moment> for Moment {
     }
 }
 
-/// A wall-clock time in nanoseconds since 1970-01-01T00:00:00Z. For reports only: no decision is based on it.
+/// A wall-clock time in nanoseconds since 1970-01-01T00:00:00Z. The clock can jump, so scheduling never uses it.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]

@@ -99,7 +99,8 @@ async fn stop_workers(embedded: &EmbeddedServices, caller: &CallerChannel) {
 }
 
 /// Waits until the caller has every event that the coordinator has published so far, such as the warnings of workers
-/// that have just stopped. A stopped run has no final event that would mark the end of its stream.
+/// that have just stopped. A stopped run has no final event that would mark the end of its stream. If the wall
+/// clock has jumped back, this can return early, but it cannot hang.
 async fn wait_for_pending_events(
     client: &RunClient,
     mut relayed_until: watch::Receiver<Timestamp>,
