@@ -224,6 +224,7 @@ fn a_run_that_is_interrupted_while_its_pods_start_leaves_nothing() {
     let output = program.wait().expect(2);
     assert!(output.stderr.contains("interrupted"), "{}", output.stderr);
     assert_eq!(objects(&east), [""; 0]);
+    assert!(scratch.trace(east.name).is_empty(), "a spec has run");
 }
 
 #[test]
