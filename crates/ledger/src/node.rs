@@ -97,6 +97,8 @@ pub struct Node<L: ReadLog> {
     /// Proposals that are not in the log yet.
     batch: ProposalBatch,
     reads: PendingReads,
+    /// How often this node has asked for a read index, including retries.
+    read_requests: u64,
     active_coordinator: ActiveCoordinator,
     /// Coordinator heartbeats, which are answered once a majority has confirmed that this node is the leader.
     pending_heartbeats: BTreeMap<Ticket, Epoch>,
@@ -152,6 +154,7 @@ impl<L: ReadLog> Node<L> {
             proposals: PendingProposals::default(),
             batch: ProposalBatch::default(),
             reads: PendingReads::default(),
+            read_requests: 0,
             active_coordinator: ActiveCoordinator::new(config.office_silence),
             pending_heartbeats: BTreeMap::new(),
             previously_active_members: BTreeSet::new(),
@@ -318,9 +321,12 @@ impl<L: ReadLog> Node<L> {
         let _ = self.raw_node.step(message);
     }
 
+    /// Asks the leader to confirm a read. Every request has its own context, even a retry: raft takes a late answer to a
+    /// repeated context as the confirmation of all reads before it.
     fn request_read_index(&mut self, ticket: Ticket) {
-        let mut context = Vec::with_capacity(3 * size_of::<u64>());
-        for part in [self.config.id.0, self.config.boot, ticket.0] {
+        self.read_requests += 1;
+        let mut context = Vec::with_capacity(4 * size_of::<u64>());
+        for part in [self.config.id.0, self.config.boot, ticket.0, self.read_requests] {
             context.extend_from_slice(&part.to_le_bytes());
         }
         self.raw_node.read_index(context);

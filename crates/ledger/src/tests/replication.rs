@@ -304,6 +304,35 @@ fn a_read_on_any_node_sees_all_acknowledged_commands() {
 }
 
 #[test]
+fn a_late_answer_to_a_retried_read_confirms_no_later_read() {
+    let mut group = RaftGroup::new(3, |_| {});
+    start_run(&mut group);
+    assert_eq!(group.leader(), ONE);
+    let (retried, later) = (group.ticket(), group.ticket());
+    group.handle(TWO, Input::Read { ticket: retried });
+    let request = group.intercept(TWO, ONE);
+    group.handle(TWO, Input::Tick);
+    let retry = group.intercept(TWO, ONE);
+    group.handle(ONE, request);
+    let heartbeat = group.intercept(ONE, THREE);
+    group.handle(THREE, heartbeat);
+    let late_answer = group.intercept(THREE, ONE);
+    // The leader's next heartbeats complete the first request, while member 2 does not retry again.
+    for _ in 0..4 {
+        group.handle(ONE, Input::Tick);
+        group.settle();
+    }
+    assert_eq!(group.answers[&retried], Answer::Readable);
+
+    group.partitioned.insert(ONE);
+    for input in [Input::Read { ticket: later }, retry, late_answer] {
+        group.handle(ONE, input);
+    }
+    group.settle();
+    assert_eq!(group.answers.get(&later), None, "no member has answered since this read");
+}
+
+#[test]
 fn members_join_as_learners_and_can_be_removed() {
     let mut group = RaftGroup::new(3, |config| config.compact_every = 10);
     start_run(&mut group);

@@ -128,6 +128,14 @@ impl RaftGroup {
         }
     }
 
+    /// Returns a node's next message to `to`, for a later delivery. Its other messages are lost.
+    pub(crate) fn intercept(&mut self, from: NodeId, to: NodeId) -> Input {
+        let mut messages = Vec::new();
+        self.perform(from, &mut messages, &mut Vec::new()).unwrap();
+        let (_, sent) = messages.iter().find(|(_, message)| message.to == to).unwrap();
+        Input::Message(ReceivedMessage::decode(&sent.message).unwrap())
+    }
+
     fn perform(
         &mut self,
         id: NodeId,
