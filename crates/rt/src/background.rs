@@ -1,4 +1,5 @@
-//! Runs work on a low-priority thread, so that it mostly uses spare CPU time. Linux only.
+//! Runs work on other threads so that it does not delay a service: with a low priority, or within a share of the
+//! blocking threads. Linux only.
 
 use std::io;
 use std::time::Duration;
@@ -6,7 +7,10 @@ use std::time::Duration;
 use rustix::time::{ClockId, clock_gettime};
 use thread_priority::unix::{set_thread_priority_and_policy, thread_native_id};
 use thread_priority::{NormalThreadSchedulePolicy, ThreadPriority, ThreadSchedulePolicy};
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
+use tokio::task::JoinHandle;
+
+use crate::limits;
 
 /// The lowest priority with which a thread still gets a share of the time (`nice(2)`).
 const MAX_NICENESS: i32 = 19;
@@ -25,6 +29,20 @@ pub enum Priority {
     /// The thread gets only idle CPU time, and any thread that wakes up preempts it at once (`SCHED_IDLE` in
     /// `sched(7)`). A niced thread would still hold a CPU for milliseconds at a time. For work that takes seconds.
     Leftovers,
+}
+
+/// Starts blocking `work` that waits for a client to read. Such work gets only a share of the runtime's blocking
+/// threads, so that clients that do not read cannot take them all. Waits while that share is in use.
+#[doc(hidden)]
+pub async fn spawn_for_reader<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> JoinHandle<T> {
+    static THREADS: Semaphore = Semaphore::const_new(limits::MAX_READER_THREADS);
+    let permit = THREADS.acquire().await;
+    tokio::task::spawn_blocking(move || {
+        let _permit = permit;
+        work()
+    })
 }
 
 /// Runs `work` on a new low-priority thread, so that latency-sensitive work goes first. Returns the result and the CPU

@@ -44,6 +44,10 @@ impl Backoff {
     pub const SERVICE: Self =
         Self { min: Duration::from_millis(100), max: Duration::from_secs(5), jitter: 0.5 };
 
+    /// The backoff between two rounds of calls to the members of a group. It stays short, so that all clients notice
+    /// the end of an outage at about the same time.
+    pub(crate) const REPLICAS: Self = Self { max: Duration::from_secs(2), ..Self::SERVICE };
+
     /// Creates a backoff whose waits start at `min` and double each time up to `max`. Each wait is randomly lengthened
     /// by a fraction of at most `jitter`, so 0.5 adds up to 50%.
     ///

@@ -11,8 +11,8 @@ use crate::clock;
 pub use crate::compat::drain_names::*;
 use crate::tasks::{TaskGroup, TaskPanicked};
 
-/// Handlers for SIGTERM and SIGINT. Once they are installed, these signals no longer kill the process. So install them
-/// only when the service is ready: a service that hangs during startup must die from the first signal.
+/// Handlers for SIGTERM and SIGINT. Install them first, because process 1 of a container loses the signals for which it
+/// has no handler. These signals then no longer kill the process, so a slow start has to watch for them.
 #[derive(Debug)]
 pub struct Signals {
     terminate: Signal,

@@ -1,7 +1,7 @@
 //! Client-side failover between interchangeable gRPC servers: one is used until it fails, then the next.
 //!
 //! Nothing is retried here. A failed call returns its error to the caller, who knows whether it is safe to
-//! repeat ([`crate::backoff::retry`]), and the next call goes to the next server.
+//! repeat ([`crate::replicas`]), and the next call goes to the next server.
 //!
 //! One address may stand for several servers, like that of a Kubernetes Service. A connection stays with the
 //! server that it reached, so after a failure the next call makes a new connection.
@@ -12,8 +12,10 @@ use std::pin::Pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use http::{HeaderMap, Request, Response};
+use tokio::time::Instant;
 use tonic::body::Body;
 use tonic::transport::Channel;
 use tower::Service;
@@ -21,6 +23,9 @@ use tower::Service;
 /// The response header in which a server that had to forward a call gives the leader's URL, so that the client can call
 /// the leader directly.
 const LEADER_HEADER: &str = "multibeam-leader";
+
+/// How long a leader that this client could not reach is called only through the other servers.
+const DETOUR_TIME: Duration = Duration::from_secs(30);
 
 /// Makes a channel that connects when it is first used.
 pub type Dial = Arc<dyn Fn() -> Channel + Send + Sync>;
@@ -30,6 +35,8 @@ pub type Dial = Arc<dyn Fn() -> Channel + Send + Sync>;
 pub struct Endpoints {
     servers: Arc<[Server]>,
     current: Arc<AtomicUsize>,
+    /// The server that gets all calls of this clone, whichever one is in use.
+    pinned: Option<usize>,
     /// The channel that `poll_ready` chose for the next call.
     ready: Option<(ChannelId, Channel)>,
 }
@@ -40,6 +47,8 @@ struct Server {
     /// The server's channel, and its generation, which each redial increments.
     channel: Mutex<(u64, Channel)>,
     dial: Option<Dial>,
+    /// When the server last failed to answer, unless it has answered since. Shared by all connections to it.
+    unreachable_at: Arc<Mutex<Option<Instant>>>,
 }
 
 /// Identifies one generation of one server's channel.
@@ -54,6 +63,16 @@ struct ChannelId {
 impl Server {
     fn channel(&self) -> (u64, Channel) {
         self.channel.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn set_reachable(&self, is_reachable: bool) {
+        *self.unreachable_at.lock().unwrap_or_else(PoisonError::into_inner) =
+            (!is_reachable).then(Instant::now);
+    }
+
+    fn was_recently_unreachable(&self) -> bool {
+        let at = *self.unreachable_at.lock().unwrap_or_else(PoisonError::into_inner);
+        at.is_some_and(|at| at.elapsed() < DETOUR_TIME)
     }
 
     /// Makes the next call use a new connection, unless another caller has already redialled. Calls in progress keep
@@ -91,36 +110,94 @@ impl Endpoints {
     }
 
     fn from_servers(servers: impl Iterator<Item = (String, Channel, Option<Dial>)>) -> Self {
-        let server = |(url, channel, dial)| Server { url, channel: Mutex::new((0, channel)), dial };
+        let server = |(url, channel, dial)| Server {
+            url,
+            channel: Mutex::new((0, channel)),
+            dial,
+            unreachable_at: Arc::default(),
+        };
         let servers: Arc<[_]> = servers.map(server).collect();
         assert!(!servers.is_empty(), "a client needs at least one server");
-        Self { servers, current: Arc::default(), ready: None }
+        Self { servers, current: Arc::default(), pinned: None, ready: None }
+    }
+
+    /// The same servers, over new connections. A stream that nobody reads, or a large one, delays all other calls on
+    /// its connection. Both clients still switch servers together.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn with_own_connections(&self) -> Self {
+        let reconnect = |server: &Server| Server {
+            url: server.url.clone(),
+            channel: Mutex::new((
+                0,
+                server.dial.as_ref().map_or_else(|| server.channel().1, |dial| dial()),
+            )),
+            dial: server.dial.clone(),
+            unreachable_at: Arc::clone(&server.unreachable_at),
+        };
+        Self { servers: self.servers.iter().map(reconnect).collect(), ready: None, ..self.clone() }
+    }
+
+    /// A client for each server, which calls only that one.
+    #[doc(hidden)]
+    pub fn each_server(&self) -> impl Iterator<Item = Self> {
+        (0..self.servers.len()).map(|index| self.pinned_to(index))
+    }
+
+    pub(crate) fn pinned_to(&self, server_index: usize) -> Self {
+        Self { pinned: Some(server_index), ready: None, ..self.clone() }
+    }
+
+    /// The indexes of all servers, starting with the one in use.
+    pub(crate) fn indexes_from_current(&self) -> impl Iterator<Item = usize> + use<> {
+        let (current, count) = (self.current_index(), self.servers.len());
+        (0..count).map(move |offset| (current + offset) % count)
     }
 
     /// The URL of the server in use; empty if these endpoints were made from a bare [`Channel`].
     #[must_use]
     #[doc(hidden)]
     pub fn current_url(&self) -> &str {
-        self.servers.get(self.current.load(Ordering::Relaxed)).map_or("", |server| &server.url)
+        &self.servers[self.current_index()].url
     }
 
     /// Switches to the next server. Callers need this for streams, whose end does not trigger a failover.
     #[doc(hidden)]
     pub fn switch_to_next(&self) {
-        self.fail_over(self.current_channel().0);
+        self.on_unreachable(self.current_channel().0);
+    }
+
+    /// Like [`Self::switch_to_next`], but keeps the connection, for a server that is slow or has failed one call.
+    #[doc(hidden)]
+    pub fn avoid_current(&self) {
+        let server_index = self.current_index();
+        self.servers[server_index].set_reachable(false);
+        self.leave(server_index);
+    }
+
+    fn current_index(&self) -> usize {
+        self.pinned.unwrap_or_else(|| self.current.load(Ordering::Relaxed))
     }
 
     /// The server in use, and its channel.
     fn current_channel(&self) -> (ChannelId, Channel) {
-        let server_index = self.current.load(Ordering::Relaxed);
+        let server_index = self.current_index();
         let (generation, channel) = self.servers[server_index].channel();
         (ChannelId { server_index, generation }, channel)
     }
 
-    /// Switches to the next server, unless another caller has already done so.
+    fn on_unreachable(&self, channel_id: ChannelId) {
+        self.servers[channel_id.server_index].set_reachable(false);
+        self.fail_over(channel_id);
+    }
+
     fn fail_over(&self, channel_id: ChannelId) {
-        let failed = channel_id.server_index;
-        self.servers[failed].redial(channel_id.generation);
+        self.servers[channel_id.server_index].redial(channel_id.generation);
+        self.leave(channel_id.server_index);
+    }
+
+    /// Switches to the next server, unless another caller has already done so.
+    fn leave(&self, failed: usize) {
         let next = (failed + 1) % self.servers.len();
         let moved =
             self.current.compare_exchange(failed, next, Ordering::Relaxed, Ordering::Relaxed);
@@ -133,14 +210,16 @@ impl Endpoints {
         }
     }
 
-    /// Switches servers if a response names a leader, or has the status `UNAVAILABLE`.
+    /// Switches servers if a response names a leader that this client can reach, or has the status `UNAVAILABLE`.
     fn follow_response(&self, channel_id: ChannelId, headers: &HeaderMap) {
+        self.servers[channel_id.server_index].set_reachable(true);
         let leader = headers.get(LEADER_HEADER).and_then(|url| url.to_str().ok());
-        let server_index =
-            leader.and_then(|url| self.servers.iter().position(|server| server.url == url));
+        let is_usable_leader = |server: &Server| {
+            leader == Some(server.url.as_str()) && !server.was_recently_unreachable()
+        };
         let unavailable = tonic::Code::Unavailable as i32;
         let status = headers.get("grpc-status").and_then(|status| status.to_str().ok());
-        match server_index {
+        match self.servers.iter().position(is_usable_leader) {
             Some(server_index) => {
                 let (from, to) = (channel_id.server_index, server_index);
                 let _ =
@@ -178,7 +257,7 @@ impl Service<Request<Body>> for Endpoints {
         let (channel_id, ready) = (*channel_id, channel.poll_ready(cx));
         if let Poll::Ready(Err(_)) = ready {
             self.ready = None;
-            self.fail_over(channel_id);
+            self.on_unreachable(channel_id);
         }
         ready
     }
@@ -190,7 +269,7 @@ impl Service<Request<Body>> for Endpoints {
             let response = channel.call(request).await;
             match &response {
                 Ok(response) => this.follow_response(channel_id, response.headers()),
-                Err(_) => this.fail_over(channel_id),
+                Err(_) => this.on_unreachable(channel_id),
             }
             response
         })
@@ -239,6 +318,21 @@ mod tests {
         assert_eq!(endpoints.current_url(), "http://127.0.0.1:1");
         endpoints.follow_response(channel_id(2), &header("grpc-status", "14"));
         assert_eq!(endpoints.current_url(), "http://127.0.0.1:1", "somebody was faster");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_leader_that_cannot_be_reached_is_called_through_a_follower_for_a_while() {
+        let endpoints = three_endpoints();
+        let leader =
+            (http::HeaderName::from_static(LEADER_HEADER), "http://127.0.0.1:1".parse().unwrap());
+        let (forwarded, follower) =
+            (HeaderMap::from_iter([leader]), ChannelId { server_index: 1, generation: 0 });
+        endpoints.avoid_current();
+        endpoints.follow_response(follower, &forwarded);
+        assert_eq!(endpoints.current_url(), "http://127.0.0.1:2");
+        tokio::time::advance(DETOUR_TIME).await;
+        endpoints.follow_response(follower, &forwarded);
+        assert_eq!(endpoints.current_url(), "http://127.0.0.1:1");
     }
 
     #[tokio::test]

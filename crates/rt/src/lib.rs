@@ -18,6 +18,8 @@ pub mod memory;
 pub mod metrics;
 pub mod packed;
 pub mod pki;
+#[doc(hidden)]
+pub mod replicas;
 pub mod reverse;
 pub mod tasks;
 pub mod telemetry;

@@ -14,9 +14,16 @@ pub const UPLOAD_DEADLINE: Duration = Duration::from_secs(120);
 /// How often an idle connection is pinged.
 pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// How long a ping may go unanswered before the connection is closed. So a broken connection is noticed 15 s after the
-/// last traffic; the kernel alone would keep it open for hours.
+/// How long a client's ping may go unanswered before the connection is closed. So a client notices a broken connection
+/// 15 s after the last traffic; the kernel alone would keep it open for hours.
 pub const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a server's ping may go unanswered. The ping waits behind all the data that a slow client has yet to
+/// receive, up to [`STREAM_WINDOW_BYTES`] for a download. Only the release of resources depends on this limit.
+pub(crate) const SERVER_KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// How many threads may wait for slow readers at once: half of the runtime's blocking threads. Further readers wait.
+pub(crate) const MAX_READER_THREADS: usize = 256;
 
 /// How long it may take to make a connection, including TLS.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);

@@ -14,6 +14,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::net::TcpListener;
 use tonic::transport::{Channel, Endpoint, Server, Uri};
@@ -26,7 +27,7 @@ pub(crate) use credentials::install_crypto_provider;
 pub use crate::compat::tls_names::*;
 use crate::endpoints::Dial;
 use crate::identity::{Identity, IdentityError};
-use crate::transport;
+use crate::{limits, transport};
 
 /// How a service communicates with others.
 #[derive(Clone, Debug)]
@@ -224,6 +225,15 @@ impl Security {
     /// # Panics
     /// Outside of a tokio runtime.
     pub fn channel(&self, url: &str) -> Result<Channel, TlsError> {
+        self.channel_with_timeout(url, limits::CONNECT_TIMEOUT)
+    }
+
+    /// Like [`Security::channel`], with another time limit for each attempt to connect.
+    ///
+    /// # Errors
+    /// See [`Security::channel`].
+    #[doc(hidden)]
+    pub fn channel_with_timeout(&self, url: &str, timeout: Duration) -> Result<Channel, TlsError> {
         let scheme = match self {
             Self::MutualTls(_) => "https",
             Self::Plaintext => "http",
@@ -237,10 +247,11 @@ impl Security {
         let host = uri.host().filter(|host| !host.is_empty()).ok_or_else(bad)?.to_owned();
         match self {
             Self::MutualTls(credentials) => {
-                dial::channel(uri, &host, credentials.clone()).ok_or_else(bad)
+                dial::channel(uri, &host, credentials.clone(), timeout).ok_or_else(bad)
             }
             Self::Plaintext if is_loopback(&host) => {
-                Ok(transport::configure_endpoint(Endpoint::from(uri)).connect_lazy())
+                let endpoint = transport::configure_endpoint(Endpoint::from(uri));
+                Ok(endpoint.connect_timeout(timeout).connect_lazy())
             }
             Self::Plaintext => Err(TlsError::PlaintextBeyondLoopback { address: host }),
         }

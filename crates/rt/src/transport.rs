@@ -11,7 +11,7 @@ pub(crate) fn server_builder() -> Server {
         .max_concurrent_streams(limits::CONCURRENT_STREAMS)
         .http2_max_header_list_size(limits::REQUEST_HEADER_BYTES)
         .http2_keepalive_interval(Some(limits::KEEP_ALIVE_INTERVAL))
-        .http2_keepalive_timeout(Some(limits::KEEP_ALIVE_TIMEOUT))
+        .http2_keepalive_timeout(Some(limits::SERVER_KEEP_ALIVE_TIMEOUT))
 }
 
 pub(crate) fn configure_endpoint(endpoint: Endpoint) -> Endpoint {

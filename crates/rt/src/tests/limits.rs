@@ -228,9 +228,11 @@ async fn both_sides_notice_a_broken_connection() {
     cut.send_replace(true);
     let status = call.join_next().await.unwrap().unwrap().unwrap_err();
     assert_eq!(status.recovery(), Recovery::Retry, "{status:?}");
+    let slack = limits::KEEP_ALIVE_INTERVAL + Duration::from_secs(1);
+    assert!(started.elapsed() <= limits::KEEP_ALIVE_TIMEOUT + slack, "{:?}", started.elapsed());
     service.wait_for_pending_calls(0).await;
-    let limit = limits::KEEP_ALIVE_INTERVAL + limits::KEEP_ALIVE_TIMEOUT;
-    assert!(started.elapsed() <= limit + Duration::from_secs(1), "{:?}", started.elapsed());
+    let elapsed = started.elapsed();
+    assert!(elapsed <= limits::SERVER_KEEP_ALIVE_TIMEOUT + slack, "{elapsed:?}");
 }
 
 #[tokio::test(start_paused = true)]

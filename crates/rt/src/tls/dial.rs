@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioIo;
@@ -15,15 +16,21 @@ use crate::endpoints::Dial;
 use crate::reverse::Io;
 use crate::{limits, transport};
 
-/// A TLS channel to `uri`, whose server must have a certificate for `host`. `None` if `uri` or `host` is invalid.
-pub(super) fn channel(uri: Uri, host: &str, credentials: Credentials) -> Option<Channel> {
+/// A TLS channel to `uri`, whose server must have a certificate for `host`, and must connect within `timeout`. `None`
+/// if `uri` or `host` is invalid.
+pub(super) fn channel(
+    uri: Uri,
+    host: &str,
+    credentials: Credentials,
+    timeout: Duration,
+) -> Option<Channel> {
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
     // The connector divides this TCP timeout among the resolved addresses, so that an unresponsive address leaves time
     // for the others. A separate timeout on the endpoint covers the TLS handshake too.
-    tcp.set_connect_timeout(Some(limits::CONNECT_TIMEOUT));
-    channel_over(uri, host, credentials, move |address| {
+    tcp.set_connect_timeout(Some(timeout));
+    channel_over(uri, host, credentials, timeout, move |address| {
         let connecting = tcp.clone().oneshot(address);
         async { Ok(connecting.await.map_err(io::Error::other)?.into_inner()) }
     })
@@ -43,8 +50,9 @@ impl Credentials {
     ) -> Dial {
         Arc::new(move || {
             let (uri, open) = (format!("https://{host}").parse().ok(), open.clone());
-            let channel =
-                uri.and_then(|uri| channel_over(uri, host, self.clone(), move |_| open()));
+            let channel = uri.and_then(|uri| {
+                channel_over(uri, host, self.clone(), limits::CONNECT_TIMEOUT, move |_| open())
+            });
             channel.expect("the host is a DNS name")
         })
     }
@@ -54,6 +62,7 @@ fn channel_over<S: Io, F: Future<Output = io::Result<S>> + Send + 'static>(
     uri: Uri,
     host: &str,
     credentials: Credentials,
+    timeout: Duration,
     open: impl Fn(Uri) -> F + Send + 'static,
 ) -> Option<Channel> {
     let bare = host.trim_start_matches('[').trim_end_matches(']');
@@ -75,5 +84,5 @@ fn channel_over<S: Io, F: Future<Output = io::Result<S>> + Send + 'static>(
         }
     });
     let endpoint = transport::configure_endpoint(Endpoint::from(address)).origin(uri);
-    Some(endpoint.connect_with_connector_lazy(connect))
+    Some(endpoint.connect_timeout(timeout).connect_with_connector_lazy(connect))
 }
