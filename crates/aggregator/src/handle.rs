@@ -87,7 +87,9 @@ impl LedgerHandle {
         commands: Vec<(Command, Bytes)>,
     ) -> Result<Vec<Reply>, LedgerError> {
         let bytes = commands.iter().map(|(_, bytes)| bytes.len()).sum();
-        let is_large = commands.iter().any(|(command, _)| is_large_command(command));
+        // An empty proposal asks whether reports would be accepted.
+        let is_large =
+            commands.is_empty() || commands.iter().any(|(command, _)| is_large_command(command));
         self.commit(bytes, is_large, |answer, budget| OwnerRequest::Propose {
             commands,
             answer,

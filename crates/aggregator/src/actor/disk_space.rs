@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use multibeam_ledger::node::io::Input;
-use multibeam_model::command::{Change, Command, Decision};
+use multibeam_model::command::{Change, Command};
 
 use super::OwnerThread;
 use crate::error::LedgerError;
@@ -81,15 +81,15 @@ impl<D: Disk> OwnerThread<D> {
     }
 }
 
-/// Whether a command is rejected while the disk is nearly full: new runs, spec lists, and reports are. All other
-/// commands are still accepted, so coordinators can take over, and runs can be cancelled or deleted.
+/// Whether a command is rejected while the disk is nearly full: new runs and reports are. All other
+/// commands are still accepted, so coordinators can take over, and runs can be cancelled or deleted. That includes the
+/// spec lists of accepted runs, because a run's decisions are stored in order, and its end would wait behind one.
 pub(crate) fn is_large_command(command: &Command) -> bool {
     match command {
         Command::CreateRun { .. } => true,
         Command::Run { change, .. } => match change {
             Change::Report(_) | Change::SuiteNode(_) | Change::Part(_) => true,
-            Change::Decide { decision, .. } => matches!(decision, Decision::AdmitCatalog { .. }),
-            Change::Fact { .. } | Change::Cancel { .. } => false,
+            Change::Decide { .. } | Change::Fact { .. } | Change::Cancel { .. } => false,
         },
         Command::Claim { .. }
         | Command::Expire { .. }

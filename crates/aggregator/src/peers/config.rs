@@ -107,7 +107,7 @@ impl Default for PeerTiming {
 const MAX_QUEUED_MESSAGES: usize = 4096;
 const MAX_QUEUED_BYTES: usize = 64 << 20;
 const MAX_STATE_BYTES: u64 = 1 << 30;
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const BACKOFF_RESET_TIME: Duration = Duration::from_secs(2);
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);

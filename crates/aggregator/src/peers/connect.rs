@@ -9,6 +9,8 @@ use multibeam_rt::memory;
 use multibeam_rt::tls::Security;
 use tonic::transport::Channel;
 
+use super::config::CONNECT_TIMEOUT;
+
 /// Why a member cannot be reached.
 pub type ConnectError = Box<dyn Error + Send + Sync>;
 
@@ -22,10 +24,11 @@ pub trait Connect: Send + Sync + 'static {
 }
 
 /// Connects over TCP to `https://host:port`, with certificates. The channel connects lazily, so its first call fails if
-/// nothing is listening.
+/// nothing is listening, or the member does not answer in time.
 impl Connect for Security {
     fn connect(&self, address: &str) -> BoxFuture<'static, Result<Channel, ConnectError>> {
-        let channel = self.channel(address).map_err(ConnectError::from);
+        let channel =
+            self.channel_with_timeout(address, CONNECT_TIMEOUT).map_err(ConnectError::from);
         std::future::ready(channel).boxed()
     }
 }

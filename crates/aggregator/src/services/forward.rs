@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use multibeam_proto::aggregator::v1::group_client::GroupClient;
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
-use multibeam_rt::backoff::{Recover as _, Recovery};
+use multibeam_rt::backoff::root_cause_message;
 use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
@@ -109,16 +109,14 @@ pub(super) async fn handle_or_forward<T: Clone, R>(
     }
 }
 
-/// Maps retryable transport errors to `Unavailable`. Such an error is recognizable only by its source, which gRPC does
-/// not pass on to the client.
+/// Maps transport errors to `Unavailable`. Such an error is recognizable only by its source, which gRPC does not pass on
+/// to the client.
 fn forwarding_error(status: Status) -> Status {
-    match (status.source(), status.recovery()) {
-        (Some(_), Recovery::Retry) => Status::unavailable(format!(
-            "the connection to the leader failed: {}",
-            status.message()
-        )),
-        _ => status,
+    if status.source().is_none() {
+        return status;
     }
+    let reason = root_cause_message(&status);
+    Status::unavailable(format!("the connection to the leader failed: {reason}"))
 }
 
 /// Returns when a member is no longer considered the leader.
@@ -151,6 +149,7 @@ mod tests {
     use std::future::pending;
 
     use multibeam_ledger::node::disk::NodeId;
+    use multibeam_rt::backoff::{Recover as _, Recovery};
     use tonic::Code;
 
     use super::*;

@@ -2,22 +2,28 @@
 
 use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::results_server::Results;
+use multibeam_rt::background::spawn_for_reader;
 use multibeam_rt::tasks::TaskGroup;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use super::{MAX_BUFFERED_CHUNKS, chunk, file_error_to_status, ledger_error_to_status};
+use crate::error::LedgerError;
 use crate::handle::LedgerHandle;
 use crate::render::{LogFollower, render};
 
 /// The approximate size limit of one message of a followed log.
 const MAX_LOG_MESSAGE_BYTES: usize = 256 << 10;
+
+/// After this time without a change, a followed log checks that this member still learns of changes.
+const CURRENCY_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The gRPC service for result files and live logs.
 #[derive(Clone, Debug)]
@@ -50,7 +56,7 @@ impl Results for ResultsService {
         let (chunks, stream) = mpsc::channel(MAX_BUFFERED_CHUNKS);
         let ledger = self.ledger.clone();
         // Not joined: the task ends once the file is sent or the client disconnects.
-        tokio::task::spawn_blocking(move || {
+        spawn_for_reader(move || {
             let out = ChunkWriter { chunks: chunks.clone() };
             let mut out = BufWriter::with_capacity(multibeam_proto::CHUNK_BYTES, out);
             let rendered = render(&ledger, &RunId(run), target.map(TargetId), &file, &mut out);
@@ -66,7 +72,8 @@ impl Results for ResultsService {
             if let Err(status) = result {
                 let _ = chunks.blocking_send(Err(status));
             }
-        });
+        })
+        .await;
         Ok(Response::new(ReceiverStream::new(stream)))
     }
 
@@ -98,7 +105,7 @@ async fn follow(ledger: LedgerHandle, mut follower: LogFollower, until_now: bool
         // Clear the change flag before reading, so that a change during the read triggers another iteration.
         applied.mark_unchanged();
         let send = out.clone();
-        let step = tokio::task::spawn_blocking(move || {
+        let step = spawn_for_reader(move || {
             let ended = follower.advance(|lines| {
                 split_into_messages(lines)
                     .into_iter()
@@ -106,7 +113,7 @@ async fn follow(ledger: LedgerHandle, mut follower: LogFollower, until_now: bool
             });
             (follower, ended)
         });
-        let Ok((returned, ended)) = step.await else { return };
+        let Ok((returned, ended)) = step.await.await else { return };
         follower = returned;
         match ended {
             Ok(ended) if ended || until_now => return,
@@ -116,15 +123,27 @@ async fn follow(ledger: LedgerHandle, mut follower: LogFollower, until_now: bool
                 return;
             }
         }
-        tokio::select! {
-            changed = applied.changed() => {
-                if changed.is_err() {
-                    let status = Status::unavailable("the ledger has stopped");
-                    let _ = out.send(Err(status)).await;
-                    return;
-                }
-            }
+        let changed = tokio::select! {
+            changed = wait_for_change(&ledger, &mut applied) => changed,
             () = out.closed() => return,
+        };
+        if let Err(error) = changed {
+            let _ = out.send(Err(ledger_error_to_status(&error))).await;
+            return;
+        }
+    }
+}
+
+/// Waits until this member has applied another entry. Fails if the member is cut off from its group, so that the reader
+/// continues at another one.
+async fn wait_for_change(
+    ledger: &LedgerHandle,
+    applied: &mut watch::Receiver<u64>,
+) -> Result<(), LedgerError> {
+    loop {
+        match tokio::time::timeout(CURRENCY_CHECK_INTERVAL, applied.changed()).await {
+            Ok(changed) => return changed.map_err(|_| LedgerError::Stopped),
+            Err(_) => ledger.wait_until_current().await?,
         }
     }
 }
