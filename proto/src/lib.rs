@@ -65,6 +65,11 @@ pub const MAX_FILE_BYTES: usize = 32 << 20;
 /// A metadata key of an `UNAVAILABLE` status: this coordinator is healthy, but another one is active.
 pub const STANDBY_METADATA_KEY: &str = "multibeam-standby";
 
+/// A metadata key for the sender's reason why it cannot use the ledger. A worker sets it on its `Work` call. A
+/// coordinator sets it on the `NOT_FOUND` of a `Status` call, because another one may have replaced it unnoticed.
+#[doc(hidden)]
+pub const LEDGER_OUTAGE_KEY: &str = "multibeam-ledger-outage-bin";
+
 /// A metadata key of a `FAILED_PRECONDITION` status: the sending aggregator's data directory differs from the one that
 /// its peers remember.
 pub const DIRECTORY_MISMATCH_KEY: &str = "multibeam-disowned";

@@ -13,14 +13,15 @@ use multibeam_model::timeline::Timeline;
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::MAX_FILE_BYTES;
 use multibeam_proto::aggregator::v1::FetchRequest;
-use multibeam_rt::backoff::{Backoff, random, retry};
+use multibeam_rt::endpoints::Endpoints;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tonic::{Code, Status};
 
 use crate::ledger::Ledger;
+use crate::proxy::results_client;
 
-/// Timeout for writing or reading attachments. It is longer than a leader election.
+/// Timeout for writing an attachment. It is longer than a leader election.
 const LEDGER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The maximum size of an uncompressed attachment: a file plus its path.
@@ -61,7 +62,7 @@ impl Ledger {
         run: &RunId,
         content: UncompressedAttachment,
     ) -> AttachOutcome {
-        if !self.stores_attachments {
+        if !self.is_service {
             return AttachOutcome::NotStored;
         }
         let UncompressedAttachment { subject, version, bytes } = content;
@@ -72,7 +73,7 @@ impl Ledger {
             return AttachOutcome::NoSpace;
         }
         let entry = Attachment { run: run.clone(), key: subject, version, payload }.encode();
-        let replies = self.propose_encoded(vec![entry.into()]).await;
+        let replies = self.propose_encoded(&[entry.into()]).await;
         match replies.as_deref() {
             Ok([Reply::Done | Reply::Duplicate]) => AttachOutcome::Stored,
             Ok([Reply::Refused(Refusal::Conflict)]) => AttachOutcome::NoSpace,
@@ -89,19 +90,18 @@ impl Ledger {
         run: &RunId,
         target: Option<TargetId>,
     ) -> Result<Vec<Attachment>, Status> {
-        if !self.stores_attachments {
+        if !self.is_service {
             return Ok(Vec::new());
         }
         let target = target.map(|target| target.0);
         let request =
             FetchRequest { run: run.0.clone(), target, file: ATTACHMENTS_FILE_NAME.to_owned() };
-        let fetched = retry(Backoff::SERVICE, random, || self.fetch_attachments(request.clone()));
-        let bytes = match timeout(LEDGER_TIMEOUT, fetched).await {
-            Ok(Err(status)) if matches!(status.code(), Code::InvalidArgument | Code::NotFound) => {
+        let fetch = |server| fetch_attachments(server, request.clone());
+        let bytes = match self.aggregators.try_call(fetch).await {
+            Err(status) if matches!(status.code(), Code::InvalidArgument | Code::NotFound) => {
                 Vec::new()
             }
-            Ok(fetched) => fetched?,
-            Err(_) => return Err(Status::unavailable("no aggregator answers")),
+            fetched => fetched?,
         };
         let mut attachments = Vec::new();
         let mut undecoded = &bytes[..];
@@ -114,19 +114,6 @@ impl Ledger {
         Ok(attachments)
     }
 
-    async fn fetch_attachments(&self, request: FetchRequest) -> Result<Vec<u8>, Status> {
-        let mut chunks = self.results_client.clone().fetch(request).await?.into_inner();
-        let mut bytes = Vec::new();
-        while let Some(chunk) = chunks.message().await? {
-            bytes.extend_from_slice(&chunk.data);
-            // The limit is twice the quota, to leave room for the attachments' headers.
-            if bytes.len() > 2 * RUN_ATTACHMENT_QUOTA {
-                return Err(attachment_read_error("there are too many"));
-            }
-        }
-        Ok(bytes)
-    }
-
     /// Merges the timeline parts that the run's coordinators have stored.
     pub(crate) async fn timeline(&self, run: &RunId) -> Result<Timeline, Status> {
         let mut timeline = Timeline::default();
@@ -135,6 +122,19 @@ impl Ledger {
         }
         Ok(timeline)
     }
+}
+
+async fn fetch_attachments(server: Endpoints, request: FetchRequest) -> Result<Vec<u8>, Status> {
+    let mut chunks = results_client(&server).fetch(request).await?.into_inner();
+    let mut bytes = Vec::new();
+    while let Some(chunk) = chunks.message().await? {
+        bytes.extend_from_slice(&chunk.data);
+        // The limit is twice the quota, to leave room for the attachments' headers.
+        if bytes.len() > 2 * RUN_ATTACHMENT_QUOTA {
+            return Err(attachment_read_error("there are too many"));
+        }
+    }
+    Ok(bytes)
 }
 
 /// Decompresses an attachment's payload.

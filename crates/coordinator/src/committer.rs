@@ -117,7 +117,7 @@ impl Committer {
         };
         let (mut outcome, ledger_replies) = process_replies(batch, replies);
         if outcome.newer_epoch.is_none() {
-            if ledger_replies.mentions_sealed_attempts() {
+            if ledger_replies.mentions_sealed_attempts() || !outcome.missed_attempts.is_empty() {
                 run_record = Some(self.read_run_record().await?);
             }
             outcome.scheduler_inputs = ledger_replies.into_scheduler_inputs(run_record.as_ref());
@@ -188,6 +188,7 @@ fn process_replies(batch: Vec<Effect>, replies: Vec<Reply>) -> (CommitOutcome, L
         if ledger_replies.refused_assignments.len() == refused_before {
             outcome.worker_messages.extend(effect.worker_messages);
         }
+        outcome.missed_attempts.extend(effect.missed_attempts);
         outcome.events.extend(effect.events);
         drop(effect.shutdown_ack);
     }

@@ -7,7 +7,7 @@ use multibeam_model::command::Decision;
 use multibeam_model::event::EventKind;
 use multibeam_model::link::CoordinatorMessage;
 use multibeam_model::record::RunRecord;
-use multibeam_model::{Epoch, WorkerId};
+use multibeam_model::{AttemptId, Epoch, WorkerId};
 use multibeam_sched::Input;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
@@ -29,6 +29,8 @@ pub(crate) struct Effect {
     pub(crate) worker_messages: Vec<(WorkerId, CoordinatorMessage)>,
     /// Events to publish after the messages are sent.
     pub(crate) events: Vec<EventKind>,
+    /// Complete attempts with results that watchers have missed, and that are read from the ledger.
+    pub(crate) missed_attempts: Vec<AttemptId>,
     /// Delays the acknowledgement of a worker's shutdown until the decisions are committed.
     pub(crate) shutdown_ack: Option<Arc<ShutdownAck>>,
     /// The span that the effect is traced under.
@@ -70,6 +72,8 @@ pub(crate) struct CommitOutcome {
     pub(crate) scheduler_inputs: Vec<Input>,
     /// The ledger's record of the run, if it was read.
     pub(crate) run_record: Option<Arc<RunRecord>>,
+    /// The attempts to show from `run_record`, before the events.
+    pub(crate) missed_attempts: Vec<AttemptId>,
     /// The `Lose` and `Return` decisions that took effect.
     pub(crate) ended_attempts: Vec<Decision>,
     /// How many assignments took effect.

@@ -8,12 +8,14 @@
 //!
 //! A coordinator that shuts down cleanly resigns, so that a successor can take over at once.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_model::{Epoch, RunId};
 use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::metrics::Registry;
+use multibeam_rt::replicas::Replicas;
 use multibeam_rt::tasks::{Drain, Spawner};
 use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio::time::Instant;
@@ -24,7 +26,7 @@ use crate::ledger::Ledger;
 use crate::messages::ActiveHub;
 use crate::messages::HubMessage;
 use crate::metrics::CoordinatorMetrics;
-use crate::takeover;
+use crate::takeover::{self, RunSync};
 
 /// How often the active coordinator sends a heartbeat to the ledger.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
@@ -52,6 +54,7 @@ pub enum HubError {
 pub struct Hub {
     pub(crate) spawner: Spawner,
     pub(crate) ledger: Ledger,
+    pub(crate) run_sync: Arc<RunSync>,
     role: watch::Receiver<Role>,
     metrics: CoordinatorMetrics,
     /// Whether [`Hub::role_changed`] has returned at least once.
@@ -94,7 +97,14 @@ impl Hub {
             task.run(messages, stop_signals).await;
             role_tx.send_replace(Role::Standby("none".to_owned()));
         });
-        Ok(Self { spawner: spawner.clone(), ledger, role, metrics, has_reported_role: false })
+        Ok(Self {
+            spawner: spawner.clone(),
+            ledger,
+            run_sync: Arc::default(),
+            role,
+            metrics,
+            has_reported_role: false,
+        })
     }
 
     /// Waits on standby at the ledger behind `aggregator`. Once no other coordinator is active, takes over all runs in
@@ -112,8 +122,12 @@ impl Hub {
         let unknown = Role::Standby("not known yet".to_owned());
         let (role_tx, role) = watch::channel(unknown);
         let metrics = CoordinatorMetrics::default();
+        let (run_sync, monitored) = (Arc::default(), ledger.clone());
+        spawner
+            .spawn_until_drain("ledger check", async move { match monitored.monitor().await {} });
         let candidate = Candidate {
             ledger: ledger.clone(),
+            run_sync: Arc::clone(&run_sync),
             name,
             host,
             take_over,
@@ -124,7 +138,7 @@ impl Hub {
         spawner.spawn("hub", async move {
             candidate.run(drain).await;
         });
-        Self { spawner: spawner.clone(), ledger, role, metrics, has_reported_role: false }
+        Self { spawner: spawner.clone(), ledger, run_sync, role, metrics, has_reported_role: false }
     }
 
     /// Registers the `coordinator_*` metrics: work in progress, and counts of assigned and lost attempts.
@@ -154,11 +168,11 @@ impl Hub {
         self.role_changed().await
     }
 
-    /// Waits until the reason why the ledger is unreachable differs from `previous`, and returns the new reason. `None`
-    /// means that the ledger is reachable.
+    /// This coordinator's client of the aggregators, which knows of their outages.
     #[doc(hidden)]
-    pub async fn ledger_outage_changed(&self, previous: Option<&str>) -> Option<String> {
-        self.ledger.outage_changed(previous).await
+    #[must_use]
+    pub fn aggregators(&self) -> &Replicas {
+        &self.ledger.aggregators
     }
 
     /// Waits until this coordinator is active, then subscribes to the ids of runs as they end.
@@ -183,6 +197,7 @@ impl Hub {
         Self {
             spawner,
             ledger,
+            run_sync: Arc::default(),
             role,
             metrics: CoordinatorMetrics::default(),
             has_reported_role: false,
@@ -224,6 +239,7 @@ impl Hub {
 /// A coordinator that competes for the active role.
 struct Candidate {
     ledger: Ledger,
+    run_sync: Arc<RunSync>,
     name: String,
     host: String,
     /// Whether the next claim replaces even a live coordinator.
@@ -305,8 +321,9 @@ impl Candidate {
         // After a forced takeover, the previous coordinator may have granted leases a moment ago.
         let margin = if self.take_over { ROLE_CONFIRMATION_TTL } else { Duration::ZERO };
         task.set_predecessor_lease_margin(margin);
-        let unfinished_runs = retry(Backoff::SERVICE, random, || {
-            takeover::load_unfinished_runs(&self.ledger, &self.host, margin)
+        let unfinished_runs = retry(Backoff::SERVICE, random, || async {
+            let rows = self.ledger.list_runs().await?;
+            takeover::load_unfinished_runs(&self.ledger, rows, &self.host, margin).await
         });
         let unfinished_runs = tokio::select! {
             () = &mut shutdown => return,
@@ -320,8 +337,11 @@ impl Candidate {
                 return;
             }
         }
-        self.role.send_replace(Role::Active(active));
-        task.run(messages, StopSignals { fenced: heartbeats, shutdown }).await;
+        self.role.send_replace(Role::Active(active.clone()));
+        tokio::select! {
+            () = task.run(messages, StopSignals { fenced: heartbeats, shutdown }) => {}
+            never = self.run_sync.run(&self.ledger, &active, &self.host) => match never {},
+        }
         tracing::info!(%epoch, "stopped being the active coordinator");
     }
 }

@@ -7,7 +7,8 @@ use multibeam_history::{DurationEstimator, History, Labels};
 use multibeam_model::TargetId;
 use multibeam_model::idle_waits::are_skipped;
 use multibeam_model::run::RunSpec;
-use multibeam_rt::backoff::{Backoff, random, retry};
+use multibeam_rt::backoff::{Recover as _, Recovery};
+use tonic::Status;
 
 use crate::ledger::Ledger;
 
@@ -22,14 +23,17 @@ pub(crate) struct ExpectedDurations {
 impl ExpectedDurations {
     /// Estimates durations from the ledger's timing history plus `extra_history`. If the ledger's history cannot be
     /// read, it is left out and `warning` is set.
+    ///
+    /// # Errors
+    /// In an outage of the ledger.
     pub(crate) async fn load(
         ledger: &Ledger,
         extra_history: &Arc<History>,
         spec: &RunSpec,
-    ) -> Self {
-        let result = retry(Backoff::SERVICE, random, || ledger.timing_history()).await;
-        let (ledger_history, warning) = match result {
+    ) -> Result<Self, Status> {
+        let (ledger_history, warning) = match ledger.timing_history().await {
             Ok(history) => (history, None),
+            Err(status) if status.recovery() == Recovery::Retry => return Err(status),
             Err(status) => {
                 let reason = status.message();
                 let text = format!(
@@ -47,7 +51,7 @@ impl ExpectedDurations {
             durations_by_target(ledger_history, &extra_history, targets)
         })
         .await;
-        Self { targets: durations.unwrap_or_default(), warning }
+        Ok(Self { targets: durations.unwrap_or_default(), warning })
     }
 
     pub(crate) fn for_target(&self, target: TargetId) -> &DurationEstimator {

@@ -17,6 +17,7 @@ use multibeam_proto::coordinator::v1::{
     GetFilesRequest, PutFileRequest, PutFileResponse, TargetFile,
 };
 use multibeam_rt::access::Peer;
+use multibeam_rt::background::spawn_for_reader;
 use multibeam_rt::walk::files_below;
 use tempfile::TempDir;
 use tokio::sync::mpsc;
@@ -96,8 +97,7 @@ impl Files for FilesService {
         let (run, target, file) = (RunId(run), TargetId(target), file.unwrap_or_default());
         self.coordinator.authorize_upload(peer, &run, target, "files").await?;
         let hub = &self.coordinator.hub;
-        let should_try_ledger =
-            hub.ledger.stores_attachments && is_acceptable_file(&file.path, &file.data);
+        let should_try_ledger = hub.ledger.is_service && is_acceptable_file(&file.path, &file.data);
         if should_try_ledger && durable::store_in_ledger(hub, &run, target, &file).await {
             return Ok(Response::new(PutFileResponse {}));
         }
@@ -126,13 +126,14 @@ impl Files for FilesService {
             self.with_store(move |store| store.directory_and_holder(&key)).await?.unzip();
         let (sender, stream) = mpsc::channel(1);
         // Not joined: the task ends after the last file, or when the client disconnects.
-        tokio::task::spawn_blocking(move || {
+        spawn_for_reader(move || {
             let local_files =
                 local_directory.iter().flat_map(|directory| read_target_files(directory));
             let mut files =
                 durable::files_from_attachments(&attachments, local_holder).chain(local_files);
             files.all(|file| sender.blocking_send(file).is_ok())
-        });
+        })
+        .await;
         Ok(Response::new(ReceiverStream::new(stream)))
     }
 }

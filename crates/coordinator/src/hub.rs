@@ -92,7 +92,7 @@ impl HubTask {
         self.workers.set_predecessor_lease_margin(margin);
     }
 
-    /// Takes over the runs of an earlier coordinator. Two kinds of run bypass the queue: runs whose suite is already
+    /// Takes over runs from the ledger. Two kinds of run bypass the queue: runs whose suite is already
     /// running, so that they keep their clusters, and cancelled runs, so that they can end.
     pub(crate) fn take_over(&mut self, runs: Vec<RunSetup>) {
         let now = self.clock.now();
@@ -103,6 +103,10 @@ impl HubTask {
         }
         for run in skip_queue {
             self.activate(&run, now);
+            // These workers were told to forget the run while this hub lacked it, and send no second inventory.
+            for worker in self.workers.with_inventory() {
+                self.with_run(&run, |run| run.adopt_processes(&worker, Vec::new(), now));
+            }
         }
         self.activate_queued_runs(now);
     }
@@ -128,8 +132,9 @@ impl HubTask {
                 },
                 () = self.clock.sleep_until(deadline) => self.tick(),
                 _ = lease_check.tick() => {
+                    self.check_ledger();
                     self.expire_workers();
-                    self.report_silent_workers();
+                    self.report_waits();
                     self.release_clusters();
                     self.update_forecasts();
                     self.runs.values_mut().for_each(ActiveRun::store_timeline);
@@ -149,9 +154,10 @@ impl HubTask {
 
     fn handle(&mut self, message: HubMessage) {
         let now = self.clock.now();
+        self.check_ledger();
         match message {
-            HubMessage::Connected { hello, stream, sender } => {
-                self.on_worker_connected(hello, stream, sender, now)
+            HubMessage::Connected { hello, ledger_outage, stream, sender } => {
+                self.on_worker_connected(hello, ledger_outage, stream, sender, now)
             }
             HubMessage::FromWorker { worker, sequence_number: number, acknowledged, message } => {
                 if self.workers.accept_message(&worker, number, acknowledged, now) {
@@ -194,6 +200,10 @@ impl HubTask {
             HubMessage::Cancel { run, force } => {
                 self.with_run(&run, |run| run.cancel(force, now));
             }
+            HubMessage::TakeOver(runs) => self.take_over(runs),
+            HubMessage::CancelUnrecorded { run, record } => {
+                self.with_run(&run, |run| run.cancel_unrecorded(record, now));
+            }
             HubMessage::CutTeardownShort { run } => {
                 self.with_run(&run, |run| run.cut_teardown_short(now))
             }
@@ -208,6 +218,10 @@ impl HubTask {
                 let queued_runs =
                     queued_runs.filter_map(|(id, run)| Some((id.clone(), run.blocking_run()?)));
                 let _ = reply.send(queued_runs.collect());
+            }
+            HubMessage::ListUnfinishedRuns { reply } => {
+                let unfinished = self.runs.iter().filter(|(_, run)| !run.has_published_end());
+                let _ = reply.send(unfinished.map(|(id, _)| id.clone()).collect());
             }
             HubMessage::Timeline { run, reply } => {
                 let _ = reply.send(self.runs.get(&run).map(ActiveRun::timeline));
@@ -314,6 +328,7 @@ impl HubTask {
             scheduler_inputs: inputs,
             ended_attempts: ended,
             run_record: record,
+            missed_attempts,
             ..
         } = outcome;
         if events.iter().any(|event| matches!(event, EventKind::RunEnded { .. })) {
@@ -322,6 +337,11 @@ impl HubTask {
         }
         self.with_run(run, |run| {
             run.close_attempt_spans(&ended);
+            for id in missed_attempts {
+                if let Some(attempt) = record.as_deref().and_then(|record| record.attempt(id)) {
+                    run.show_attempt_from_ledger(id, attempt);
+                }
+            }
             run.on_committed(events, inputs, record.as_deref(), now);
         });
         if self.runs.get(run).is_some_and(ActiveRun::has_published_end) {

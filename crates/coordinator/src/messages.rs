@@ -1,9 +1,10 @@
 //! Messages to the hub, the task that owns the coordinator's runs and worker connections.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use multibeam_model::Epoch;
+use multibeam_model::command::Command;
 use multibeam_model::link::{Hello, WorkerMessage};
 use multibeam_model::load::Load;
 use multibeam_model::remark::WorkerNotice;
@@ -26,8 +27,14 @@ pub(crate) const MAX_COMPRESSED_CATALOG_BYTES: usize = multibeam_proto::MAX_MESS
 /// A message to the hub.
 #[derive(Debug)]
 pub(crate) enum HubMessage {
-    /// A worker opened a stream.
-    Connected { hello: Hello, stream: u64, sender: WorkerStreamSender },
+    /// A worker opened a stream. It opens another one whenever `ledger_outage`, the reason why it cannot store results,
+    /// changes.
+    Connected {
+        hello: Hello,
+        ledger_outage: Option<String>,
+        stream: u64,
+        sender: WorkerStreamSender,
+    },
     /// A worker has sent a message.
     FromWorker { worker: WorkerId, sequence_number: u64, acknowledged: u64, message: WorkerMessage },
     /// A worker with `processes: auto` reported its cluster's load.
@@ -49,7 +56,11 @@ pub(crate) enum HubMessage {
     StartRun(Box<RunSetup>, oneshot::Sender<Result<(), Status>>),
     /// A run was cancelled. The ledger has already recorded that.
     Cancel { run: RunId, force: bool },
-    /// A run was force-cancelled while the ledger is unreachable. Its processes must be killed anyway.
+    /// Starts runs that the ledger has and the hub lacks.
+    TakeOver(Vec<RunSetup>),
+    /// A run is cancelled by force while the ledger is unreachable. `record` is stored when the ledger is back.
+    CancelUnrecorded { run: RunId, record: Command },
+    /// Drops a run that has not ended, and kills its processes.
     Abandon { run: RunId },
     /// The user does not want to wait for the clean-up of a stopped run.
     CutTeardownShort { run: RunId },
@@ -61,6 +72,8 @@ pub(crate) enum HubMessage {
     ForecastDone { run: RunId, forecast: Option<(Forecast, Duration)> },
     /// Asks for the queued runs, and the run that each one waits for.
     ListQueuedRuns { reply: oneshot::Sender<BTreeMap<RunId, RunId>> },
+    /// Asks for the runs whose end is not yet in the ledger.
+    ListUnfinishedRuns { reply: oneshot::Sender<BTreeSet<RunId>> },
     /// Asks for a run's timeline: its planned schedule and its incidents.
     Timeline { run: RunId, reply: oneshot::Sender<Option<Timeline>> },
     /// Asks for the ids of the runs that end from now on.

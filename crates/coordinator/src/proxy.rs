@@ -6,20 +6,21 @@ use std::pin::Pin;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::results_server::Results;
 use multibeam_proto::aggregator::v1::{Chunk, FetchRequest, FollowRequest, FollowResponse};
-use multibeam_rt::backoff::{Recover as _, Recovery};
+use multibeam_rt::backoff::root_cause_message;
 use multibeam_rt::endpoints::Endpoints;
+use multibeam_rt::replicas::{Replicas, is_server_fault};
 use multibeam_rt::tasks::Spawner;
 use tokio::sync::mpsc;
-use tokio_stream::Stream;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Response, Status};
+use tokio_stream::{Stream, StreamExt as _};
+use tonic::{Request, Response, Status, Streaming};
 
 use crate::service::shutdown_error;
 
 /// Forwards requests for files to the aggregator.
 #[derive(Clone, Debug)]
 pub struct ResultsProxy {
-    client: ResultsClient<Endpoints>,
+    aggregators: Replicas,
     spawner: Spawner,
 }
 
@@ -27,27 +28,39 @@ impl ResultsProxy {
     /// Creates a proxy to `aggregator`. Log streams end when the spawner's task group starts to shut down.
     #[must_use]
     pub fn new(aggregator: Endpoints, spawner: Spawner) -> Self {
-        let limit = multibeam_proto::MAX_MESSAGE_BYTES;
-        let client = ResultsClient::new(aggregator).max_decoding_message_size(limit);
-        Self { client, spawner }
+        Self { aggregators: Replicas::new("aggregator", aggregator), spawner }
+    }
+
+    /// Opens a stream at any aggregator. If that one fails later, the stream ends with `UNAVAILABLE`, and the reader's
+    /// next request goes to another.
+    async fn open<T: Send + 'static, F>(
+        &self,
+        request: impl Fn(ResultsClient<Endpoints>) -> F,
+    ) -> Result<BoxStream<T>, Status>
+    where
+        F: Future<Output = Result<Response<Streaming<T>>, Status>>,
+    {
+        let opened = self.aggregators.try_call(|server| {
+            let response = request(results_client(&server));
+            async move { Ok((response.await?.into_inner(), server)) }
+        });
+        let (messages, server) = opened.await?;
+        let on_error = move |status: Status| {
+            if !is_server_fault(&status) {
+                return status;
+            }
+            server.avoid_current();
+            let (url, reason) = (server.current_url(), root_cause_message(&status));
+            Status::unavailable(format!("the aggregator at {url} has failed: {reason}"))
+        };
+        Ok(Box::pin(messages.map(move |message| message.map_err(&on_error))))
     }
 }
 
-/// The maximum number of aggregators to try in turn: the size of the largest aggregator group.
-const MAX_ATTEMPTS: usize = 5;
-
-/// Repeats a call until an aggregator answers. If one is unavailable, the next call goes to another.
-async fn with_failover<T, F>(mut call: impl FnMut() -> F) -> Result<Response<T>, Status>
-where
-    F: Future<Output = Result<Response<T>, Status>>,
-{
-    for _ in 1..MAX_ATTEMPTS {
-        match call().await {
-            Err(status) if status.recovery() == Recovery::Retry => {}
-            answer => return answer,
-        }
-    }
-    call().await
+/// A client for one download. It has its own connection, because data that nobody reads blocks the whole connection.
+pub(crate) fn results_client(server: &Endpoints) -> ResultsClient<Endpoints> {
+    ResultsClient::new(server.with_own_connections())
+        .max_decoding_message_size(multibeam_proto::MAX_MESSAGE_BYTES)
 }
 
 /// How many messages of a followed log may wait for a slow reader.
@@ -64,10 +77,9 @@ impl Results for ResultsProxy {
         &self,
         request: Request<FetchRequest>,
     ) -> Result<Response<Self::FetchStream>, Status> {
-        let request = request.into_inner();
-        let response = with_failover(|| async { self.client.clone().fetch(request.clone()).await });
-        let stream = response.await?.into_inner();
-        Ok(Response::new(Box::pin(stream)))
+        let request = request.get_ref();
+        let chunks = self.open(|mut client| async move { client.fetch(request.clone()).await });
+        Ok(Response::new(chunks.await?))
     }
 
     async fn follow(
@@ -77,10 +89,9 @@ impl Results for ResultsProxy {
         if self.spawner.drain_signal().is_requested() {
             return Err(shutdown_error());
         }
-        let request = request.into_inner();
-        let response =
-            with_failover(|| async { self.client.clone().follow(request.clone()).await });
-        let mut lines = response.await?.into_inner();
+        let request = request.get_ref();
+        let lines = self.open(|mut client| async move { client.follow(request.clone()).await });
+        let mut lines = lines.await?;
         let (sender, stream) = mpsc::channel(FOLLOW_BUFFER_SIZE);
         let drained = self.spawner.drain_signal().requested();
         // A followed log may grow for hours, so shutdown ends the stream instead of waiting for it. The reader then has
@@ -89,7 +100,7 @@ impl Results for ResultsProxy {
             tokio::pin!(drained);
             loop {
                 let next = tokio::select! {
-                    next = lines.message() => next.transpose(),
+                    next = lines.next() => next,
                     () = sender.closed() => return,
                     () = &mut drained => Some(Err(shutdown_error())),
                 };

@@ -6,6 +6,7 @@ mod forecast;
 mod health;
 mod incidents;
 mod ledger_counts;
+mod ledger_outages;
 mod measurements;
 mod prepare;
 mod queue;
@@ -30,7 +31,7 @@ use forecast::Forecasts;
 use measurements::SpecDurationCollector;
 use multibeam_forecast::Environment;
 use multibeam_ginkgo::catalog::Catalog;
-use multibeam_model::command::Decision;
+use multibeam_model::command::{Command, Decision};
 use multibeam_model::event::{Event, EventKind};
 use multibeam_model::known_failures::KnownFailures;
 use multibeam_model::link::{CoordinatorMessage, ProcessEvent};
@@ -140,6 +141,10 @@ pub(crate) struct ActiveRun {
     /// When the run was last resumed, if it was.
     resumed_at: Option<Timestamp>,
     silent_workers: SilentWorkers,
+    /// The warnings about the outages of the ledger that last now.
+    outage_warnings: Vec<String>,
+    /// Whether the run was cancelled by force.
+    is_killing: bool,
     /// The deadline for workers to connect; `None` once it has passed. Watchers are then told which clusters have no
     /// worker.
     connect_deadline: Option<Moment>,
@@ -277,6 +282,8 @@ impl ActiveRun {
             queued: true,
             resumed_at,
             silent_workers: SilentWorkers::default(),
+            outage_warnings: Vec::new(),
+            is_killing: false,
             connect_deadline: None,
         };
         this.publish(started);
@@ -362,7 +369,14 @@ impl ActiveRun {
     pub(crate) fn cancel(&mut self, force: bool, now: Moment) {
         // A queued run ends without having started.
         self.queued = false;
+        self.is_killing |= force;
         self.feed_scheduler(Input::Cancel { force }, now);
+    }
+
+    /// Cancels the run by force. `record` reaches the ledger before the run's end does.
+    pub(crate) fn cancel_unrecorded(&mut self, record: Command, now: Moment) {
+        self.queue_effect(Effect { best_effort_commands: vec![record], ..Effect::default() });
+        self.cancel(true, now);
     }
 
     /// Records that a worker has removed the cluster objects that a killed process left behind.

@@ -21,10 +21,12 @@ use multibeam_model::load::Load;
 use multibeam_model::measurement::Measurement;
 use multibeam_model::run::SuiteSpec;
 use multibeam_model::{RunId, TargetId};
+use multibeam_proto::LEDGER_OUTAGE_KEY;
 use multibeam_proto::aggregator::v1::RunState;
 use multibeam_proto::coordinator::v1 as wire;
 use multibeam_proto::coordinator::v1::coordinator_server::Coordinator;
 use multibeam_rt::access::Peer;
+use multibeam_text::sanitize_line;
 use tokio::sync::mpsc;
 use tokio_stream::Stream;
 use tokio_stream::wrappers::ReceiverStream;
@@ -37,6 +39,7 @@ use crate::expected_durations::ExpectedDurations;
 use crate::messages::{HubMessage, MAX_COMPRESSED_CATALOG_BYTES};
 use crate::run::RunSetup;
 use crate::spec::{parse_known_failures, parse_run_spec};
+use crate::takeover::SyncOnDrop;
 use crate::workers::STREAM_CAPACITY;
 
 /// How many timing measurements (each at most 128 KiB) go into one ledger write. Without batches, a large import would
@@ -91,21 +94,17 @@ impl CoordinatorService {
         let seed = spec.seed.unwrap_or_else(random_seed);
         let created = wall_time();
         let create = Command::CreateRun { run: run.clone(), spec: spec_json, seed, at: created };
-        let stored = self.fail_on_ledger_outage(async {
-            // Do the slow work first: once the run is in the ledger, it must start at once.
-            let expected_durations =
-                ExpectedDurations::load(&self.hub.ledger, &self.extra_history, &spec).await;
-            let replies = self.hub.ledger.propose(&[create]).await?;
-            // Several clients may submit the same run. A late submission must not restart it.
-            if replies == [Reply::Duplicate]
-                && self.hub.ledger.read_run_record(&run).await?.ended.is_some()
-            {
-                return Err(Status::already_exists("this run has ended"));
-            }
-            fail_on_refusal(replies)?;
-            Ok(expected_durations)
-        });
-        let expected_durations = stored.await?;
+        let ledger = &self.hub.ledger;
+        // Do the slow work first: once the run is in the ledger, it must start at once.
+        let expected_durations =
+            ExpectedDurations::load(ledger, &self.extra_history, &spec).await?;
+        let _starting = self.hub.run_sync.start_lock.lock().await;
+        let replies = ledger.try_propose(&[create]).await?;
+        // Several clients may submit the same run. A late submission must not restart it.
+        if replies == [Reply::Duplicate] && ledger.read_run_record(&run).await?.ended.is_some() {
+            return Err(Status::already_exists("this run has ended"));
+        }
+        fail_on_refusal(replies)?;
         self.start_run(RunSetup {
             run: run.clone(),
             spec,
@@ -121,20 +120,6 @@ impl CoordinatorService {
         })
         .await?;
         Ok(run)
-    }
-
-    /// Awaits an operation that needs the ledger, but fails during an aggregator outage, so that the client does not
-    /// hang.
-    async fn fail_on_ledger_outage<T>(
-        &self,
-        operation: impl Future<Output = Result<T, Status>>,
-    ) -> Result<T, Status> {
-        tokio::select! {
-            result = operation => result,
-            Some(outage) = self.hub.ledger.outage_changed(None) => Err(Status::unavailable(format!(
-                "{outage} (hint: try again when a majority of the aggregators is up)"
-            ))),
-        }
     }
 
     async fn start_run(&self, setup: RunSetup) -> Result<(), Status> {
@@ -175,6 +160,9 @@ impl Coordinator for CoordinatorService {
         request: Request<Streaming<wire::WorkerMessage>>,
     ) -> Result<Response<Self::WorkStream>, Status> {
         let peer = request.extensions().get::<Peer>().cloned();
+        let ledger_outage = request.metadata().get_bin(LEDGER_OUTAGE_KEY).map(|reason| {
+            sanitize_line(&String::from_utf8_lossy(&reason.to_bytes().unwrap_or_default()))
+        });
         let mut messages = request.into_inner();
         let first = messages.message().await?;
         let first = first.ok_or_else(|| Status::invalid_argument("expected a hello"))?;
@@ -194,7 +182,7 @@ impl Coordinator for CoordinatorService {
         let active = self.hub.require_active()?;
         let inbox = active.inbox.clone();
         hello.slots = load.map_or(hello.slots, |load| load.processes);
-        active.send(HubMessage::Connected { hello, stream: number, sender }).await?;
+        active.send(HubMessage::Connected { hello, ledger_outage, stream: number, sender }).await?;
         if let Some(load) = load {
             active.send(HubMessage::LoadMeasured { worker: worker.clone(), load }).await?;
         }
@@ -266,6 +254,7 @@ impl Coordinator for CoordinatorService {
         request: Request<wire::SubmitRequest>,
     ) -> Result<Response<wire::SubmitResponse>, Status> {
         let wire::SubmitRequest { spec_json, resume_run, force, run } = request.into_inner();
+        let _sync = SyncOnDrop(&self.hub.run_sync);
         let run = match resume_run {
             Some(run) => self.resume_run(RunId(run), force).await?,
             None => self.create_run(run, spec_json.into()).await?,
@@ -299,6 +288,7 @@ impl Coordinator for CoordinatorService {
         &self,
         request: Request<wire::CancelRequest>,
     ) -> Result<Response<wire::CancelResponse>, Status> {
+        let _sync = SyncOnDrop(&self.hub.run_sync);
         self.cancel_run(request.into_inner()).await.map(Response::new)
     }
 
@@ -323,10 +313,7 @@ impl Coordinator for CoordinatorService {
         &self,
         request: Request<wire::StatusRequest>,
     ) -> Result<Response<wire::StatusResponse>, Status> {
-        let mut status = self.subscribe(&RunId(request.into_inner().run)).await?.status;
-        if status.verdict.is_none() {
-            status.warnings.extend(self.hub.ledger.outage());
-        }
+        let status = self.subscribe(&RunId(request.into_inner().run)).await?.status;
         let status_json = to_json_bytes(&status)?;
         Ok(Response::new(wire::StatusResponse { status_json }))
     }
@@ -365,13 +352,10 @@ impl Coordinator for CoordinatorService {
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         let measurements =
             history.measurements().into_iter().flat_map(Measurement::parts).map(Command::Learn);
-        self.fail_on_ledger_outage(async {
-            for batch in measurements.collect::<Vec<_>>().chunks(MEASUREMENT_BATCH_SIZE) {
-                fail_on_refusal(self.hub.ledger.propose(batch).await?)?;
-            }
-            Ok(Response::new(wire::LearnResponse {}))
-        })
-        .await
+        for batch in measurements.collect::<Vec<_>>().chunks(MEASUREMENT_BATCH_SIZE) {
+            fail_on_refusal(self.hub.ledger.try_propose(batch).await?)?;
+        }
+        Ok(Response::new(wire::LearnResponse {}))
     }
 }
 

@@ -1,5 +1,8 @@
 //! The coordinator's registry of workers, and reliable delivery of messages to them, with sequence numbers and
 //! acknowledgements.
+//!
+//! A lease is renewed only for work that the worker has and can report. So a worker that cannot reach the ledger gets
+//! no work, and loses the work that it has.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,6 +22,10 @@ use crate::clock::Clock;
 /// messages are resent when the worker reconnects.
 pub(crate) const STREAM_CAPACITY: usize = 1024;
 
+/// How long a worker without processes keeps its lease while only it cannot reach the ledger. Coordinator and worker
+/// notice the start and the end of a shared outage within less than this time.
+const IDLE_CUT_OFF_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// The sending half of a worker's stream.
 pub(crate) type WorkerStreamSender = mpsc::Sender<Result<wire::CoordinatorMessage, Status>>;
 
@@ -31,6 +38,8 @@ pub(crate) struct Workers {
     lost: BTreeMap<WorkerId, Option<Moment>>,
     /// The time after which only this coordinator can renew leases.
     exclusive_since: Moment,
+    /// Whether this coordinator cannot use the ledger either.
+    pub(crate) is_ledger_down: bool,
 }
 
 /// A worker that holds a lease.
@@ -38,10 +47,15 @@ pub(crate) struct Workers {
 pub(crate) struct Worker {
     /// The worker's handshake.
     pub(crate) hello: Hello,
+    /// Why the worker cannot store results, if it cannot.
+    pub(crate) ledger_outage: Option<String>,
+    /// Whether runs may use the worker. A worker that has just started must first reach the ledger.
+    is_admitted: bool,
     /// Messages with their trace contexts.
     outbox: Outbox<(CoordinatorMessage, Vec<String>)>,
     inbox: Inbox,
     stream: Option<(u64, WorkerStreamSender)>,
+    /// When the worker was last heard from while it was not cut off from the ledger.
     last_heard: Moment,
     /// Why the worker's cluster is not ready, if it is not.
     unready_reason: Option<String>,
@@ -83,19 +97,23 @@ impl Workers {
         self.active.len()
     }
 
-    /// Records that a worker has opened a stream. Returns whether the worker is new.
+    /// Records that a worker has opened a stream. Returns whether it is admitted with this stream.
     ///
     /// # Errors
-    /// If the worker was declared lost, or already knows a newer coordinator.
+    /// If the worker was declared lost, has restarted under the same id, or already knows a newer coordinator.
     pub(crate) fn connect(
         &mut self,
         hello: Hello,
-        stream: u64,
-        sender: WorkerStreamSender,
+        ledger_outage: Option<String>,
+        stream: (u64, WorkerStreamSender),
         epoch: Epoch,
         now: Moment,
     ) -> Result<bool, Status> {
-        if self.lost.contains_key(&hello.worker) {
+        let has_just_started = hello.epoch == Epoch(0);
+        // Workers before 0.8 get the same id when their container restarts. The processes of that id are dead.
+        if self.lost.contains_key(&hello.worker)
+            || has_just_started && self.has_inventory(&hello.worker)
+        {
             return Err(Status::failed_precondition(
                 "this worker was given up; it has to connect again under a new id",
             ));
@@ -106,6 +124,8 @@ impl Workers {
         let is_new = !self.active.contains_key(&hello.worker);
         let worker = self.active.entry(hello.worker.clone()).or_insert_with(|| Worker {
             hello: hello.clone(),
+            ledger_outage: None,
+            is_admitted: false,
             outbox: Outbox::default(),
             inbox: Inbox::default(),
             stream: None,
@@ -115,16 +135,23 @@ impl Workers {
             has_inventory: false,
             processes: BTreeSet::new(),
         });
+        if ledger_outage.is_none() || !worker.is_cut_off(self.is_ledger_down) {
+            worker.last_heard = now;
+        }
+        // A worker that comes from an earlier coordinator may have processes, which their runs have to adopt.
+        let may_work = ledger_outage.is_none() || is_new && !has_just_started;
+        let is_newly_admitted = may_work && !worker.is_admitted;
+        worker.is_admitted |= may_work;
         worker.hello = hello;
-        worker.last_heard = now;
-        worker.stream = Some((stream, sender));
+        worker.ledger_outage = ledger_outage;
+        worker.stream = Some(stream);
         worker.write_frame(CoordinatorMessage::Welcome { epoch }, Vec::new(), 0);
         let to_resend: Vec<_> =
             worker.outbox.unacknowledged().map(|(number, m)| (number, m.clone())).collect();
         for (number, (message, contexts)) in to_resend {
             worker.write_frame(message, contexts, number);
         }
-        Ok(is_new)
+        Ok(is_newly_admitted)
     }
 
     /// Records that a stream has ended. The worker may come back until its lease is over.
@@ -146,7 +173,9 @@ impl Workers {
         now: Moment,
     ) -> bool {
         let Some(worker) = self.active.get_mut(worker) else { return false };
-        worker.last_heard = now;
+        if !worker.is_cut_off(self.is_ledger_down) {
+            worker.last_heard = now;
+        }
         worker.outbox.acknowledge(acknowledged);
         number == 0 || worker.inbox.accept(number)
     }
@@ -217,11 +246,25 @@ impl Workers {
         }
     }
 
-    /// Sends a time-sensitive message, which is never resent.
-    pub(crate) fn send_without_retry(&mut self, recipient: &WorkerId, message: CoordinatorMessage) {
-        if let Some(worker) = self.active.get_mut(recipient) {
-            worker.write_frame(message, Vec::new(), 0);
+    /// Renews a worker's lease, unless the worker is cut off from the ledger.
+    pub(crate) fn acknowledge_heartbeat(&mut self, recipient: &WorkerId, sent_at: Moment) {
+        if let Some(worker) = self.active.get_mut(recipient)
+            && !worker.is_cut_off(self.is_ledger_down)
+        {
+            worker.write_frame(CoordinatorMessage::HeartbeatAck { sent_at }, Vec::new(), 0);
         }
+    }
+
+    /// The workers that have sent their inventory.
+    pub(crate) fn with_inventory(&self) -> Vec<WorkerId> {
+        self.active.keys().filter(|id| self.has_inventory(id)).cloned().collect()
+    }
+
+    /// The workers that cannot store results, each with its reason.
+    pub(crate) fn ledger_outages(&self) -> impl Iterator<Item = (&Hello, &str)> {
+        self.active
+            .values()
+            .filter_map(|worker| Some((&worker.hello, worker.ledger_outage.as_deref()?)))
     }
 
     /// Records whether a worker's cluster is ready, for runs that start later.
@@ -243,12 +286,15 @@ impl Workers {
         self.active.get(worker)?.load
     }
 
-    /// The workers of a cluster, each with its `unready_reason`.
+    /// The admitted workers of a cluster, each with its `unready_reason`.
     pub(crate) fn in_cluster<'a>(
         &'a self,
         name: &'a str,
     ) -> impl Iterator<Item = (&'a Hello, Option<&'a str>)> {
-        let workers = self.active.values().filter(move |worker| worker.hello.cluster == name);
+        let workers = self
+            .active
+            .values()
+            .filter(move |worker| worker.is_admitted && worker.hello.cluster == name);
         workers.map(|worker| (&worker.hello, worker.unready_reason.as_deref()))
     }
 
@@ -262,10 +308,14 @@ impl Workers {
         self.active.get(worker).map(|worker| worker.lease_renewed_at(self.exclusive_since))
     }
 
-    /// Removes and returns the workers that were silent for longer than `timeout`.
-    pub(crate) fn remove_expired(&mut self, timeout: Duration, now: Moment) -> Vec<Hello> {
-        let silent =
-            |worker: &Worker| now.since(worker.lease_renewed_at(self.exclusive_since)) > timeout;
+    /// Removes and returns the workers whose lease was last renewed more than `timeout` ago.
+    pub(crate) fn remove_expired(&mut self, timeout: Duration, now: Moment) -> Vec<Worker> {
+        let silent = |worker: &Worker| {
+            let is_idle = worker.has_inventory && worker.processes.is_empty();
+            let is_useless = is_idle && worker.is_cut_off(self.is_ledger_down);
+            let timeout = if is_useless { timeout.min(IDLE_CUT_OFF_TIMEOUT) } else { timeout };
+            now.since(worker.lease_renewed_at(self.exclusive_since)) > timeout
+        };
         let expired: Vec<WorkerId> = self
             .active
             .iter()
@@ -276,10 +326,10 @@ impl Workers {
     }
 
     /// Declares a worker lost.
-    pub(crate) fn remove(&mut self, worker: &WorkerId) -> Option<Hello> {
+    pub(crate) fn remove(&mut self, worker: &WorkerId) -> Option<Worker> {
         let removed = self.active.remove(worker)?;
         self.lost.insert(worker.clone(), Some(removed.lease_renewed_at(self.exclusive_since)));
-        Some(removed.hello)
+        Some(removed)
     }
 
     /// Removes a worker that has announced its shutdown and has no processes left. A worker that has not sent its
@@ -298,6 +348,11 @@ impl Workers {
 }
 
 impl Worker {
+    /// Whether the worker may have work that it cannot report, although the ledger works.
+    fn is_cut_off(&self, is_ledger_down: bool) -> bool {
+        self.is_admitted && self.ledger_outage.is_some() && !is_ledger_down
+    }
+
     /// The latest time at which the worker's lease can have been renewed. A worker that has sent its inventory obeys
     /// only this coordinator. Until then, it may still get renewals from the previous coordinator.
     fn lease_renewed_at(&self, exclusive_since: Moment) -> Moment {

@@ -19,7 +19,7 @@ use multibeam_aggregator::{
 use multibeam_rt::admin::{Readiness, ReadinessLatch};
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::metrics::calls::CallMetrics;
-use multibeam_rt::tasks::TaskGroup;
+use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::Security;
 use multibeam_rt::trace::ExtractLayer;
 use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _, combine_results};
@@ -71,6 +71,7 @@ pub struct Settings {
 /// # Errors
 /// When the aggregator cannot start, or fails while running.
 pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> Result<(), Error> {
+    let mut signals = install_signal_handlers()?;
     let readiness = Readiness::new();
     let (serving, has_leader) = (readiness.latch("serving"), readiness.latch("leader"));
     let metrics = Metrics::new("aggregator", env!("CARGO_PKG_VERSION"));
@@ -80,24 +81,20 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
         listen(with_ipv4_fallback(settings.addresses.listen), &security).await?;
     let node = resolve_node_id(&settings)?;
     let (membership, address) = initial_membership(&settings, node, bound_address, &security)?;
-    let store = Store::open(&settings.data).or_fail(ErrorKind::Environment)?;
     let tasks = TaskGroup::new();
     let spawner = tasks.spawner();
-    let (events_tx, events) = mpsc::channel(PEER_EVENT_CAPACITY);
-    let peer_identities = PeerIdentities::open(&settings.data).or_fail(ErrorKind::Environment)?;
-    let config = PeerConfig::new(node, settings.group.clone(), address, peer_identities);
-    let peer_identities = Arc::clone(&config.acquaintances);
-    let peers = Peers::new(config, Arc::new(security.clone()), events_tx, spawner.clone());
-    let setup = Setup {
-        disk: store,
-        identity: Identity { node, group: settings.group },
-        membership,
-        peers: Some((peers.clone(), events)),
-        config: Aggregator::config(node),
-        limits: Limits::default(),
-        looks: WatchdogSchedule::default(),
+    let open = {
+        let (settings, security, spawner) = (settings.clone(), security.clone(), spawner.clone());
+        move || open_ledger(settings, (node, address), membership, security, spawner)
     };
-    let ledger = Aggregator::start(setup).or_fail(ErrorKind::Environment)?;
+    // A long log takes a while to replay. It is safe to exit at any point of that.
+    let (ledger, peers, peer_identities) = tokio::select! {
+        opened = tokio::task::spawn_blocking(open) => opened.or_fail(ErrorKind::Environment)??,
+        asked = signals.recv() => {
+            tracing::info!(%asked, "ended: before the ledger was open");
+            return Ok(());
+        }
+    };
     let client_security = security.clone();
     let forwarder = LeaderForwarder::new(Arc::new(move |address: &str| {
         client_security.channel(address).map_err(|error| tonic::Status::internal(error.to_string()))
@@ -125,8 +122,6 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
     let connection_closer = incoming.take_closer();
     let server = router.serve_with_incoming_shutdown(incoming, spawner.drain_signal().requested());
     spawn_server(&spawner, "aggregator", connection_closer, server);
-    // Install the signal handlers only after start-up. Until now, a signal kills the process, even if start-up hangs.
-    let mut signals = install_signal_handlers()?;
     write_address_file(bound_address, settings.addresses.file.as_deref())?;
     tracing::info!(address = %bound_address, %node, data = %settings.data.display(), "aggregator ready");
     serving.set_ready();
@@ -160,6 +155,32 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
         admin.shutdown();
     }
     result
+}
+
+/// Opens the ledger of the member with this number and address, and replays its log. This blocks.
+fn open_ledger(
+    settings: Settings,
+    (node, address): (NodeId, String),
+    membership: BootstrapMode,
+    security: Security,
+    spawner: Spawner,
+) -> Result<(LedgerHandle, Peers, Arc<PeerIdentities>), Error> {
+    let store = Store::open(&settings.data).or_fail(ErrorKind::Environment)?;
+    let (events_tx, events) = mpsc::channel(PEER_EVENT_CAPACITY);
+    let peer_identities = PeerIdentities::open(&settings.data).or_fail(ErrorKind::Environment)?;
+    let config = PeerConfig::new(node, settings.group.clone(), address, peer_identities);
+    let peer_identities = Arc::clone(&config.acquaintances);
+    let peers = Peers::new(config, Arc::new(security), events_tx, spawner);
+    let setup = Setup {
+        disk: store,
+        identity: Identity { node, group: settings.group },
+        membership,
+        peers: Some((peers.clone(), events)),
+        config: Aggregator::config(node),
+        limits: Limits::default(),
+        looks: WatchdogSchedule::default(),
+    };
+    Ok((Aggregator::start(setup).or_fail(ErrorKind::Environment)?, peers, peer_identities))
 }
 
 /// Updates the readiness. Without a leader, this member cannot serve requests.

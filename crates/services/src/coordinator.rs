@@ -22,7 +22,7 @@ use multibeam_runner::{Error, Notices, retry_failures_of_ended_runs};
 
 use crate::lifecycle::{
     Addresses, ShutdownReason, install_signal_handlers, shut_down, start_admin_server,
-    watch_certificates, with_ipv4_fallback, write_address_file,
+    watch_certificates, watch_ledger, with_ipv4_fallback, write_address_file,
 };
 
 /// The configuration of a coordinator.
@@ -53,6 +53,7 @@ pub async fn serve(
     notices: &Notices,
     start_clients: impl FnOnce(RunClient, String, &Spawner),
 ) -> Result<(), Error> {
+    let mut signals = install_signal_handlers()?;
     let readiness = Readiness::new();
     let (serving, active) = (readiness.latch("serving"), readiness.latch("office"));
     let metrics = Metrics::new("coordinator", env!("CARGO_PKG_VERSION"));
@@ -67,18 +68,7 @@ pub async fn serve(
     let spawner = tasks.spawner();
     let hub = Hub::stand_by(aggregator.clone(), name, host.clone(), settings.take_over, &spawner);
     metrics.register(|registry| hub.register_metrics(registry));
-    let (ledger_ready, ledger_hub) = (readiness.latch("ledger"), hub.clone());
-    ledger_ready.set_ready();
-    spawner.spawn_until_drain("ledger watch", async move {
-        let mut last_problem: Option<String> = None;
-        loop {
-            last_problem = ledger_hub.ledger_outage_changed(last_problem.as_deref()).await;
-            match &last_problem {
-                Some(problem) => ledger_ready.set_unready(problem.clone()),
-                None => ledger_ready.set_ready(),
-            }
-        }
-    });
+    watch_ledger(hub.aggregators(), &readiness, &spawner);
     let mut election_hub = hub.clone();
     spawner.spawn_until_drain("election watch", async move {
         loop {
@@ -108,15 +98,16 @@ pub async fn serve(
     let server =
         router.serve_with_incoming_shutdown(local_incoming, spawner.drain_signal().requested());
     spawn_server(&spawner, "coordinator", (), server);
-    let local_client = RunClient::from_endpoints(connector.channel().into(), String::new());
-    let retry_client = local_client.clone();
+    // Each client has its own connection, so that one's unread data cannot block the other.
+    let local_client = || RunClient::from_endpoints(connector.channel().into(), String::new());
+    let retry_client = local_client();
     spawner.spawn_until_drain("tries", async move {
         loop {
             retry_failures_of_ended_runs(retry_client.clone(), hub.subscribe_to_run_ends().await)
                 .await;
         }
     });
-    start_clients(local_client, server_url(address, &security), &spawner);
+    start_clients(local_client(), server_url(address, &security), &spawner);
     let plaintext = matches!(security, Security::Plaintext);
     let call_metrics = metrics.register(CallMetrics::register);
     let router = security
@@ -131,8 +122,6 @@ pub async fn serve(
     let connection_closer = incoming.take_closer();
     let server = router.serve_with_incoming_shutdown(incoming, spawner.drain_signal().requested());
     spawn_server(&spawner, "coordinator", connection_closer, server);
-    // Install the signal handlers only after start-up. Until now, a signal kills the process, even if start-up hangs.
-    let mut signals = install_signal_handlers()?;
     write_address_file(address, settings.addresses.file.as_deref())?;
     tracing::info!(%address, "coordinator ready");
     serving.set_ready();

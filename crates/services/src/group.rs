@@ -6,8 +6,8 @@ use multibeam_proto::aggregator::v1::group_client::GroupClient;
 use multibeam_proto::aggregator::v1::{
     AddMemberRequest, ListMembersRequest, ListMembersResponse, RemoveMemberRequest,
 };
-use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
+use multibeam_rt::replicas::Replicas;
 use multibeam_runner::services::connect;
 use multibeam_runner::{Error, Notices, Tls};
 use tonic::{Response, Status};
@@ -28,7 +28,7 @@ const POLLS_BEFORE_HINT: u32 = 20;
 
 /// A group of aggregators.
 #[derive(Debug)]
-pub struct AggregatorGroup(GroupClient<Endpoints>);
+pub struct AggregatorGroup(Replicas);
 
 // === impl AggregatorGroup ===
 
@@ -38,7 +38,7 @@ impl AggregatorGroup {
     /// # Errors
     /// When a URL or the certificates cannot be used.
     pub fn at(urls: &[String], tls: &Tls) -> Result<Self, Error> {
-        Ok(Self(GroupClient::new(connect::endpoints(urls, tls)?)))
+        Ok(Self(Replicas::new("aggregator", connect::endpoints(urls, tls)?)))
     }
 
     /// The members, as the leader knows them; `None` without a leader.
@@ -46,7 +46,9 @@ impl AggregatorGroup {
     /// # Errors
     /// When the group rejects the request.
     pub async fn members(&self) -> Result<Option<ListMembersResponse>, Error> {
-        retry_with_timeout(STATUS_TIMEOUT, || self.list_members(false)).await
+        let response = self.0.call(|server| list_members(server, false));
+        let response = tokio::time::timeout(STATUS_TIMEOUT, response).await.ok();
+        Ok(response.transpose()?.map(Response::into_inner))
     }
 
     /// The list of members, according to whichever member answers. It may be outdated.
@@ -55,8 +57,7 @@ impl AggregatorGroup {
     /// When no member answers.
     #[doc(hidden)]
     pub async fn possibly_stale_members(&self) -> Result<ListMembersResponse, Error> {
-        let response = retry_with_timeout(STATUS_TIMEOUT, || self.list_members(true)).await?;
-        response.ok_or_else(|| timeout_error("aggregator", STATUS_TIMEOUT))
+        Ok(self.0.try_call(|server| list_members(server, true)).await?.into_inner())
     }
 
     /// Adds a member. It starts as a learner, and becomes a voter once it has caught up.
@@ -64,12 +65,11 @@ impl AggregatorGroup {
     /// # Errors
     /// When the group rejects the member, or has no leader.
     pub async fn add(&self, node: u64, address: &str) -> Result<(), Error> {
-        call_leader(|| {
-            let (mut client, address) = (self.0.clone(), address.to_owned());
-            async move { client.add_member(AddMemberRequest { node, address }).await }
-        })
-        .await
-        .map(drop)
+        let add = |server| async move {
+            let request = AddMemberRequest { node, address: address.to_owned() };
+            GroupClient::new(server).add_member(request).await
+        };
+        self.call_leader(add).await.map(drop)
     }
 
     /// Removes a member permanently. `force` allows it when fewer than a majority of the others are alive.
@@ -77,12 +77,9 @@ impl AggregatorGroup {
     /// # Errors
     /// As for [`AggregatorGroup::add`].
     pub async fn remove(&self, node: u64, force: bool) -> Result<(), Error> {
-        call_leader(|| {
-            let mut client = self.0.clone();
-            async move { client.remove_member(RemoveMemberRequest { node, force }).await }
-        })
-        .await
-        .map(drop)
+        let request = RemoveMemberRequest { node, force };
+        let remove = |server| async move { GroupClient::new(server).remove_member(request).await };
+        self.call_leader(remove).await.map(drop)
     }
 
     /// Waits until a new member becomes a voter, and reports its progress.
@@ -93,7 +90,7 @@ impl AggregatorGroup {
     pub async fn wait_until_voter(&self, node: u64, notices: &Notices) -> Result<(), Error> {
         let (mut last_matched, mut unanswered_polls) = (None, 0);
         loop {
-            let list = call_leader(|| self.list_members(false)).await?;
+            let list = self.call_leader(|server| list_members(server, false)).await?;
             let Some(member) = list.members.iter().find(|member| member.node == node) else {
                 let message = format!("member {node} was removed meanwhile");
                 return Err(Error::environment(message));
@@ -125,49 +122,37 @@ impl AggregatorGroup {
         }
     }
 
-    fn list_members(
-        &self,
-        stale: bool,
-    ) -> impl Future<Output = Result<Response<ListMembersResponse>, Status>> + use<> {
-        let mut client = self.0.clone();
-        async move { client.list_members(ListMembersRequest { stale }).await }
+    /// Repeats a call until the leader responds. An election takes a second or two.
+    async fn call_leader<T, F>(&self, call: impl FnMut(Endpoints) -> F) -> Result<T, Error>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        // The outage ends with its call, so the call must outlive the timeout.
+        let mut response = std::pin::pin!(self.0.call(call));
+        match tokio::time::timeout(CHANGE_TIMEOUT, &mut response).await {
+            Ok(response) => Ok(response?.into_inner()),
+            Err(_) => Err(timeout_error(CHANGE_TIMEOUT, self.0.outage())),
+        }
     }
+}
+
+async fn list_members(
+    server: Endpoints,
+    stale: bool,
+) -> Result<Response<ListMembersResponse>, Status> {
+    GroupClient::new(server).list_members(ListMembersRequest { stale }).await
 }
 
 /// The error when a group has no leader.
 #[must_use]
 pub fn no_leader_error() -> Error {
-    timeout_error("leader", STATUS_TIMEOUT)
+    timeout_error(STATUS_TIMEOUT, None)
 }
 
-fn timeout_error(role: &str, timeout: Duration) -> Error {
-    let message = format!("no {role} answered in {} s", timeout.as_secs());
-    Error::environment(message).hint(
+fn timeout_error(timeout: Duration, outage: Option<Status>) -> Error {
+    let reasons = outage.map(|outage| format!(": {}", outage.message())).unwrap_or_default();
+    Error::environment(format!("no leader answered in {} s{reasons}", timeout.as_secs())).hint(
         "a majority of the aggregators must be running and reach each other; name all of them with \
          --aggregator",
     )
-}
-
-/// Retries a call until the leader responds. An election takes a second or two.
-async fn call_leader<T, F>(call: impl FnMut() -> F) -> Result<T, Error>
-where
-    F: Future<Output = Result<Response<T>, Status>>,
-{
-    retry_with_timeout(CHANGE_TIMEOUT, call)
-        .await?
-        .ok_or_else(|| timeout_error("leader", CHANGE_TIMEOUT))
-}
-
-/// Retries `call`, trying the members in turn. Returns `None` if no member answers within `timeout`.
-async fn retry_with_timeout<T, F>(
-    timeout: Duration,
-    call: impl FnMut() -> F,
-) -> Result<Option<T>, Error>
-where
-    F: Future<Output = Result<Response<T>, Status>>,
-{
-    match tokio::time::timeout(timeout, retry(Backoff::SERVICE, random, call)).await {
-        Ok(response) => Ok(Some(response?.into_inner())),
-        Err(_) => Ok(None),
-    }
 }

@@ -9,6 +9,7 @@ use multibeam_rt::admin::{AdminServer, Readiness, ReadinessLatch};
 use multibeam_rt::drain::{ShutdownSignal, Signals, drain};
 use multibeam_rt::limits;
 use multibeam_rt::metrics::Metrics;
+use multibeam_rt::replicas::Replicas;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::Security;
 use multibeam_runner::Notices;
@@ -56,6 +57,13 @@ pub(crate) fn watch_certificates(
         credentials.watch_expiry(spawner, readiness.latch("certificate"), SystemTime::now);
         metrics.register(|registry| credentials.register(registry));
     }
+}
+
+/// Marks the service unready while it cannot use the ledger.
+pub(crate) fn watch_ledger(aggregators: &Replicas, readiness: &Readiness, spawner: &Spawner) {
+    let (aggregators, latch) = (aggregators.clone(), readiness.latch("ledger"));
+    let watch = async move { match aggregators.update_readiness(latch).await {} };
+    spawner.spawn_until_drain("ledger watch", watch);
 }
 
 /// Serves `/live`, `/ready`, and `/metrics`, if an address is configured.

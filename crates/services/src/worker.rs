@@ -7,12 +7,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use multibeam_coordinator::random_seed;
 use multibeam_kubernetes::pods::write_kubeconfig;
 use multibeam_model::WorkerId;
 use multibeam_rt::admin::Readiness;
 use multibeam_rt::drain::{SignalDebouncer, Signals};
 use multibeam_rt::limits;
 use multibeam_rt::metrics::Metrics;
+use multibeam_rt::replicas::Replicas;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _};
 use multibeam_runner::services::connect;
@@ -20,14 +22,17 @@ use multibeam_runner::services::server::host_name;
 use multibeam_runner::suites::cache;
 use multibeam_runner::{Notices, Tls, WorkerSetup};
 use multibeam_worker::agent::{
-    AgentConfig, HostLimits, ReadinessCheckConfig, TargetSetup, check_binary, serve_with_setup,
+    AgentConfig, HostLimits, ReadinessCheckConfig, TargetSetup, check_binary, monitor_ledger,
+    serve_with_setup,
 };
 use multibeam_worker::metrics::{CoordinatorConnection, WorkerMetrics};
 use multibeam_worker::retention::OutputRetention;
 use multibeam_worker::suite::process::GuardProgram;
 use tokio::sync::watch;
 
-use crate::lifecycle::{DAY, install_signal_handlers, start_admin_server, watch_certificates};
+use crate::lifecycle::{
+    DAY, install_signal_handlers, start_admin_server, watch_certificates, watch_ledger,
+};
 use crate::pod_worker::{listen, own_pod, wait_until_abandoned};
 
 /// How often a worker checks that its suite binary exists.
@@ -91,6 +96,7 @@ pub async fn serve_with_registry(
     registry: Option<&str>,
     notices: &Notices,
 ) -> Result<(), Error> {
+    let signals = install_signal_handlers()?;
     let setup = WorkerSetup::new(settings.suite.is_some(), registry, notices.clone())?;
     // A worker that listens on `accept` skips the per-target set-up, such as fetching the suite, because the connecting
     // `multibeam run` prepares the targets.
@@ -115,6 +121,13 @@ pub async fn serve_with_registry(
             (connect_to(&settings.coordinator)?, connect_to(&settings.aggregator)?)
         }
     };
+    let aggregators = Replicas::new("aggregator", aggregator);
+    if setup.is_some() {
+        let monitored = aggregators.clone();
+        let monitor = async move { match monitor_ledger(&monitored).await {} };
+        tasks.spawner().spawn_until_drain("ledger check", monitor);
+        watch_ledger(&aggregators, &readiness, &tasks.spawner());
+    }
     let process_supervisor = GuardProgram::current_exe().or_fail(ErrorKind::Environment)?;
     let limits = HostLimits::of_this_host();
     let host = host_name();
@@ -131,7 +144,7 @@ pub async fn serve_with_registry(
     let worker_metrics = WorkerMetrics::default();
     metrics.register(|registry| worker_metrics.register(registry, data_dir.clone()));
     let (stop_count, stop_requests) = watch::channel(0);
-    count_signals(install_signal_handlers()?, stop_count.clone(), &tasks.spawner());
+    count_signals(signals, stop_count.clone(), &tasks.spawner());
     if let Some(listener) = listener {
         let pod =
             own_pod(settings.pod.as_deref(), &settings.cluster, kubeconfig.as_deref()).await?;
@@ -147,12 +160,10 @@ pub async fn serve_with_registry(
     };
     watch_readiness(&readiness, &worker_metrics, settings.suite.clone(), &tasks.spawner());
     serving.set_ready();
+    // A restarted container has the same host name and process id, so only a random part makes the id new.
+    let id_prefix = format!("{}-{host}-{:08x}", settings.cluster, random_seed());
     let config = |start_number| AgentConfig {
-        worker: WorkerId(format!(
-            "{}-{host}-{}-{start_number}",
-            settings.cluster,
-            std::process::id()
-        )),
+        worker: WorkerId(format!("{id_prefix}-{start_number}")),
         cluster: settings.cluster.clone(),
         kubeconfig: kubeconfig.clone(),
         context: settings.context.clone(),
@@ -173,7 +184,7 @@ pub async fn serve_with_registry(
         || wait_for_stop_requests(stop_requests.clone(), 2),
     );
     let result =
-        serve_with_setup(config, setup, coordinator, aggregator, shutdown, force_shutdown).await;
+        serve_with_setup(config, setup, coordinator, aggregators, shutdown, force_shutdown).await;
     result.or_fail(ErrorKind::Input)?;
     serving.set_unready("shutting down");
     let shutdown_result = tasks.shutdown(limits::DRAIN_GRACE).await;

@@ -50,14 +50,14 @@ use std::time::Duration;
 use multibeam_model::link::{CoordinatorMessage, Hello, ORDER_FORMAT, WorkerMessage};
 use multibeam_model::load::AUTO;
 use multibeam_model::{Epoch, WorkerId};
-use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
-use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_rt::endpoints::Endpoints;
+use multibeam_rt::replicas::Replicas;
 use multibeam_rt::tasks::TaskGroup;
-use multibeam_rt::trace::InjectTraceContext;
 use tokio::sync::{mpsc, watch};
 
 pub use cluster::{InvalidKubeconfig, ReadinessCheckConfig, check_kubeconfig};
+#[doc(hidden)]
+pub use ledger_upload::monitor_ledger;
 use link::{CoordinatorLink, LinkEvent};
 pub use multibeam_kubernetes::Server;
 #[doc(hidden)]
@@ -149,7 +149,10 @@ pub enum AgentError {
 pub struct Agent {
     config: AgentConfig,
     runs: ActiveRuns,
+    /// The endpoints for the stream to the coordinator.
     coordinators: Endpoints,
+    /// The aggregators, if [`monitor_ledger`] watches them.
+    monitored_aggregators: Option<Replicas>,
     events: mpsc::Receiver<WorkerMessage>,
 }
 
@@ -173,36 +176,26 @@ impl Agent {
     /// Creates a worker that connects to these coordinator and aggregator endpoints.
     #[must_use]
     pub fn new(config: AgentConfig, coordinator: Endpoints, aggregator: Endpoints) -> Self {
-        Self::with_setup(config, None, coordinator, aggregator)
+        Self::with_setup(config, None, coordinator, Replicas::new("aggregator", aggregator))
     }
 
+    /// Creates a worker that is a service if it has a `setup`.
     fn with_setup(
         config: AgentConfig,
         setup: Option<Arc<dyn TargetSetup>>,
-        coordinator: Endpoints,
-        aggregator: Endpoints,
+        coordinators: Endpoints,
+        aggregators: Replicas,
     ) -> Self {
-        let max_message_bytes = multibeam_proto::MAX_MESSAGE_BYTES;
-        let coordinators = coordinator.clone();
-        let coordinator = CoordinatorClient::new(coordinator)
-            .max_decoding_message_size(max_message_bytes)
-            .max_encoding_message_size(max_message_bytes);
-        let reports = end_reports::EndReports::new(aggregator.clone());
-        let ledger = LedgerClient::new(InjectTraceContext::new(aggregator))
-            .max_decoding_message_size(max_message_bytes)
-            .max_encoding_message_size(max_message_bytes);
+        let monitored_aggregators = setup.is_some().then(|| aggregators.clone());
+        // On a slow network, heartbeats must not wait behind uploads.
+        let for_stream = if setup.is_some() {
+            coordinators.with_own_connections()
+        } else {
+            coordinators.clone()
+        };
         let (events_tx, events) = mpsc::channel(EVENT_QUEUE_CAPACITY);
-        let endpoints = coordinators.clone();
-        let runs = ActiveRuns::new(
-            config.clone(),
-            setup,
-            coordinator,
-            ledger,
-            reports,
-            endpoints,
-            events_tx,
-        );
-        Self { config, runs, coordinators, events }
+        let runs = ActiveRuns::new(config.clone(), setup, coordinators, aggregators, events_tx);
+        Self { config, runs, coordinators: for_stream, monitored_aggregators, events }
     }
 
     /// Runs until `shutdown` completes, then kills every suite process.
@@ -236,7 +229,8 @@ impl Agent {
             received_tx,
             metrics,
         )
-        .with_load_readings(self.runs.load_readings());
+        .with_load_readings(self.runs.load_readings())
+        .with_ledger_outages(self.monitored_aggregators.clone());
         let tasks = TaskGroup::new();
         let link = tasks.spawner().spawn("link", link.run());
         let memory = self.config.limits.memory.clone();

@@ -22,7 +22,7 @@ impl Hub {
     /// Waits until the reason why the ledger is unreachable differs from `previous`, and returns the new reason. `None`
     /// means that the ledger is reachable.
     pub async fn ledger_trouble(&self, previous: Option<&str>) -> Option<String> {
-        self.ledger_outage_changed(previous).await
+        self.aggregators().outage_changed(previous).await
     }
 }
 

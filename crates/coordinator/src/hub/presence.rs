@@ -16,17 +16,21 @@ use crate::run::ActiveRun;
 use crate::workers::{ShutdownAck, WorkerStreamSender};
 
 impl HubTask {
-    /// Registers a worker's stream. If the worker is new, and not merely reconnecting, every run is told that it
-    /// joined.
+    /// Registers a worker's stream. If the worker can get work from now on, every run is told that it joined.
     pub(super) fn on_worker_connected(
         &mut self,
         hello: Hello,
+        ledger_outage: Option<String>,
         stream: u64,
         sender: WorkerStreamSender,
         now: Moment,
     ) {
+        if let Some(reason) = &ledger_outage {
+            tracing::warn!(worker = %hello.worker, reason, "a worker cannot store results");
+        }
         let error_sender = sender.clone();
-        match self.workers.connect(hello.clone(), stream, sender, self.epoch, now) {
+        match self.workers.connect(hello.clone(), ledger_outage, (stream, sender), self.epoch, now)
+        {
             Ok(true) => {
                 let Hello { worker, cluster, slots, host, .. } = &hello;
                 tracing::info!(%worker, cluster, slots, host, "worker joined");
@@ -51,19 +55,15 @@ impl HubTask {
             // A stream's `Hello` is handled by `on_worker_connected`.
             WorkerMessage::Hello(_) => {}
             WorkerMessage::Heartbeat { sent_at, leaves: is_shutting_down } => {
-                let confirmed =
-                    self.role_confirmed_at.as_ref().map(|confirmed| *confirmed.borrow());
-                // Acknowledging a heartbeat renews the worker's lease, which is safe only while no other coordinator
-                // can be active.
-                if confirmed.is_none_or(|at| at.elapsed() < ROLE_CONFIRMATION_TTL) {
-                    if is_shutting_down
-                        && let Some(shutdown_ack) = self.workers.remove_on_shutdown(worker, sent_at)
-                    {
-                        return self.on_worker_shutdown(worker, shutdown_ack, now);
-                    }
-                    self.workers
-                        .send_without_retry(worker, CoordinatorMessage::HeartbeatAck { sent_at });
+                if !self.is_role_confirmed() {
+                    return;
                 }
+                if is_shutting_down
+                    && let Some(shutdown_ack) = self.workers.remove_on_shutdown(worker, sent_at)
+                {
+                    return self.on_worker_shutdown(worker, shutdown_ack, now);
+                }
+                self.workers.acknowledge_heartbeat(worker, sent_at);
             }
             WorkerMessage::Prepared { run, target, result } => {
                 let worker = worker.clone();
@@ -93,6 +93,17 @@ impl HubTask {
             // This inventory was meant for an earlier coordinator.
             WorkerMessage::Inventory { .. } => {}
         }
+    }
+
+    /// Whether no other coordinator can be active. Only then is it safe to renew a worker's lease.
+    fn is_role_confirmed(&self) -> bool {
+        let confirmed = self.role_confirmed_at.as_ref().map(|confirmed| *confirmed.borrow());
+        confirmed.is_none_or(|at| at.elapsed() < ROLE_CONFIRMATION_TTL)
+    }
+
+    /// Notes whether this coordinator can use the ledger, so that no worker is blamed for an outage that all share.
+    pub(super) fn check_ledger(&mut self) {
+        self.workers.is_ledger_down = !self.is_role_confirmed() || self.ledger.outage().is_some();
     }
 
     /// Handles a worker's inventory (its list of suite processes), so that the runs can adopt them.
@@ -130,11 +141,13 @@ impl HubTask {
         active.max().unwrap_or_else(|| Limits::default().worker_loss_timeout())
     }
 
-    /// Makes every run tell its watchers which workers are unresponsive but not yet lost.
-    pub(super) fn report_silent_workers(&mut self) {
-        let (now, timeout) = (self.clock.now(), self.worker_timeout());
+    /// Makes every run tell its watchers what it waits for.
+    pub(super) fn report_waits(&mut self) {
+        let (now, timeout, outage) =
+            (self.clock.now(), self.worker_timeout(), self.ledger.outage());
         for run in self.runs.values_mut() {
             run.report_silent_workers(&self.workers, timeout, now);
+            run.report_ledger_outages(outage.as_deref(), &self.workers);
         }
     }
 
@@ -142,9 +155,14 @@ impl HubTask {
         let now = self.clock.now();
         self.pending_resumes.reply_if_survivors_exited(now, &self.workers);
         for lost in self.workers.remove_expired(self.worker_timeout(), now) {
-            tracing::warn!(worker = %lost.worker, cluster = lost.cluster, "worker lost");
+            let Hello { worker, cluster, .. } = &lost.hello;
+            let reason = match lost.ledger_outage {
+                Some(_) => "it cannot store results",
+                None => "not heard from",
+            };
+            tracing::warn!(%worker, cluster, reason, "worker lost");
             self.metrics.count_lost_worker();
-            self.with_every_run(|run| run.on_worker_lost(&lost.worker, "not heard from", now));
+            self.with_every_run(|run| run.on_worker_lost(worker, reason, now));
         }
     }
 

@@ -1,5 +1,6 @@
 //! Tests that send messages to a hub without a ledger, and check the state of its runs.
 
+mod leases;
 mod preparing;
 mod waits;
 mod watcher_status;
@@ -61,7 +62,7 @@ fn sample_hello(cluster: &str) -> Hello {
 fn connect(hub: &mut HubTask, name: &str, cluster: &str) {
     let (sender, _) = mpsc::channel(64);
     let hello = Hello { worker: worker(name), ..sample_hello(cluster) };
-    hub.handle(HubMessage::Connected { hello, stream: 1, sender });
+    hub.handle(HubMessage::Connected { hello, ledger_outage: None, stream: 1, sender });
 }
 
 /// Connects a worker, and returns the messages to it.
@@ -71,7 +72,7 @@ fn listen(
 ) -> mpsc::Receiver<Result<wire::CoordinatorMessage, Status>> {
     let (sender, stream) = mpsc::channel(64);
     let hello = Hello { worker: worker(name), ..sample_hello("a") };
-    hub.handle(HubMessage::Connected { hello, stream: 1, sender });
+    hub.handle(HubMessage::Connected { hello, ledger_outage: None, stream: 1, sender });
     stream
 }
 
@@ -124,7 +125,7 @@ async fn an_order_that_a_worker_does_not_understand_is_not_sent() {
     let mut stream = listen(&mut hub, "new");
     let (sender, mut older) = mpsc::channel(64);
     let hello = Hello { worker: worker("old"), format: 0, ..sample_hello("a") };
-    hub.handle(HubMessage::Connected { hello, stream: 1, sender });
+    hub.handle(HubMessage::Connected { hello, ledger_outage: None, stream: 1, sender });
     let (target, group) = (TargetId(0), GroupId(3));
     let attempt = AttemptId { target, group, number: 1 };
     let process = sample_process().process;

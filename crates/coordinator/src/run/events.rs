@@ -12,6 +12,7 @@ use multibeam_model::{AttemptId, ClusterId, ProcessId, SpecState};
 
 use super::ActiveRun;
 use super::skips::FinishedSpec;
+use crate::effects::Effect;
 use crate::plan::specs_of_group;
 
 impl ActiveRun {
@@ -80,7 +81,14 @@ impl ActiveRun {
                 if !self.unconfirmed_losses.contains(*attempt)
                     && !self.scheduler.lacks_reports(*attempt) =>
             {
-                self.show_attempt_completed(*attempt);
+                if self.missed_specs(*attempt).is_empty() {
+                    self.show_attempt_completed(*attempt);
+                } else {
+                    self.queue_effect(Effect {
+                        missed_attempts: vec![*attempt],
+                        ..Effect::default()
+                    });
+                }
             }
             ProcessEvent::SuiteNodeDone { node, state, message }
                 if state.is_failure() && self.scheduler.ignores_suite_node_failures(process) =>

@@ -8,7 +8,7 @@ use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_ledger::merge::{MergedEntry, merge_target_reports};
 use multibeam_model::counted::LedgerCounts;
 use multibeam_model::event::EventKind;
-use multibeam_model::record::{AttemptRecord, AttemptState, RunRecord};
+use multibeam_model::record::{AttemptRecord, AttemptState, GroupRecord, RunRecord};
 use multibeam_model::status::Failure;
 use multibeam_model::{AttemptId, ClusterId, LossCause, ProcessId, SpecState, TargetId};
 
@@ -26,23 +26,36 @@ impl ActiveRun {
         self.publish(EventKind::TargetCounted { target, counted: counts });
     }
 
-    /// Shows the specs of an attempt that is complete in the ledger, but whose worker never reported the completion.
-    /// Leaves out the specs that watchers have already seen, which the status lists under its `unsealed` (incomplete)
-    /// attempts.
-    pub(super) fn show_attempt_from_ledger(&mut self, attempt: AttemptId, record: &AttemptRecord) {
+    /// The selected specs of an attempt whose results watchers have not got. Updates are lost with a worker, and during a
+    /// takeover. Failures that the ledger had at the takeover are part of the counts that watchers got then.
+    pub(super) fn missed_specs(&self, attempt: AttemptId) -> Vec<SpecIndex> {
+        let Some(catalog) = self.catalog_of(attempt.target) else { return Vec::new() };
+        let prior = self
+            .prior_record
+            .as_ref()
+            .and_then(|record| record.group(attempt.target, attempt.group));
+        let counted = prior.map(GroupRecord::best_reports).unwrap_or_default();
+        let is_known = |spec: multibeam_model::SpecIndex| {
+            self.deferred_results.has_seen(attempt, spec)
+                || counted.get(&spec).is_some_and(|(earlier, _)| earlier.number == attempt.number)
+        };
+        let specs = specs_of_group(catalog, attempt.group).iter().copied();
+        specs
+            .filter(|spec| {
+                catalog.spec(*spec).is_selected() && !is_known(multibeam_model::SpecIndex(spec.0))
+            })
+            .collect()
+    }
+
+    /// Shows the results of a complete attempt that watchers have missed, and then its completion.
+    pub(crate) fn show_attempt_from_ledger(&mut self, attempt: AttemptId, record: &AttemptRecord) {
         let process = record.process;
         let Some((_, cluster)) = self.sessions.get(&process.session).copied() else { return };
+        let missed = self.missed_specs(attempt);
         let deferred = self.take_deferred_results(attempt);
         let Some(catalog) = self.catalog_of(attempt.target) else { return };
-        let status = self.status.targets.get(attempt.target.0 as usize);
-        let shown = status.and_then(|target| {
-            target.unsealed.iter().find(|incomplete| incomplete.attempt == attempt)
-        });
-        let seen_count = deferred.len() + shown.map_or(0, |unsealed| unsealed.states.len());
         let durations = self.expected_durations.for_target(attempt.target);
-        let specs = specs_of_group(catalog, attempt.group).iter();
-        let selected = specs.filter(|spec| catalog.spec(**spec).is_selected());
-        let unannounced = Vec::from_iter(selected.skip(seen_count).filter_map(|spec| {
+        let unannounced = Vec::from_iter(missed.iter().filter_map(|spec| {
             let report = record.received.values().find(|report| report.spec.0 == spec.0)?;
             let text = catalog.full_text(*spec);
             let event = EventKind::SpecDone {

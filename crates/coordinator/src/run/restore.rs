@@ -2,7 +2,6 @@
 //! still running.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::event::{Event, EventKind};
@@ -10,11 +9,11 @@ use multibeam_model::inventory::ListedProcess;
 use multibeam_model::link::ProcessEvent;
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::record::AttemptRecord;
-use multibeam_model::{AttemptId, Moment, ProcessId, SpecState, TargetId, WorkerId};
+use multibeam_model::{AttemptId, Moment, ProcessId, TargetId, WorkerId};
 use multibeam_sched::Input;
 
 use super::ActiveRun;
-use crate::plan::{plan_with_built_in_limits, specs_of_group};
+use crate::plan::plan_with_built_in_limits;
 
 impl ActiveRun {
     /// Publishes the outcome of targets that had already ended, and hands the other targets that have a stored catalog
@@ -101,14 +100,11 @@ impl ActiveRun {
     /// Replays an earlier update of a process. Watchers only need results that the ledger lacked at the takeover.
     fn replay_process_update(&mut self, process: ProcessId, update: &ProcessEvent) {
         match update {
-            // `Sealed` means that the attempt is complete. An attempt whose reports the scheduler lacks is shown later,
-            // from the ledger.
-            ProcessEvent::Sealed { attempt, failed }
-                if !self.was_sealed(*attempt) && !self.scheduler.lacks_reports(*attempt) =>
-            {
-                self.show_missed_attempt(process, *attempt, *failed);
-            }
-            ProcessEvent::SuiteNodeDone { .. } | ProcessEvent::OutputCut(_) => {
+            // `Sealed` means that the attempt is complete.
+            ProcessEvent::Sealed { attempt, .. } if self.was_sealed(*attempt) => {}
+            ProcessEvent::Sealed { .. }
+            | ProcessEvent::SuiteNodeDone { .. }
+            | ProcessEvent::OutputCut(_) => {
                 self.show_process_update(process, update);
             }
             _ => {}
@@ -119,35 +115,5 @@ impl ActiveRun {
     fn was_sealed(&self, attempt: AttemptId) -> bool {
         let prior_record = self.prior_record.as_ref().and_then(|record| record.attempt(attempt));
         prior_record.is_some_and(AttemptRecord::counts_as_result)
-    }
-
-    /// Shows the specs of an attempt that completed while no coordinator was active. Every spec is shown with the
-    /// attempt's overall state, because the worker's update has no per-spec results.
-    fn show_missed_attempt(&mut self, process: ProcessId, attempt: AttemptId, failed: bool) {
-        let Some((_, cluster)) = self.sessions.get(&process.session).copied() else { return };
-        let Some(catalog) = self.catalog_of(attempt.target) else { return };
-        let state = if failed { SpecState::Failed } else { SpecState::Passed };
-        let durations = self.expected_durations.for_target(attempt.target);
-        let events: Vec<EventKind> = specs_of_group(catalog, attempt.group)
-            .iter()
-            .map(|spec| {
-                let text = catalog.full_text(*spec);
-                EventKind::SpecDone {
-                    attempt,
-                    process,
-                    cluster,
-                    expected: durations.expected_duration(&text),
-                    spec: text,
-                    state,
-                    run_time: Duration::ZERO,
-                    message: String::new(),
-                    selected: catalog.spec(*spec).is_selected(),
-                }
-            })
-            .collect();
-        for event in events {
-            self.publish(event);
-        }
-        self.publish(EventKind::AttemptSealed { attempt });
     }
 }

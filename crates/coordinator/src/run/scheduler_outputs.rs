@@ -52,6 +52,10 @@ impl ActiveRun {
                 if order.order == ProcessOrder::Stop(StopMode::Hung) {
                     self.warn_of_spec_timeout(order.process);
                 }
+                // A forced cancel does not wait for the ledger. The order is queued too, because its process's start may be.
+                if self.is_killing && order.order == ProcessOrder::Stop(StopMode::Kill) {
+                    self.outgoing_messages.push(self.order_message(order.clone()));
+                }
                 let addressed_message = self.order_message(order);
                 self.queue_effect(Effect {
                     worker_messages: vec![addressed_message],

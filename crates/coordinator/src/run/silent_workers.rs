@@ -102,6 +102,7 @@ impl ActiveRun {
                     let reason = "it has not come back".to_owned();
                     self.publish(EventKind::WorkerLeft { worker: worker.0, cluster, reason });
                 }
+                self.warn_of_missing_workers();
                 self.exclude_clusters_without_usable_workers(now);
                 continue;
             }
@@ -142,6 +143,7 @@ impl ActiveRun {
         let wall_now = wall_time();
         let since = Timestamp(wall_now.0.saturating_sub(nanos(now.since(since))));
         let until = Timestamp(wall_now.0.saturating_add(nanos(until.since(now))));
+        tracing::warn!(run = %self.id, %worker, "the run waits for a worker whose lease is not renewed");
         self.publish(EventKind::WorkerSilent { worker: worker.0.clone(), cluster, since, until });
         self.silent_workers.announced.insert(worker);
     }

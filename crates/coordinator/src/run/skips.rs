@@ -14,6 +14,8 @@ const MAX_SKIP_WARNINGS: usize = 10;
 /// Spec results that are withheld from watchers until they are final.
 #[derive(Debug, Default)]
 pub(super) struct DeferredResults {
+    /// The specs of each unfinished attempt that were shown or withheld.
+    seen: BTreeMap<AttemptId, BTreeSet<SpecIndex>>,
     /// Withheld until their attempt ends: skips, and all results of a retry on another cluster.
     by_attempt: BTreeMap<AttemptId, Vec<FinishedSpec>>,
     /// The skips of each group's first completed attempt, withheld until the group's retries end.
@@ -32,6 +34,12 @@ pub(super) struct FinishedSpec {
     pub(super) event: EventKind,
 }
 
+impl DeferredResults {
+    pub(super) fn has_seen(&self, attempt: AttemptId, spec: SpecIndex) -> bool {
+        self.seen.get(&attempt).is_some_and(|specs| specs.contains(&spec))
+    }
+}
+
 impl FinishedSpec {
     fn is_skip(&self) -> bool {
         matches!(self.event, EventKind::SpecDone { state: SpecState::Skipped, .. })
@@ -45,6 +53,7 @@ impl FinishedSpec {
 impl ActiveRun {
     /// Shows a spec's result now, or withholds it if another cluster's result may replace it.
     pub(super) fn show_finished_spec(&mut self, finished: FinishedSpec) {
+        self.deferred_results.seen.entry(finished.attempt).or_default().insert(finished.spec);
         let may_run_elsewhere =
             finished.skipped_itself && self.scheduler.note_skip(finished.attempt, finished.spec);
         if may_run_elsewhere || self.scheduler.is_skip_retry(finished.attempt) {
@@ -60,7 +69,7 @@ impl ActiveRun {
     pub(super) fn show_attempt_completed(&mut self, attempt: AttemptId) {
         let (group, is_retry) =
             ((attempt.target, attempt.group), self.scheduler.is_skip_retry(attempt));
-        for finished in self.deferred_results.by_attempt.remove(&attempt).unwrap_or_default() {
+        for finished in self.take_deferred_results(attempt) {
             let pending_skips = self.deferred_results.skips_being_retried.entry(group).or_default();
             if finished.is_skip() {
                 pending_skips.extend((!is_retry).then_some((finished.spec, finished)));
@@ -82,6 +91,7 @@ impl ActiveRun {
     }
 
     pub(super) fn take_deferred_results(&mut self, attempt: AttemptId) -> Vec<FinishedSpec> {
+        self.deferred_results.seen.remove(&attempt);
         self.deferred_results.by_attempt.remove(&attempt).unwrap_or_default()
     }
 

@@ -100,13 +100,19 @@ impl ActiveRun {
     pub(super) fn warn_of_missing_workers(&mut self) {
         let absent = self.clusters_without_workers();
         if !absent.is_empty() {
-            self.publish(EventKind::Warning { message: missing_workers_warning(&absent) });
+            let message = missing_workers_warning(&absent);
+            tracing::warn!(run = %self.id, "{message}");
+            self.warn_once(message);
         }
     }
 
     /// Removes a worker that was unresponsive for so long that none of its processes can be alive.
     pub(crate) fn on_worker_lost(&mut self, worker: &WorkerId, reason: &str, now: Moment) {
+        let was_member = self.workers.contains_key(worker);
         self.remove_worker(worker, reason, None, now);
+        if was_member && !self.is_scheduling_finished() && !self.scheduler.is_cancelled() {
+            self.warn_of_missing_workers();
+        }
     }
 
     /// Records that a worker has shut down cleanly. Its restart is awaited until `until`.

@@ -29,20 +29,34 @@ impl CoordinatorService {
             run: run.clone(),
             change: Change::Cancel { by, force, at: wall_time() },
         };
-        let accepted = async { fail_on_refusal(self.hub.ledger.propose(&[cancel]).await?) };
-        if !force {
-            self.fail_on_ledger_outage(accepted).await?;
-        } else if let Ok(accepted) = tokio::time::timeout(LEDGER_TIMEOUT, accepted).await {
-            accepted?;
+        let (ledger, commands) = (&self.hub.ledger, std::slice::from_ref(&cancel));
+        let replies = if force {
+            match tokio::time::timeout(LEDGER_TIMEOUT, ledger.propose(commands)).await {
+                Ok(replies) => replies,
+                Err(_) => Err(self.kill_without_ledger(run.clone(), cancel).await?),
+            }
         } else {
-            // The cancellation cannot be recorded, but the processes can still be killed.
-            self.hub.require_active()?.send(HubMessage::Abandon { run: run.clone() }).await?;
-            return Err(Status::unavailable(format!(
-                "the ledger cannot be reached; the processes are killed, and the run stays open (hint: `multibeam run --resume {run}` continues it)"
-            )));
-        }
+            ledger.try_propose(commands).await
+        };
+        fail_on_refusal(replies?)?;
         self.hub.require_active()?.send(HubMessage::Cancel { run, force }).await?;
         Ok(CancelResponse::default())
+    }
+
+    /// Kills a run's processes although its cancellation, `record`, cannot be stored. Returns the error for the user.
+    async fn kill_without_ledger(&self, run: RunId, record: Command) -> Result<Status, Status> {
+        // A service can wait for its ledger. The process of a single run has to exit.
+        let (message, outcome) = if self.hub.ledger.is_service {
+            let outcome = "ends when the ledger is back (hint: if another coordinator takes over first, cancel it again)";
+            (HubMessage::CancelUnrecorded { run, record }, outcome.to_owned())
+        } else {
+            let outcome = format!("stays open (hint: `multibeam run --resume {run}` continues it)");
+            (HubMessage::Abandon { run }, outcome)
+        };
+        self.hub.require_active()?.send(message).await?;
+        Ok(Status::unavailable(format!(
+            "the ledger cannot be reached; the processes are killed, and the run {outcome}"
+        )))
     }
 
     /// Whether a run has ended. The ledger is not queried for a run in progress, so that the run can be killed while
@@ -50,11 +64,7 @@ impl CoordinatorService {
     async fn has_ended(&self, run: &RunId) -> Result<bool, Status> {
         match self.hub.ask(|reply| HubMessage::Watch { run: run.clone(), reply }).await? {
             Some(subscription) => Ok(subscription.status.verdict.is_some()),
-            None => Ok(self
-                .fail_on_ledger_outage(self.hub.ledger.read_run_record(run))
-                .await?
-                .ended
-                .is_some()),
+            None => Ok(self.hub.ledger.read_run_record(run).await?.ended.is_some()),
         }
     }
 }

@@ -38,7 +38,7 @@ impl CoordinatorService {
         // Do the slow work first: once the ledger has resumed the run, it must start at once.
         let mut spec = self.restore_secrets(parse_run_spec(&record.spec)?);
         let expected_durations =
-            ExpectedDurations::load(&self.hub.ledger, &self.extra_history, &spec).await;
+            ExpectedDurations::load(&self.hub.ledger, &self.extra_history, &spec).await?;
         let mut catalogs = load_catalogs(&self.hub.ledger, &record, |_| true).await?;
         compat::enable_version_queries(&mut spec, &catalogs);
         // Only complete targets keep their catalogs (lists of specs). The specs of other targets are listed again,
@@ -71,8 +71,9 @@ impl CoordinatorService {
         let resume_command = to_command(Decision::Resume { at: wall_time() });
         let commands: Vec<Command> =
             end_live_attempts.chain(close_sessions).chain([resume_command]).collect();
-        let stored = async { fail_on_refusal(self.hub.ledger.propose(&commands).await?) };
-        self.fail_on_ledger_outage(stored).await?;
+        let _starting = self.hub.run_sync.start_lock.lock().await;
+        self.ensure_not_running(&run).await?;
+        fail_on_refusal(self.hub.ledger.try_propose(&commands).await?)?;
         let record = self.hub.ledger.read_run_record(&run).await?;
         self.start_run(RunSetup {
             run: run.clone(),

@@ -16,6 +16,7 @@ use multibeam_proto::reports::reports_client::ReportsClient;
 use multibeam_proto::reports::{ReadRequest, ReadResponse};
 use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
+use multibeam_rt::replicas::Replicas;
 use tonic::{Code, Status};
 
 use super::process::extra_groups::is_invariant_marker;
@@ -27,7 +28,7 @@ const MAX_UNTRUNCATED_BYTES: usize = 64 << 20;
 /// The reports of each run's current session. A cluster runs one session at a time.
 #[derive(Debug, Default)]
 pub(super) struct EndReports {
-    ledger: Option<ReportsClient<Endpoints>>,
+    aggregators: Option<Replicas>,
     runs: Mutex<BTreeMap<RunId, SessionReports>>,
 }
 
@@ -52,9 +53,8 @@ struct SessionReports {
 }
 
 impl EndReports {
-    pub(super) fn new(aggregator: Endpoints) -> Self {
-        let ledger = ReportsClient::new(aggregator).max_decoding_message_size(MAX_MESSAGE_BYTES);
-        Self { ledger: Some(ledger), ..Self::default() }
+    pub(super) fn new(aggregators: Replicas) -> Self {
+        Self { aggregators: Some(aggregators), ..Self::default() }
     }
 
     /// Keeps the report of a process that has ended its suite.
@@ -129,11 +129,19 @@ impl EndReports {
     }
 
     async fn read_from_ledger(&self, request: ReadRequest) -> Result<Vec<Bytes>, Status> {
-        let Some(mut ledger) = self.ledger.clone() else { return Ok(Vec::new()) };
-        let mut stream = ledger.read(request).await?.into_inner();
+        let Some(aggregators) = &self.aggregators else { return Ok(Vec::new()) };
+        let request = &request;
+        let read = |server: Endpoints| async move {
+            let client = ReportsClient::new(server.clone());
+            let mut client = client.max_decoding_message_size(MAX_MESSAGE_BYTES);
+            Ok((client.read(request.clone()).await?.into_inner(), server))
+        };
+        let (mut stream, server) = aggregators.call(read).await?;
         let mut reports = Vec::new();
         let mut bytes = 0;
-        while let Some(ReadResponse { mut report }) = stream.message().await? {
+        while let Some(ReadResponse { mut report }) =
+            stream.message().await.inspect_err(|_| server.avoid_current())?
+        {
             let mut truncator = ReportTruncator::of_spec(MAX_UNTRUNCATED_BYTES / 64);
             if bytes + report.len() > MAX_UNTRUNCATED_BYTES && truncator.push(&report).is_ok() {
                 report = truncator.finish().into();

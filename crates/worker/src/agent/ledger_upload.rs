@@ -1,16 +1,19 @@
 //! Uploads spec reports to the ledger, the run's durable record, and retries until the aggregator service has stored
-//! them.
+//! them. Also checks whether it would store them.
 
 use std::cell::Cell;
+use std::convert::Infallible;
 
 use bytes::Bytes;
 use multibeam_model::RunId;
 use multibeam_model::command::{Change, Command, PART_BYTES, PayloadPart, Reply, ReportId};
+use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::aggregator::v1::ReportRequest;
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
-use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
+use multibeam_rt::replicas::Replicas;
 use multibeam_rt::trace::InjectTraceContext;
+use tonic::Status;
 use zstd::bulk::Compressor;
 
 use crate::driver::LedgerUpload;
@@ -27,7 +30,7 @@ thread_local! {
 /// Sends one run's reports and `BeforeSuite` results to the ledger.
 #[derive(Clone, Debug)]
 pub(super) struct LedgerUploader {
-    client: LedgerClient<InjectTraceContext<Endpoints>>,
+    aggregators: Replicas,
     run: RunId,
     metrics: WorkerMetrics,
 }
@@ -35,7 +38,7 @@ pub(super) struct LedgerUploader {
 /// Why a report or a `BeforeSuite` result can never be stored.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LedgerUploadError {
-    /// The aggregator refuses the request.
+    /// The aggregators refuse the request.
     #[error("the aggregator refuses reports of this worker: {0}")]
     Refused(String),
     /// The aggregator's answer cannot be read.
@@ -49,12 +52,8 @@ pub(super) enum LedgerUploadError {
 }
 
 impl LedgerUploader {
-    pub(super) fn new(
-        client: LedgerClient<InjectTraceContext<Endpoints>>,
-        run: RunId,
-        metrics: WorkerMetrics,
-    ) -> Self {
-        Self { client, run, metrics }
+    pub(super) fn new(aggregators: Replicas, run: RunId, metrics: WorkerMetrics) -> Self {
+        Self { aggregators, run, metrics }
     }
 
     /// Uploads a report, or a `BeforeSuite` result (which the ledger calls a fact). Retries until the upload is durable
@@ -108,17 +107,25 @@ impl LedgerUploader {
     async fn propose(&self, change: Change) -> Result<Reply, LedgerUploadError> {
         let command = Command::Run { run: self.run.clone(), change };
         let bytes = Bytes::from(command.encode());
-        let response = retry(Backoff::SERVICE, random, || {
-            let mut client = self.client.clone();
-            let request = ReportRequest { commands: vec![bytes.clone()] };
-            async move { client.report(request).await }
-        });
-        let response = response.await;
-        let response =
-            response.map_err(|status| LedgerUploadError::Refused(status.message().to_owned()))?;
-        let reply = response.into_inner().replies.into_iter().next();
-        reply.and_then(|bytes| Reply::decode(&bytes).ok()).ok_or(LedgerUploadError::UnreadableReply)
+        let replies = self.aggregators.call(|server| report(server, vec![bytes.clone()])).await;
+        let replies =
+            replies.map_err(|status| LedgerUploadError::Refused(status.message().to_owned()))?;
+        let reply = replies.first().and_then(|bytes| Reply::decode(bytes).ok());
+        reply.ok_or(LedgerUploadError::UnreadableReply)
     }
+}
+
+/// Keeps the outage of `aggregators` current. An empty request asks whether the ledger would accept reports.
+pub async fn monitor_ledger(aggregators: &Replicas) -> Infallible {
+    aggregators.monitor(|server| report(server, Vec::new())).await
+}
+
+/// Sends encoded commands to one aggregator, and returns the encoded replies.
+async fn report(server: Endpoints, commands: Vec<Bytes>) -> Result<Vec<Bytes>, Status> {
+    let mut client = LedgerClient::new(InjectTraceContext::new(server))
+        .max_decoding_message_size(MAX_MESSAGE_BYTES)
+        .max_encoding_message_size(MAX_MESSAGE_BYTES);
+    Ok(client.report(ReportRequest { commands }).await?.into_inner().replies)
 }
 
 /// Compresses a report. For large ones this happens on another thread.

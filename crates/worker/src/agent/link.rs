@@ -1,6 +1,8 @@
 //! The worker's gRPC stream to the coordinator. If it breaks, it is reopened, and all unacknowledged messages are
 //! resent. Of several coordinators, only one is active. If a coordinator stops responding or says that it is on
 //! standby, the link tries the next one.
+//!
+//! Each stream also says why the worker cannot use the ledger, if it cannot. When that changes, the link opens a new one.
 
 use std::time::Duration;
 
@@ -8,14 +10,16 @@ use super::AgentError;
 use multibeam_model::link::{CoordinatorMessage, Hello, WorkerMessage};
 use multibeam_model::load::Load;
 use multibeam_model::relay::{Inbox, Outbox};
+use multibeam_proto::LEDGER_OUTAGE_KEY;
 use multibeam_proto::coordinator::v1 as wire;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
-use multibeam_rt::backoff::root_cause_message;
 use multibeam_rt::endpoints::Endpoints;
+use multibeam_rt::replicas::{Refusals, Replicas};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Status, Streaming};
+use tonic::metadata::MetadataValue;
+use tonic::{Code, Request, Status, Streaming};
 
 use crate::metrics::WorkerMetrics;
 
@@ -32,6 +36,9 @@ const STANDBY_PAUSE: Duration = Duration::from_secs(1);
 /// For this long after its start, a worker does not warn of a missing coordinator. This exceeds the time that a new
 /// coordinator takes to become active.
 const STARTUP_GRACE: Duration = Duration::from_secs(30);
+
+/// How much of the reason for a ledger outage is sent, so that it fits into the request's headers.
+const MAX_OUTAGE_BYTES: usize = 4 << 10;
 
 /// An event that the link passes to the agent.
 #[derive(Debug)]
@@ -59,15 +66,18 @@ pub(super) struct CoordinatorLink {
     metrics: WorkerMetrics,
     /// The readings of the load; only with `processes: auto`.
     readings: Option<watch::Receiver<Load>>,
+    /// The aggregators, if the coordinator is told of their outages.
+    aggregators: Option<Replicas>,
+    /// The outage that the current stream has announced.
+    announced_outage: Option<String>,
 }
 
 /// Why one stream ended.
 enum StreamEnd {
     AgentExited,
-    /// The coordinator refuses this worker.
-    Refused(AgentError),
-    /// Another error. The link tries again.
-    Transient(Status),
+    /// The stream's statement about the ledger is outdated.
+    OutageChanged,
+    Failed(Status),
 }
 
 impl CoordinatorLink {
@@ -97,6 +107,8 @@ impl CoordinatorLink {
             epoch,
             metrics,
             readings: None,
+            aggregators: None,
+            announced_outage: None,
         }
     }
 
@@ -104,51 +116,80 @@ impl CoordinatorLink {
         Self { readings, ..self }
     }
 
+    pub(super) fn with_ledger_outages(self, aggregators: Option<Replicas>) -> Self {
+        Self { aggregators, ..self }
+    }
+
     fn latest_load(&self) -> Option<wire::Load> {
         self.readings.as_ref().map(|readings| (*readings.borrow()).into())
     }
 
-    /// Runs until the agent exits or the coordinator refuses the worker.
+    /// Runs until the agent exits, the worker's lease has expired, or all coordinators refuse the worker.
     pub(super) async fn run(mut self) {
-        let mut pause = RECONNECT_PAUSES.0;
+        if let Some(aggregators) = &self.aggregators {
+            aggregators.first_check().await;
+        }
+        let (mut pause, mut refusals) = (RECONNECT_PAUSES.0, Refusals::default());
         let started_at = Instant::now();
         loop {
+            let url = self.coordinators.current_url().to_owned();
             let stream_end = match self.connect().await {
                 Ok((stream, sender)) => {
-                    pause = RECONNECT_PAUSES.0;
+                    (pause, refusals) = (RECONNECT_PAUSES.0, Refusals::default());
                     let stream_end = self.relay(stream, sender).await;
                     // A broken stream gives no hint of which coordinator is active now, so try the next one in the
                     // list.
-                    self.coordinators.switch_to_next();
+                    if matches!(stream_end, StreamEnd::Failed(_)) {
+                        self.coordinators.switch_to_next();
+                    }
                     stream_end
                 }
                 Err(stream_end) => stream_end,
             };
-            match stream_end {
+            let status = match stream_end {
                 StreamEnd::AgentExited => return,
-                StreamEnd::Refused(reason) => {
-                    let _ = self.received.send(LinkEvent::Refused(reason)).await;
-                    return;
-                }
-                StreamEnd::Transient(status) => {
-                    self.metrics.set_disconnected(root_cause_message(&status));
-                    if status.metadata().contains_key(multibeam_proto::STANDBY_METADATA_KEY) {
-                        pause = pause.min(STANDBY_PAUSE);
-                    }
-                    let (code, message) = (status.code(), status.message());
-                    // This is normal at first, because services may start in any order.
-                    if self.epoch.is_none() && started_at.elapsed() < STARTUP_GRACE {
-                        tracing::info!(?code, message, "no coordinator yet, trying again");
-                    } else {
-                        tracing::warn!(?code, message, "no coordinator, trying again");
-                    }
-                }
+                StreamEnd::OutageChanged => continue,
+                StreamEnd::Failed(status) => status,
+            };
+            refusals.record(&url, status.clone());
+            if let Some(error) = self.final_error(&status, &refusals) {
+                let _ = self.received.send(LinkEvent::Refused(error)).await;
+                return;
+            }
+            // The endpoints move on by themselves only from a server that is unavailable.
+            if status.code() != Code::Unavailable && self.coordinators.current_url() == url {
+                self.coordinators.avoid_current();
+            }
+            self.metrics.set_disconnected(refusals.to_string());
+            if status.metadata().contains_key(multibeam_proto::STANDBY_METADATA_KEY) {
+                pause = pause.min(STANDBY_PAUSE);
+            }
+            let (code, message) = (status.code(), status.message());
+            // This is normal at first, because services may start in any order.
+            if self.epoch.is_none() && started_at.elapsed() < STARTUP_GRACE {
+                tracing::info!(url, ?code, message, "no coordinator yet, trying again");
+            } else {
+                tracing::warn!(url, ?code, message, "no coordinator, trying again");
             }
             if self.buffer_for(pause).await.is_err() {
                 return;
             }
             pause = (pause * 2).min(RECONNECT_PAUSES.1);
         }
+    }
+
+    /// Why the link has to end after `status`, if it has to. `FailedPrecondition` means that the active coordinator has
+    /// expired this worker's lease.
+    fn final_error(&self, status: &Status, refusals: &Refusals) -> Option<AgentError> {
+        if status.code() == Code::FailedPrecondition {
+            return Some(AgentError::GivenUp(status.message().to_owned()));
+        }
+        let is_denied = |status: &&Status| {
+            matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated)
+        };
+        let are_all_denied =
+            refusals.errors().filter(is_denied).count() == self.coordinators.each_server().count();
+        are_all_denied.then(|| AgentError::Refused(refusals.to_string()))
     }
 
     async fn connect(
@@ -160,12 +201,20 @@ impl CoordinatorLink {
         let hello = wire::WorkerMessage { load: self.latest_load(), ..hello.into() };
         sender.send(hello).await.expect("the receiver is in this function");
         let idle_timeout = *self.idle_timeout.borrow();
-        let stream = self.client.work(ReceiverStream::new(stream));
+        let mut request = Request::new(ReceiverStream::new(stream));
+        let outage = self.aggregators.as_ref().and_then(Replicas::outage);
+        self.announced_outage = outage.map(|outage| outage.message().to_owned());
+        if let Some(reason) = &self.announced_outage {
+            let reason = &reason[..reason.floor_char_boundary(MAX_OUTAGE_BYTES)];
+            let reason = MetadataValue::from_bytes(reason.as_bytes());
+            request.metadata_mut().insert_bin(LEDGER_OUTAGE_KEY, reason);
+        }
+        let stream = self.client.work(request);
         match tokio::time::timeout(idle_timeout, stream).await {
-            Ok(stream) => Ok((stream.map_err(classify_status)?.into_inner(), sender)),
+            Ok(stream) => Ok((stream.map_err(StreamEnd::Failed)?.into_inner(), sender)),
             Err(_) => {
                 self.coordinators.switch_to_next();
-                Err(StreamEnd::Transient(Status::deadline_exceeded("no answer")))
+                Err(StreamEnd::Failed(Status::deadline_exceeded("no answer")))
             }
         }
     }
@@ -195,22 +244,25 @@ impl CoordinatorLink {
                         }
                         Err(stream_end) => return stream_end,
                     },
-                    Ok(None) => return StreamEnd::Transient(Status::unavailable("the stream ended")),
-                    Err(status) => return classify_status(status),
+                    Ok(None) => return StreamEnd::Failed(Status::unavailable("the stream ended")),
+                    Err(status) => return StreamEnd::Failed(status),
                 },
+                Some(_) = async {
+                    Some(self.aggregators.as_ref()?.outage_changed(self.announced_outage.as_deref()).await)
+                }, if welcomed => return StreamEnd::OutageChanged,
                 // Send nothing before the coordinator's `Welcome`, which says which messages the coordinator already
                 // has.
                 message = self.outgoing.recv(), if welcomed => match message {
                     Some(message) => {
                         let frame = self.frame(message);
                         if sender.send(frame).await.is_err() {
-                            return StreamEnd::Transient(Status::unavailable("the stream ended"));
+                            return StreamEnd::Failed(Status::unavailable("the stream ended"));
                         }
                     }
                     None => return StreamEnd::AgentExited,
                 },
                 () = tokio::time::sleep_until(idle_deadline) => {
-                    return StreamEnd::Transient(Status::deadline_exceeded("the coordinator is silent"));
+                    return StreamEnd::Failed(Status::deadline_exceeded("the coordinator is silent"));
                 }
             }
         }
@@ -227,11 +279,11 @@ impl CoordinatorLink {
         let number = frame.number;
         let contexts = std::mem::take(&mut frame.traceparents);
         let message = CoordinatorMessage::try_from(frame)
-            .map_err(|error| StreamEnd::Transient(Status::invalid_argument(error.to_string())))?;
+            .map_err(|error| StreamEnd::Failed(Status::invalid_argument(error.to_string())))?;
         let is_welcome = match &message {
             CoordinatorMessage::Welcome { epoch } => {
                 if self.epoch.is_some_and(|highest| epoch.0 < highest) {
-                    return Err(StreamEnd::Transient(Status::aborted(
+                    return Err(StreamEnd::Failed(Status::aborted(
                         "an older coordinator answered",
                     )));
                 }
@@ -243,7 +295,7 @@ impl CoordinatorLink {
                 for (number, message) in self.outbox.unacknowledged() {
                     let frame = numbered_frame(message.clone(), number, self.inbox.last());
                     if sender.send(frame).await.is_err() {
-                        return Err(StreamEnd::Transient(Status::unavailable("the stream ended")));
+                        return Err(StreamEnd::Failed(Status::unavailable("the stream ended")));
                     }
                 }
                 true
@@ -292,18 +344,4 @@ impl CoordinatorLink {
 
 fn numbered_frame(message: WorkerMessage, number: u64, acknowledged: u64) -> wire::WorkerMessage {
     wire::WorkerMessage { number, acknowledged, ..message.into() }
-}
-
-/// Decides whether a gRPC error is permanent. `FailedPrecondition` means that the coordinator has expired this worker's
-/// lease.
-fn classify_status(status: Status) -> StreamEnd {
-    match status.code() {
-        Code::FailedPrecondition => {
-            StreamEnd::Refused(AgentError::GivenUp(status.message().to_owned()))
-        }
-        Code::PermissionDenied | Code::Unauthenticated => {
-            StreamEnd::Refused(AgentError::Refused(status.message().to_owned()))
-        }
-        _ => StreamEnd::Transient(status),
-    }
 }

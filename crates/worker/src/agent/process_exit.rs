@@ -7,6 +7,7 @@ use multibeam_ginkgo::argv::given;
 use multibeam_model::Timestamp;
 use multibeam_model::link::{ProcessEvent, ProcessOrder, StopMode};
 use multibeam_rt::clock::wall_ns;
+use tokio::time::{Instant, sleep_until};
 
 use super::coverage_profiles;
 use super::files::merge_omitted_files;
@@ -23,6 +24,9 @@ use crate::suite::process::SuiteProcessHandle;
 
 /// How long to wait for a killed process's pending reports to reach the ledger.
 const UPLOAD_WAIT_AFTER_KILL: Duration = Duration::from_secs(1);
+
+/// How long to keep waiting for the reports of a process that had already exited when it was to be killed.
+const UPLOAD_WAIT_AFTER_LATE_KILL: Duration = Duration::from_secs(5);
 
 /// How long the reports of a process that has ended may delay the teardown of its suite.
 const UPLOAD_WAIT_BEFORE_TEARDOWN: Duration = Duration::from_secs(1);
@@ -52,6 +56,7 @@ impl ProcessSupervisor {
         out: &mut Vec<Output>,
         inbox: &mut ProcessInbox,
     ) {
+        let mut deadline = None;
         while !(self.required_tasks.is_empty() && self.cluster_checks.is_empty()) {
             let result = tokio::select! {
                 biased;
@@ -60,6 +65,7 @@ impl ProcessSupervisor {
                 message = inbox.recv() => match message {
                     Some(ProcessMessage::Order(ProcessOrder::Stop(StopMode::Kill), _)) => {
                         self.cluster_checks.abort_all();
+                        deadline.get_or_insert(Instant::now() + UPLOAD_WAIT_AFTER_LATE_KILL);
                         continue;
                     }
                     Some(ProcessMessage::WorkerShutdown) => {
@@ -70,6 +76,11 @@ impl ProcessSupervisor {
                     Some(_) => continue,
                     None => return,
                 },
+                // A worker that shuts down has its own time limit.
+                Some(()) = async { sleep_until(deadline?).await; Some(()) }, if !self.is_shutting_down => {
+                    self.killed = true;
+                    return;
+                }
                 // During a shutdown, announce the exit without waiting for slow uploads, because process 1 cannot start
                 // its teardown before then. The worker handles this event itself, and does not forward it to the
                 // coordinator.
@@ -155,8 +166,8 @@ impl ProcessSupervisor {
         // Do not wait after a kill: the process has nothing more to report, and its pending uploads may never finish.
         if !self.killed {
             self.wait_for_uploads(&mut driver, &mut out, inbox).await;
-            driver.handle(Input::Closed, &mut out);
-            self.perform_outputs(&mut out).await;
         }
+        driver.handle(Input::Closed, &mut out);
+        self.perform_outputs(&mut out).await;
     }
 }

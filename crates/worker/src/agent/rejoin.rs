@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_rt::endpoints::Endpoints;
+use multibeam_rt::replicas::Replicas;
 
 use super::{Agent, AgentConfig, AgentError, TargetSetup};
 
@@ -22,10 +23,12 @@ pub async fn serve_and_rejoin<S: Future<Output = ()>, H: Future<Output = ()>>(
     shutdown: impl Fn() -> S,
     force: impl Fn() -> H,
 ) -> Result<(), AgentError> {
-    serve_with_setup(config, None, coordinator, aggregator, shutdown, force).await
+    let aggregators = Replicas::new("aggregator", aggregator);
+    serve_with_setup(config, None, coordinator, aggregators, shutdown, force).await
 }
 
 /// Like [`serve_and_rejoin`], with an optional `setup` that provides the suite for the cluster's Kubernetes version.
+/// With a `setup`, the caller must also run [`super::monitor_ledger`].
 ///
 /// # Errors
 /// As for [`serve_and_rejoin`].
@@ -33,7 +36,7 @@ pub async fn serve_with_setup<S: Future<Output = ()>, H: Future<Output = ()>>(
     config: impl Fn(u32) -> AgentConfig,
     setup: Option<Arc<dyn TargetSetup>>,
     coordinator: Endpoints,
-    aggregator: Endpoints,
+    aggregators: Replicas,
     shutdown: impl Fn() -> S,
     force: impl Fn() -> H,
 ) -> Result<(), AgentError> {
@@ -41,7 +44,7 @@ pub async fn serve_with_setup<S: Future<Output = ()>, H: Future<Output = ()>>(
         let config = config(start);
         tracing::info!(worker = %config.worker, cluster = config.cluster, "worker starting");
         let agent =
-            Agent::with_setup(config, setup.clone(), coordinator.clone(), aggregator.clone());
+            Agent::with_setup(config, setup.clone(), coordinator.clone(), aggregators.clone());
         match agent.serve(shutdown(), force()).await {
             Err(error @ AgentError::GivenUp(_)) => tracing::warn!(%error, "starting again"),
             result => return result,

@@ -18,12 +18,13 @@ use multibeam_model::load::{AUTO, Load};
 use multibeam_model::remark::ClusterFinding;
 use multibeam_model::run::Limits;
 use multibeam_model::{Epoch, Moment, ProcessId, RunId, SessionId, TargetId};
-use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
+use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_proto::progress::progress_client::ProgressClient;
 use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_rt::trace::{InjectTraceContext, TRACE_TARGET, child_span_of};
+use multibeam_rt::replicas::Replicas;
+use multibeam_rt::trace::{TRACE_TARGET, child_span_of};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tracing::{Instrument as _, debug_span};
@@ -77,10 +78,8 @@ impl ActiveRuns {
     pub(super) fn new(
         config: AgentConfig,
         setup: Option<Arc<dyn TargetSetup>>,
-        coordinator: CoordinatorClient<Endpoints>,
-        ledger: LedgerClient<InjectTraceContext<Endpoints>>,
-        reports: EndReports,
         coordinators: Endpoints,
+        aggregators: Replicas,
         events: mpsc::Sender<WorkerMessage>,
     ) -> Self {
         let last_acked_heartbeat = lease::now();
@@ -96,8 +95,11 @@ impl ActiveRuns {
                 .then(|| LoadGauge::new(Arc::clone(&config.limits.host_load))),
             config,
             discovery_tools: tools,
-            coordinator,
-            ledger,
+            coordinator: CoordinatorClient::new(coordinators.clone())
+                .max_decoding_message_size(MAX_MESSAGE_BYTES)
+                .max_encoding_message_size(MAX_MESSAGE_BYTES),
+            end_reports: Arc::new(EndReports::new(aggregators.clone())),
+            aggregators,
             uploader: FileUploader::new(coordinators.clone()),
             progress_client: ProgressClient::new(coordinators),
             events,
@@ -107,7 +109,6 @@ impl ActiveRuns {
             started_attempts: 0.into(),
             orphans: Mutex::default(),
             cluster_holds: ClusterHolds::default(),
-            end_reports: Arc::new(reports),
         };
         Self {
             worker_state: Arc::new(worker_state),

@@ -12,12 +12,11 @@ use multibeam_model::attachment::CLUSTER_JSON;
 use multibeam_model::link::{Prepare, PrepareError, WorkerMessage};
 use multibeam_model::remark::ClusterFinding;
 use multibeam_model::{Epoch, ProcessId, RunId, TargetId};
-use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
 use multibeam_proto::coordinator::v1::UploadCatalogRequest;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_proto::progress::progress_client::ProgressClient;
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_rt::trace::InjectTraceContext;
+use multibeam_rt::replicas::Replicas;
 use tokio::sync::{OnceCell, mpsc, watch};
 use tokio::time::Instant;
 
@@ -46,7 +45,7 @@ pub(super) struct WorkerState {
     pub(super) config: AgentConfig,
     pub(super) discovery_tools: DiscoveryTools,
     pub(super) coordinator: CoordinatorClient<Endpoints>,
-    pub(super) ledger: LedgerClient<InjectTraceContext<Endpoints>>,
+    pub(super) aggregators: Replicas,
     pub(super) uploader: FileUploader,
     pub(super) progress_client: ProgressClient<Endpoints>,
     pub(super) events: mpsc::Sender<WorkerMessage>,
@@ -91,6 +90,10 @@ impl WorkerState {
         &self,
         order: &Prepare,
     ) -> Result<(PreparedTarget, multibeam_model::link::DiscoverySummary), PrepareError> {
+        // A worker gets specs only for prepared targets, and must get none whose results it cannot store.
+        while let Some(outage) = self.aggregators.outage() {
+            self.aggregators.outage_changed(Some(outage.message())).await;
+        }
         let cluster = self.connect(order.limits.cluster_unready).await?;
         if let Some(cluster) = &cluster {
             self.send_findings(cluster, order).await;

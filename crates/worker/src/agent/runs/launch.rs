@@ -88,7 +88,7 @@ impl ActiveRuns {
             memory: worker_state.config.limits.memory.clone(),
             lease_deadline: self.lease_deadline.subscribe(),
             ledger_uploader: LedgerUploader::new(
-                worker_state.ledger.clone(),
+                worker_state.aggregators.clone(),
                 run.clone(),
                 worker_state.config.metrics.clone(),
             ),

@@ -1,0 +1,29 @@
+//! Tells a run's watchers and the log while the coordinator, or a worker of the run's clusters, cannot use the ledger.
+
+use multibeam_model::event::EventKind;
+
+use super::ActiveRun;
+use crate::workers::Workers;
+
+impl ActiveRun {
+    /// Warns of each outage that has started, and takes those that have ended out of the run's status. `outage` is the
+    /// coordinator's own, which explains those of the workers.
+    pub(crate) fn report_ledger_outages(&mut self, outage: Option<&str>, workers: &Workers) {
+        let of_workers = workers.ledger_outages().filter(|_| !workers.is_ledger_down);
+        let of_workers = of_workers.filter_map(|(hello, reason)| {
+            self.cluster_named(&hello.cluster).filter(|cluster| self.needs_cluster(*cluster))?;
+            let (worker, cluster) = (&hello.worker, &hello.cluster);
+            Some(format!("worker {worker} of cluster {cluster} cannot store results: {reason}"))
+        });
+        let current = outage.map(str::to_owned).into_iter().chain(of_workers);
+        let current = Vec::from_iter(current.filter(|_| !self.has_published_end()));
+        let previous = std::mem::replace(&mut self.outage_warnings, current.clone());
+        self.status
+            .warnings
+            .retain(|warning| current.contains(warning) || !previous.contains(warning));
+        for message in current.into_iter().filter(|message| !previous.contains(message)) {
+            tracing::warn!(run = %self.id, reason = message, "the run may have to wait");
+            self.publish(EventKind::Warning { message });
+        }
+    }
+}
