@@ -45,6 +45,8 @@ pub struct Narrator {
     /// How often each group (a spec or an `Ordered` container) was lost, that is, ended without a result. Notes show
     /// this count instead of `AttemptId::number`, which also counts attempts that never started.
     losses: BTreeMap<(TargetId, GroupId), u32>,
+    /// The warnings that have had a note.
+    warnings: BTreeSet<String>,
     /// Whether the run is being stopped. Workers and processes are then expected to leave, and get no notes.
     pub stopping: bool,
 }
@@ -74,6 +76,9 @@ impl Narrator {
             EventKind::WorkerLeft { worker, .. } => {
                 self.joined.remove(worker);
             }
+            EventKind::Warning { message } => {
+                self.warnings.insert(message.clone());
+            }
             _ => {}
         }
         self.note(status, &event.what).into_iter().collect()
@@ -97,6 +102,17 @@ impl Narrator {
                 .chain(reason.map(|reason| EventKind::ClusterGivenUp { cluster, reason }))
         });
         events.filter_map(|kind| self.note(status, &kind)).collect()
+    }
+
+    /// Notes on the warnings that a run had before the user attached or reconnected. They may say what it waits for.
+    #[doc(hidden)]
+    pub fn unseen_warnings(&mut self, status: &RunStatus) -> Vec<Note> {
+        let mut unseen = status.warnings.clone();
+        unseen.retain(|message| status.verdict.is_none() && self.warnings.insert(message.clone()));
+        unseen
+            .into_iter()
+            .filter_map(|message| self.note(status, &EventKind::Warning { message }))
+            .collect()
     }
 
     /// The note for one event. Returns `None` for events that only update the progress, the forecast, or internal

@@ -8,6 +8,7 @@ use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{FollowRequest, FollowResponse};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_runner::runs::access::{RunAccess, still_starting_error};
+use multibeam_runner::runs::download::Download;
 use multibeam_runner::runs::fetch::fetch_summary;
 use multibeam_runner::runs::find::has_results_without_ledger;
 use multibeam_runner::runs::log::{
@@ -17,7 +18,6 @@ use multibeam_runner::runs::running_log::RunningSpecs;
 use multibeam_runner::runs::stored::OfflineLedger;
 use multibeam_runner::services::served::RunClient;
 use multibeam_text::ci::CiEscapingWriter;
-use tonic::Streaming;
 
 use crate::args::LogsArgs;
 use crate::error::{CliError, Exit};
@@ -101,7 +101,7 @@ fn print_log_from_files(run: Option<&str>, args: &LogsArgs) -> Result<Exit, CliE
 
 /// A run's log as a stream of lines, with the names of the run's targets.
 struct LogStream {
-    lines: Streaming<FollowResponse>,
+    lines: Download<FollowResponse>,
     targets: Vec<String>,
     /// The lines about the specs that are still running.
     running: Vec<String>,
@@ -153,7 +153,7 @@ async fn open_log(
     };
     let request =
         FollowRequest { run: run.to_owned(), target, spec: args.spec.clone(), until_now: !follow };
-    let lines = results.clone().follow(request).await?.into_inner();
+    let lines = Download::of_log(results, request).await?;
     Ok(LogStream { lines, targets, running: Vec::new(), is_in_progress })
 }
 

@@ -217,10 +217,11 @@ impl<W: Write + Send> View for LiveView<W> {
     /// Queues the notes that should stay in the scrollback (`lasting`). [`View::tick`] draws them later, so the redraw
     /// rate does not depend on the event rate.
     fn update(&mut self, status: &RunStatus, event: Option<&Event>) -> io::Result<()> {
-        let Some(event) = event else {
-            return Ok(());
+        let notes = match event {
+            Some(event) => self.narrator.notes_for(status, event),
+            None => self.narrator.unseen_warnings(status),
         };
-        for note in self.narrator.notes_for(status, event) {
+        for note in notes {
             if note.lasting {
                 self.queue_note(&note);
             }

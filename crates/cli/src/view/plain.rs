@@ -95,7 +95,10 @@ impl<W: Write + Send> View for PlainView<W> {
                 text += &format!(" ({})", status.name);
             }
             self.note(&text)?;
-            for note in self.narrator.catch_up_notes(status) {
+            for note in
+                [self.narrator.catch_up_notes(status), self.narrator.unseen_warnings(status)]
+                    .concat()
+            {
                 self.print(status, status.updated, &note)?;
             }
             return self.note(&queue_wait_text(status).unwrap_or_default());

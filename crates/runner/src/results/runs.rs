@@ -6,6 +6,8 @@ pub(crate) mod checksums;
 pub(crate) mod compat;
 pub mod conclusion;
 mod control_socket;
+#[doc(hidden)]
+pub mod download;
 pub(crate) mod earlier_run;
 pub(crate) mod expected_results;
 pub mod export;

@@ -22,6 +22,9 @@ use crate::support::notice::Notices;
 /// How long to wait for another coordinator to take over.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// How often to check whether the coordinator has been replaced without knowing it.
+const REPLACEMENT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
 /// Follows a run in another process. The handle returns the final status, and may be dropped at any time.
 pub fn watch_run(client: RunClient) -> Handle<RunStatus> {
     Handle::new(Control::default(), |caller| async move {
@@ -124,8 +127,13 @@ async fn relay_updates(
     let has_exited = |error: &Status| {
         error.code() == Code::Unavailable || is_other_process && error.code() == Code::Aborted
     };
+    let mut replaced = Box::pin(wait_until_replaced(client));
     loop {
-        match updates.message().await {
+        let update = tokio::select! {
+            update = updates.message() => update,
+            () = &mut replaced, if client.is_service() => Err(Status::unavailable("another coordinator is active")),
+        };
+        match update {
             Ok(None) => return Ok(()),
             Ok(Some(response)) => {
                 if let Some(event) = parse_update(response.update)? {
@@ -140,6 +148,7 @@ async fn relay_updates(
                     Ok(updates) => updates,
                     Err(error) => return send_final_status(client, error, status, caller).await,
                 };
+                replaced = Box::pin(wait_until_replaced(client));
             }
             // The other process, which runs the suite, was asked to stop.
             Err(error) if !client.is_service() && has_exited(&error) => {
@@ -149,6 +158,16 @@ async fn relay_updates(
                     .hint(format!("`multibeam run --resume {run}` continues it")));
             }
             Err(error) => return Err(error.into()),
+        }
+    }
+}
+
+/// Waits until a coordinator that is cut off from the ledger has a successor. Its own stream would just stay silent.
+async fn wait_until_replaced(client: &RunClient) {
+    loop {
+        tokio::time::sleep(REPLACEMENT_CHECK_INTERVAL).await;
+        if connect::is_coordinator_replaced(&client.endpoints).await {
+            return;
         }
     }
 }

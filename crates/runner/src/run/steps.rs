@@ -410,7 +410,7 @@ async fn start_on_service(
         run.startup.control.unless_stopped(submit_run(&mut client, request, &run.notices));
     submitted.await.map_err(|error| match error.kind() {
         ErrorKind::Interrupted => {
-            error.hint("`multibeam runs` shows whether the service has accepted the run")
+            error.hint("if the service has stored the run, it starts: see `multibeam runs`, and `multibeam cancel`")
         }
         _ => error,
     })?;

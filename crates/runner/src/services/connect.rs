@@ -3,14 +3,18 @@
 use std::error::Error as _;
 use std::time::Duration;
 
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use multibeam_proto::coordinator::v1::StatusRequest;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
+use multibeam_proto::{LEDGER_OUTAGE_KEY, STANDBY_METADATA_KEY};
 use multibeam_rt::backoff::{
     Recover as _, Recovery, is_hostname_mismatch, is_timeout_status, root_cause_message,
 };
 use multibeam_rt::endpoints::Endpoints;
+use multibeam_rt::replicas::Refusals;
 use multibeam_rt::tls::{Credentials, PemFiles, Security};
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::site;
 pub use crate::compat::services_connect_names::*;
@@ -62,11 +66,14 @@ const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
 /// The pause between two attempts.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// Connects to whichever coordinator is active. If none becomes active, the client's first request fails and says why.
+/// How long the other coordinators may take to say whether one of them is active.
+const SUCCESSOR_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Connects to whichever coordinator is active. If the only one refuses, the client's first request fails and says why.
 /// `urls` may instead name a site, the directory that `multibeam deploy` writes.
 ///
 /// # Errors
-/// When a URL or the certificates cannot be used, or no server answers.
+/// When a URL or the certificates cannot be used, no server answers, or all of several refuse.
 pub async fn coordinators(
     urls: &[String],
     tls: &Tls,
@@ -77,16 +84,19 @@ pub async fn coordinators(
         Some(site) => site::endpoints(site, tls).await?,
         None => endpoints(urls, tls)?,
     };
-    match await_active(&endpoints, urls.len(), site.is_some(), notices).await {
-        Err(status) if is_connection_error(&status) => {
-            let message =
-                format!("no coordinator at {}: {}", urls.join(", "), root_cause_message(&status));
+    let mut refusals = Refusals::default();
+    match await_active(&endpoints, urls.len(), site.is_some(), &mut refusals, notices).await {
+        Err(status) if refusals.errors().all(is_connection_error) => {
             let hint = site.map_or_else(
                 || unreachable_hint(&status, tls.plaintext),
                 |_| site::UNRESPONSIVE_HINT.to_owned(),
             );
-            Err(Error::environment(message).hint(hint))
+            Err(Error::environment(format!("no coordinator at {refusals}")).hint(hint))
         }
+        Err(_) if urls.len() > 1 => Err(refusals.permanent_error().map_or_else(
+            || Error::environment(format!("no coordinator is active: {refusals}")),
+            Error::from,
+        )),
         _ => Ok(endpoints),
     }
 }
@@ -118,31 +128,40 @@ pub(crate) async fn find_active_coordinator(
     max_failures: usize,
     notices: &Notices,
 ) -> Result<(), Status> {
-    await_active(endpoints, max_failures, false, notices).await
+    await_active(endpoints, max_failures, false, &mut Refusals::default(), notices).await
 }
 
 /// Implements [`find_active_coordinator`]. With `are_coordinators_in_pods`, it also waits for coordinator pods that are still
-/// starting.
+/// starting. `refusals` gets the last error of each server.
 async fn await_active(
     endpoints: &Endpoints,
     max_failures: usize,
     are_coordinators_in_pods: bool,
+    refusals: &mut Refusals,
     notices: &Notices,
 ) -> Result<(), Status> {
-    let client = CoordinatorClient::new(endpoints.clone());
     let deadline = tokio::time::Instant::now() + ACTIVATION_TIMEOUT;
     let mut failures = 0;
     let (mut should_wait, mut has_warned) = (false, false);
     loop {
-        // Ask for a run that does not exist. Only the active coordinator responds with "not found".
-        let response = client.clone().status(StatusRequest { run: String::new() }).await;
-        let Err(status) = response else { return Ok(()) };
-        let is_unresponsive = is_timeout_status(&status);
-        if status.code() != tonic::Code::Unavailable && !is_unresponsive {
-            return Ok(());
+        let url = endpoints.current_url();
+        let status = match ask_role(endpoints).await {
+            Ok(Role::CutOff)
+                if tokio::time::Instant::now() < deadline && has_successor(endpoints).await =>
+            {
+                endpoints.switch_to_next();
+                continue;
+            }
+            Ok(_) => return Ok(()),
+            Err(status) => status,
+        };
+        refusals.record(url, status.clone());
+        // The endpoints move on by themselves only from a server that is unavailable.
+        if status.code() != Code::Unavailable && endpoints.current_url() == url {
+            endpoints.avoid_current();
         }
-        should_wait |= is_unresponsive
-            || status.metadata().contains_key(multibeam_proto::STANDBY_METADATA_KEY);
+        let is_standby = status.metadata().contains_key(STANDBY_METADATA_KEY);
+        should_wait |= is_standby || is_timeout_status(&status);
         should_wait |= are_coordinators_in_pods && status.recovery() == Recovery::Retry;
         failures += 1;
         if failures >= max_failures {
@@ -151,9 +170,7 @@ async fn await_active(
             }
             // Reaching a standby is normal behind a Kubernetes Service, which picks a replica at random. Retry at once,
             // without telling the user.
-            if status.metadata().contains_key(multibeam_proto::STANDBY_METADATA_KEY)
-                && failures < max_failures + QUIET_RETRIES
-            {
+            if is_standby && failures < max_failures + QUIET_RETRIES {
                 continue;
             }
             if !std::mem::replace(&mut has_warned, true) {
@@ -165,4 +182,37 @@ async fn await_active(
             tokio::time::sleep(RETRY_PAUSE).await;
         }
     }
+}
+
+/// The role that a coordinator believes it has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Role {
+    Active,
+    /// It was active, but cannot reach the ledger, and so would not learn of a successor.
+    CutOff,
+}
+
+/// Asks the coordinator in use for its role. A standby answers with an error.
+async fn ask_role(endpoints: &Endpoints) -> Result<Role, Status> {
+    // Ask for a run that does not exist. Only an active coordinator responds with "not found".
+    let request = StatusRequest { run: String::new() };
+    match CoordinatorClient::new(endpoints.clone()).status(request).await {
+        Err(status) if status.code() != Code::NotFound => Err(status),
+        Err(status) if status.metadata().contains_key(LEDGER_OUTAGE_KEY) => Ok(Role::CutOff),
+        _ => Ok(Role::Active),
+    }
+}
+
+/// Whether some coordinator is active and reaches the ledger.
+async fn has_successor(endpoints: &Endpoints) -> bool {
+    // Behind one address, only a new connection can reach another coordinator.
+    let is_active = async |server: Endpoints| matches!(ask_role(&server).await, Ok(Role::Active));
+    let answers: FuturesUnordered<_> =
+        endpoints.with_own_connections().each_server().map(is_active).collect();
+    tokio::time::timeout(SUCCESSOR_TIMEOUT, answers.any(std::future::ready)).await == Ok(true)
+}
+
+/// Whether the coordinator in use has been replaced without knowing it.
+pub(crate) async fn is_coordinator_replaced(endpoints: &Endpoints) -> bool {
+    matches!(ask_role(endpoints).await, Ok(Role::CutOff)) && has_successor(endpoints).await
 }

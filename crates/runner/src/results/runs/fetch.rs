@@ -19,9 +19,10 @@ use multibeam_rt::endpoints::Endpoints;
 use multibeam_state::{Activity, Phase, RunDirOwner};
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::mpsc;
-use tonic::{Code, Status, Streaming};
+use tonic::{Code, Status};
 
 use super::checksums::remove_regenerated_checksums;
+use super::download::Download;
 use super::masked_failures;
 use super::run_json::{compose_run_summary, write_run_json};
 pub use crate::compat::runs_fetch_names::*;
@@ -286,7 +287,7 @@ async fn fetch_to_path(
 
 /// A file that is being received.
 struct FileDownload<'a> {
-    chunks: Streaming<Chunk>,
+    chunks: Download<Chunk>,
     next_chunk: Option<Chunk>,
     /// The file's name or destination, for errors.
     path: &'a Path,
@@ -304,11 +305,8 @@ impl<'a> FileDownload<'a> {
         path: &'a Path,
     ) -> Result<Self, FetchError> {
         let request = FetchRequest { run: run.to_owned(), target, file: file.to_owned() };
-        let opened = async {
-            let mut chunks = results.clone().fetch(request).await?.into_inner();
-            Ok((chunks.message().await?, chunks))
-        };
-        let (next, chunks) = opened.await.map_err(|status| fetch_error(path, status))?;
+        let mut chunks = Download::of_file(results, request);
+        let next = chunks.message().await.map_err(|status| fetch_error(path, status))?;
         Ok(Self { chunks, next_chunk: next, path })
     }
 
