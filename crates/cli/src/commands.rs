@@ -80,15 +80,20 @@ pub(crate) fn dispatch(cli: Cli, added_flags: AddedFlags) -> Result<Exit, CliErr
     results_dir_of_newest_run(&command)
         .into_iter()
         .for_each(|results| notify_if_newest_not_started(results, &stderr_notices()));
-    let (level, service) = match &command {
-        Command::Coordinator(_) => ("info", "multibeam-coordinator"),
-        Command::Aggregator(args) if args.command.is_none() => ("info", "multibeam-aggregator"),
-        Command::Aggregator(_) => ("error", "multibeam-aggregator"),
-        Command::Worker(_) => ("info", "multibeam-worker"),
-        // The live view shows a run's progress. The log is only for debugging.
-        _ => ("error", "multibeam"),
+    let (is_service, service) = match &command {
+        Command::Coordinator(_) => (true, "multibeam-coordinator"),
+        Command::Aggregator(args) if args.command.is_none() => (true, "multibeam-aggregator"),
+        Command::Aggregator(_) => (false, "multibeam-aggregator"),
+        Command::Worker(_) => (true, "multibeam-worker"),
+        _ => (false, "multibeam"),
     };
-    let log = LogSettings { filter: log, default_level: level, service };
+    if is_service {
+        // Nobody may be reading the log of a service, which has to exit all the same.
+        multibeam_files::output::limit_waits();
+    }
+    // The live view shows a run's progress. Its log is only for debugging.
+    let default_level = if is_service { "info" } else { "error" };
+    let log = LogSettings { filter: log, default_level, service };
     match command {
         Command::Init(args) => init::run(&args),
         Command::Check(args) => check::run(&args),

@@ -39,6 +39,8 @@ pub use compat::run;
 pub use compat::run_with_added;
 use error::{CliError, Exit};
 pub use running::background::detach_if_background;
+#[doc(hidden)]
+pub use runtime::queue_panic_messages;
 
 // The released names of renamed functions.
 pub use self::{detach_if_background as leave_terminal, report_fatal_error as failed};

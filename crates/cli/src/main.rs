@@ -7,6 +7,7 @@ fn main() -> ExitCode {
     if let Some(exit_code) = multibeam_runner::run_as_guard() {
         return exit_code;
     }
+    multibeam::queue_panic_messages();
     let args = match multibeam::detach_if_background(std::env::args_os().collect()) {
         Ok(args) => args,
         Err(error) => return multibeam::report_fatal_error(error).into(),

@@ -1,7 +1,10 @@
 //! The async runtime of a command, with its log and traces.
 
+use std::backtrace::{Backtrace, BacktraceStatus};
+use std::io::Write as _;
 use std::time::Duration;
 
+use multibeam_files::output;
 use multibeam_rt::telemetry::{Collector, LogFormat, Telemetry};
 
 use crate::error::{CliError, Exit};
@@ -55,8 +58,25 @@ pub(crate) fn run(
         }
         let result = command.await.map_err(CliError::print_now);
         guard.flush();
+        output::flush();
         result
     });
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
+    output::flush_unless_stalled();
     result
+}
+
+/// Prints panics through the queue of standard error. Rust's own handler would overtake the last lines of the log, and
+/// would hang on a stalled one, so that a service would never notice that its task has panicked.
+#[doc(hidden)]
+pub fn queue_panic_messages() {
+    std::panic::set_hook(Box::new(|panic| {
+        let (thread, backtrace) = (std::thread::current(), Backtrace::capture());
+        let mut text = format!("thread '{}' {panic}\n", thread.name().unwrap_or("<unnamed>"));
+        if backtrace.status() == BacktraceStatus::Captured {
+            text += &backtrace.to_string();
+        }
+        let _ = output::Stderr.write_all(text.as_bytes());
+        output::flush_unless_stalled();
+    }));
 }

@@ -1,5 +1,5 @@
-//! I/O helpers: size-limited reads, atomic file replacement, tar and gzip readers, and blocking writes to non-blocking
-//! pipes.
+//! I/O helpers: size-limited reads, atomic file replacement, tar and gzip readers, and standard output and
+//! error that a slow reader cannot block.
 //!
 //! This crate is only for the other crates of Multibeam, and may change in any release.
 
@@ -8,6 +8,7 @@
 mod archive;
 mod blocking;
 mod gzip;
+pub mod output;
 mod private;
 mod read;
 mod write;

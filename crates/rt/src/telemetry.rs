@@ -7,6 +7,7 @@ mod sizes;
 
 use std::io::{self, IsTerminal};
 
+use multibeam_files::output;
 #[cfg(feature = "otlp")]
 use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::filter::{EnvFilter, LevelFilter, ParseError};
@@ -73,7 +74,7 @@ pub struct TelemetryGuard {
 }
 
 impl Telemetry {
-    /// Starts logging and tracing for the whole process.
+    /// Starts logging and tracing for the whole process. A thread of its own writes the log, so logging never blocks.
     ///
     /// # Errors
     /// If the filter cannot be parsed, or telemetry was set up before. A collector that cannot be used is
@@ -85,11 +86,7 @@ impl Telemetry {
         let filter = parse_filter(self.filter.clone())?;
         // Log events quote text from suites and clusters. Escape it, so that a CI runner cannot interpret it as a
         // workflow command.
-        let stderr = || {
-            multibeam_text::ci::CiEscapingWriter::new(multibeam_files::BlockingWriter(
-                io::stderr().lock(),
-            ))
-        };
+        let stderr = || multibeam_text::ci::CiEscapingWriter::new(output::Stderr);
         let lines: Box<dyn Layer<Registry> + Send + Sync> = match self.format {
             LogFormat::Human => fmt::layer()
                 .with_writer(stderr)
@@ -103,6 +100,7 @@ impl Telemetry {
             .with(vec![lines].into_iter().chain(traces).collect::<Vec<_>>())
             .try_init()
             .map_err(TelemetryError::Twice)?;
+        output::start_queues();
         Ok(guard)
     }
 
@@ -218,8 +216,8 @@ impl TelemetryGuard {
         self.warning.as_deref()
     }
 
-    /// Flushes pending traces. This blocks for a few seconds at most. Call it outside of the
-    /// runtime's worker threads, or in `spawn_blocking`.
+    /// Flushes pending traces and log lines. It gives up on a collector or a log that takes nothing for a few seconds.
+    /// Call it outside of the runtime's worker threads, or in `spawn_blocking`.
     pub fn flush(self) {
         #[cfg(feature = "otlp")]
         if let Some(provider) = self.provider
@@ -227,6 +225,7 @@ impl TelemetryGuard {
         {
             tracing::warn!(%error, "the last traces were not exported");
         }
+        output::flush_unless_stalled();
     }
 }
 

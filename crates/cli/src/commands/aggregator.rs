@@ -49,7 +49,10 @@ async fn serve(args: AggregatorServeArgs) -> Result<Exit, CliError> {
         keep_days: args.keep_days,
         tls: (&args.tls).into(),
     };
-    let abort = || std::process::exit(Exit::ENVIRONMENT.0.into());
+    let abort = || {
+        multibeam_files::output::flush_unless_stalled();
+        std::process::exit(Exit::ENVIRONMENT.0.into())
+    };
     aggregator::serve(settings, &stderr_notices(), abort).await?;
     Ok(Exit::SUCCESS)
 }

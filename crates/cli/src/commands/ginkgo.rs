@@ -1,6 +1,6 @@
 //! `multibeam ginkgo`: a drop-in replacement for the `ginkgo` command.
 
-use multibeam_files::BlockingWriter;
+use multibeam_files::output::Stdout;
 use multibeam_ginkgo_cli::GinkgoCliContext;
 use multibeam_rt::drain::Signals;
 use multibeam_runner::{Error, Notice, Notices};
@@ -37,8 +37,7 @@ async fn run_line(args: RawArgs) -> Result<u8, Error> {
         Notice::Info(_) | Notice::Step(_) | Notice::Progress(_) => {}
         other => printer.send(other),
     });
-    let context =
-        GinkgoCliContext { out: &mut BlockingWriter(std::io::stdout()), notices, interrupts };
+    let context = GinkgoCliContext { out: &mut Stdout, notices, interrupts };
     tokio::select! {
         status = multibeam_ginkgo_cli::run(&args, context) => status,
         never = count_interrupts => never,

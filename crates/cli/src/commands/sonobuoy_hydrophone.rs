@@ -1,8 +1,6 @@
 //! `multibeam sonobuoy` and `multibeam hydrophone`: drop-in replacements for those tools.
 
-use std::io;
-
-use multibeam_files::BlockingWriter;
+use multibeam_files::output::Stdout;
 use multibeam_rt::drain::Signals;
 use multibeam_switching::{Tool, internal};
 
@@ -20,7 +18,7 @@ async fn run_tool(tool: Tool, args: RawArgs) -> Result<bool, CliError> {
     let args: Result<Vec<String>, _> = args.args.into_iter().map(|arg| arg.into_string()).collect();
     let args = args.map_err(|arg| CliError::input(format!("expected UTF-8, got {arg:?}")))?;
     let mut signals = Signals::new().or_exit_status(Exit::ENVIRONMENT)?;
-    let mut out = BlockingWriter(io::stdout());
+    let mut out = Stdout;
     let notices = stderr_notices();
     tokio::select! {
         result = internal::run_command_line(tool, &args, env!("MULTIBEAM_VERSION"), &mut out, &notices) => Ok(result?),

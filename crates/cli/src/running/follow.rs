@@ -4,7 +4,7 @@
 use std::io;
 use std::time::Duration;
 
-use multibeam_files::BROKEN_PIPE_EXIT_STATUS;
+use multibeam_files::{BROKEN_PIPE_EXIT_STATUS, output};
 use multibeam_model::status::RunStatus;
 use multibeam_pages::short_duration;
 use multibeam_rt::drain::SignalDebouncer;
@@ -245,7 +245,22 @@ pub(crate) struct Signals {
 const IGNORED_SIGNALS_FIELD: &str = "SigIgn:";
 
 impl Signals {
+    /// Starts to listen. After the first signal, the process no longer waits for an output that is stalled.
     pub(crate) fn new() -> Result<Self, CliError> {
+        let mut signals = Self::listen()?;
+        // This is a task, because the caller's thread may be the one that waits.
+        #[allow(
+            clippy::disallowed_methods,
+            reason = "it has to outlive the run, and cannot panic"
+        )]
+        tokio::spawn(async move {
+            signals.next().await;
+            output::limit_waits();
+        });
+        Self::listen()
+    }
+
+    fn listen() -> Result<Self, CliError> {
         let listen = |kind| {
             signal(kind).map_err(|error| {
                 CliError::environment(format!("cannot listen for signals: {error}"))

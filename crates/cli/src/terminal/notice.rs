@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use multibeam_files::BlockingWriter;
+use multibeam_files::output::Stderr;
 use multibeam_runfile::Styles;
 use multibeam_text::{ci, sanitize_lines};
 use multibeam_view::Style;
@@ -81,7 +81,7 @@ pub(super) fn print_progress(text: &str) {
 
 fn write(line: LastLine, text: &str) {
     let mut last = LAST_LINE.lock().unwrap_or_else(PoisonError::into_inner);
-    let _ = BlockingWriter(io::stderr().lock()).write_all(last.advance(line, text).as_bytes());
+    let _ = Stderr.write_all(last.advance(line, text).as_bytes());
 }
 
 #[cfg(test)]

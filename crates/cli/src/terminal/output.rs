@@ -1,9 +1,9 @@
 //! Prints the results of commands on standard output.
 
 use std::fmt;
-use std::io::{self, BufWriter, IsTerminal as _, StdoutLock, Write as _};
+use std::io::{self, BufWriter, IsTerminal as _, Write as _};
 
-use multibeam_files::BlockingWriter;
+use multibeam_files::output::Stdout;
 use multibeam_text::ci::CiEscapingWriter;
 use multibeam_view::Style;
 
@@ -17,7 +17,7 @@ const DEFAULT_COLUMNS: usize = 100;
 #[error("cannot write the output: {0}")]
 pub(crate) struct OutputError(#[from] pub(crate) io::Error);
 
-type BufferedStdout = BufWriter<BlockingWriter<StdoutLock<'static>>>;
+type BufferedStdout = BufWriter<Stdout>;
 
 /// Prints the text or JSON that `render` writes, escaped so that CI runners do not interpret it as workflow commands.
 pub(crate) fn print(
@@ -34,7 +34,7 @@ pub(crate) fn print(
 pub(crate) fn print_verbatim(
     render: impl FnOnce(&mut BufferedStdout) -> io::Result<()>,
 ) -> Result<(), OutputError> {
-    let mut out = BufWriter::new(BlockingWriter(io::stdout().lock()));
+    let mut out = BufWriter::new(Stdout);
     match render(&mut out).and_then(|()| out.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
         _ => Ok(()),

@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal as _};
 
-use multibeam_files::BlockingWriter;
+use multibeam_files::output::QueuedStdout;
 use multibeam_text::ci::CiEscapingWriter;
 
 use super::json::JsonView;
@@ -30,17 +30,14 @@ impl DisplayOptions {
         stdout_style(self.color)
     }
 
-    /// A view on standard output.
+    /// A view on standard output. Its writes are queued, so that a run and its signals do not wait for the reader.
     pub(crate) fn open_view(self) -> Box<dyn View> {
         if self.json {
-            Box::new(JsonView::new(CiEscapingWriter::new(BlockingWriter(io::stdout()))))
+            Box::new(JsonView::new(CiEscapingWriter::new(QueuedStdout::default())))
         } else if self.plain || !io::stdout().is_terminal() {
-            Box::new(PlainView::new(
-                CiEscapingWriter::new(BlockingWriter(io::stdout())),
-                self.style(),
-            ))
+            Box::new(PlainView::new(CiEscapingWriter::new(QueuedStdout::default()), self.style()))
         } else {
-            Box::new(LiveView::stdout(self.style()))
+            Box::new(LiveView::on_stdout(QueuedStdout::default(), self.style()))
         }
     }
 }

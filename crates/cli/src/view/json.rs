@@ -65,7 +65,8 @@ impl<W: Write + Send> View for JsonView<W> {
     }
 
     fn tick(&mut self, _: &RunStatus, _: Timestamp) -> io::Result<()> {
-        Ok(())
+        // A queued write may have failed.
+        self.out.flush()
     }
 
     /// Prints to standard error, so that standard output stays valid JSON.

@@ -10,7 +10,7 @@ use std::io::{self, Stdout, Write};
 use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use multibeam_files::BlockingWriter;
+use multibeam_files::{BlockingWriter, output};
 use multibeam_model::event::Event;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
@@ -60,6 +60,13 @@ impl LiveView<Stdout> {
     /// A view on standard output, which must be a terminal. The message of a panic appears below it.
     #[must_use]
     pub fn stdout(style: Style) -> Self {
+        Self::on_stdout(io::stdout(), style)
+    }
+}
+
+impl<W: Write> LiveView<W> {
+    /// Like [`LiveView::stdout`], with `out` as the writer to standard output.
+    pub(super) fn on_stdout(out: W, style: Style) -> Self {
         install_panic_hook();
         let size = || {
             terminal_size::terminal_size_of(io::stdout())
@@ -67,13 +74,11 @@ impl LiveView<Stdout> {
                 .filter(|size| size.columns > 0 && size.rows > 0)
                 .unwrap_or(DEFAULT_SIZE)
         };
-        let mut view = Self::new(io::stdout(), style, size);
+        let mut view = Self::new(out, style, size);
         view.on_stdout = true;
         view
     }
-}
 
-impl<W: Write> LiveView<W> {
     /// A view on any terminal. `size` is called before each redraw.
     pub fn new(out: W, style: Style, size: impl Fn() -> Size + Send + 'static) -> Self {
         Self {
@@ -135,7 +140,7 @@ impl<W: Write> LiveView<W> {
     fn draw(&mut self, lines: Vec<String>, size: Size) -> io::Result<()> {
         let was_drawn = self.is_block_drawn();
         if was_drawn && self.pending_output.is_empty() && lines == self.drawn {
-            return Ok(());
+            return self.out.flush();
         }
         let mut frame = String::from(FRAME_ESCAPES.0);
         if !was_drawn {
@@ -284,7 +289,7 @@ fn install_panic_hook() {
         std::panic::set_hook(Box::new(move |info| {
             if STDOUT_HAS_BLOCK.swap(false, Ordering::Relaxed) {
                 // Write to standard error, because the panicking thread may be using standard output.
-                let _ = io::stderr().write_all(b"\r\n");
+                let _ = output::Stderr.write_all(b"\r\n");
             }
             previous_hook(info);
         }));

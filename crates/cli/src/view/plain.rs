@@ -115,7 +115,8 @@ impl<W: Write + Send> View for PlainView<W> {
     }
 
     fn tick(&mut self, _: &RunStatus, _: Timestamp) -> io::Result<()> {
-        Ok(())
+        // A queued write may have failed.
+        self.out.flush()
     }
 
     fn note(&mut self, text: &str) -> io::Result<()> {

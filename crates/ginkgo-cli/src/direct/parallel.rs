@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt as _, TryStreamExt as _};
-use multibeam_files::BlockingWriter;
+use multibeam_files::output::Stderr;
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_ginkgo::protocol::rpc::{Call, Codec, NewerFieldsPolicy};
 use multibeam_ginkgo::protocol::{
@@ -294,7 +294,7 @@ fn print_outputs(exits: &[ProcessExit], has_succeeded: Option<bool>, filter: &Ou
 
 fn print_error(text: &[u8]) {
     // A failure to write to standard error must not affect the run.
-    let _ = BlockingWriter(io::stderr()).write_all(text);
+    let _ = Stderr.write_all(text);
 }
 
 /// The server's side of one process.

@@ -47,6 +47,8 @@ pub(super) async fn run_command(
     command.arg0("multibeam").args(native.args()).envs(native.env.clone());
     // Sonobuoy and Hydrophone commands always run locally, so ignore any configured coordinator.
     command.env_remove("MULTIBEAM_ENDPOINT").stdout(output);
+    // The child writes to the same streams, after what this process has printed.
+    multibeam_files::output::flush();
     let completion = async {
         let (mut child, mut text) = (TerminateOnDrop(command.spawn()?), String::new());
         if let Some(mut output) = child.0.stdout.take() {
