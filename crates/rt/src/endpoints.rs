@@ -138,6 +138,12 @@ impl Endpoints {
         Self { servers: self.servers.iter().map(reconnect).collect(), ready: None, ..self.clone() }
     }
 
+    /// Makes the next calls use new connections. Behind one address, those may reach another server.
+    #[doc(hidden)]
+    pub fn reconnect(&self) {
+        self.servers.iter().for_each(|server| server.redial(server.channel().0));
+    }
+
     /// A client for each server, which calls only that one.
     #[doc(hidden)]
     pub fn each_server(&self) -> impl Iterator<Item = Self> {

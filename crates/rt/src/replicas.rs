@@ -1,5 +1,5 @@
-//! Calls a replicated service, of which any member can answer. One bad member, whatever is wrong with it, costs a call
-//! at most [`NEXT_SERVER_DELAY`].
+//! Calls a replicated service, of which any member can answer. One bad member, whatever is wrong with it, costs a small
+//! call at most two seconds.
 //!
 //! A call goes to one server after the other, until one answers. So it must be safe to repeat, even concurrently. A
 //! call that every server keeps refusing is an *outage*, which names the reason of each server.
@@ -9,6 +9,7 @@ mod refusals;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::StreamExt as _;
@@ -28,6 +29,10 @@ const NEXT_SERVER_DELAY: Duration = Duration::from_secs(2);
 /// After this time, a server's silence counts as a refusal. Its answer is still awaited.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The slowest link that uploads allow for, in bytes per second. On a slow link, a call to the next server would only
+/// send everything again, so the time that the pending uploads need at this rate does not count as silence.
+const MIN_UPLOAD_RATE: u64 = 64 << 10;
+
 /// How long a call must fail to be an outage. It is longer than a leader election.
 const OUTAGE_THRESHOLD: Duration = Duration::from_secs(5);
 
@@ -44,7 +49,13 @@ pub struct Replicas {
     role: &'static str,
     endpoints: Endpoints,
     health: Arc<watch::Sender<Health>>,
+    /// The size of the pending uploads, in bytes.
+    upload_bytes: Arc<AtomicU64>,
 }
+
+/// Counts the bytes of one upload until it is dropped.
+#[derive(Debug)]
+struct PendingUpload<'a>(&'a AtomicU64, u64);
 
 #[derive(Debug, Default)]
 struct Health {
@@ -88,7 +99,7 @@ impl Replicas {
     /// A client of the servers at `endpoints`. `role` names one of them in messages, such as `aggregator`.
     #[must_use]
     pub fn new(role: &'static str, endpoints: Endpoints) -> Self {
-        Self { role, endpoints, health: Arc::default() }
+        Self { role, endpoints, health: Arc::default(), upload_bytes: Arc::default() }
     }
 
     /// Calls the servers until one answers, for a caller that can wait for the end of an outage.
@@ -100,6 +111,23 @@ impl Replicas {
         F: Future<Output = Result<T, Status>>,
     {
         self.call_until(GiveUp::IfHopeless, call).await
+    }
+
+    /// Like [`Self::call`], for a request of this many bytes on a link that may be slow.
+    ///
+    /// # Errors
+    /// As for [`Self::call`].
+    pub async fn upload<T, F>(
+        &self,
+        bytes: usize,
+        call: impl FnMut(Endpoints) -> F,
+    ) -> Result<T, Status>
+    where
+        F: Future<Output = Result<T, Status>>,
+    {
+        self.upload_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+        let _pending = PendingUpload(&self.upload_bytes, bytes as u64);
+        self.call(call).await
     }
 
     /// Like [`Self::call`], for a caller on whose answer a user waits. A write that fails may still take effect.
@@ -138,6 +166,12 @@ impl Replicas {
     #[must_use]
     pub fn outage(&self) -> Option<Status> {
         self.health.borrow().outage().cloned()
+    }
+
+    /// Waits until there is no outage.
+    pub async fn wait_until_usable(&self) {
+        // This cannot fail, because `self` holds the sender.
+        let _ = self.health.subscribe().wait_for(|health| health.outage().is_none()).await;
     }
 
     /// Waits until the message of [`Self::outage`] differs from `previous`, and returns it.
@@ -185,7 +219,7 @@ impl Replicas {
                 servers[index].on_ask();
                 let answer = call(self.endpoints.pinned_to(index));
                 pending.push(async move { (index, answer.await) });
-                NEXT_SERVER_DELAY
+                NEXT_SERVER_DELAY + self.upload_time()
             } else {
                 if let Some(refusals) = self.refusals_of_all(&servers) {
                     if give_up != GiveUp::Never
@@ -220,6 +254,11 @@ impl Replicas {
         }
     }
 
+    /// How long the pending uploads may delay any call.
+    fn upload_time(&self) -> Duration {
+        Duration::from_secs(self.upload_bytes.load(Ordering::Relaxed) / MIN_UPLOAD_RATE)
+    }
+
     /// The reason of each server, if all have refused.
     fn refusals_of_all(&self, servers: &[ServerAttempts]) -> Option<Refusals> {
         let mut refusals = Refusals::default();
@@ -227,7 +266,9 @@ impl Replicas {
             let url = endpoint.current_url();
             // A server in this process has no URL. It can be slow, but never unreachable.
             let is_silent = !url.is_empty()
-                && server.pending_since.is_some_and(|since| since.elapsed() >= SILENCE_TIMEOUT);
+                && server
+                    .pending_since
+                    .is_some_and(|since| since.elapsed() >= SILENCE_TIMEOUT + self.upload_time());
             let silence = || Status::deadline_exceeded("no answer");
             refusals.record(url, server.refusal.clone().or_else(|| is_silent.then(silence))?);
         }
@@ -260,6 +301,14 @@ impl ServerAttempts {
         let asked_at = self.pending_since.take();
         self.is_refusal_slow = asked_at.is_some_and(|at| at.elapsed() >= NEXT_SERVER_DELAY);
         self.refusal = Some(status);
+    }
+}
+
+// === impl PendingUpload ===
+
+impl Drop for PendingUpload<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(self.1, Ordering::Relaxed);
     }
 }
 

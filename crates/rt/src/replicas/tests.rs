@@ -146,3 +146,18 @@ async fn the_monitor_makes_any_lasting_failure_visible() {
         () = check => {}
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_upload_on_a_slow_link_is_sent_once_and_is_no_outage() {
+    let (group, copies) = (Group::new([Hangs, Answers, Answers]), AtomicU64::new(0));
+    let upload = group.replicas.upload(2 << 20, |_| async {
+        copies.fetch_add(1, Ordering::Relaxed);
+        sleep(Duration::from_secs(17)).await;
+        Ok(group.replicas.outage())
+    });
+    assert!(upload.await.unwrap().is_none());
+    assert_eq!(copies.into_inner(), 1);
+    let started = Instant::now();
+    group.call().await.unwrap();
+    assert_eq!(started.elapsed(), NEXT_SERVER_DELAY, "later calls are as impatient as before");
+}

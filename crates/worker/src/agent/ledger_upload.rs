@@ -107,7 +107,10 @@ impl LedgerUploader {
     async fn propose(&self, change: Change) -> Result<Reply, LedgerUploadError> {
         let command = Command::Run { run: self.run.clone(), change };
         let bytes = Bytes::from(command.encode());
-        let replies = self.aggregators.call(|server| report(server, vec![bytes.clone()])).await;
+        let replies = self
+            .aggregators
+            .upload(bytes.len(), |server| report(server, vec![bytes.clone()]))
+            .await;
         let replies =
             replies.map_err(|status| LedgerUploadError::Refused(status.message().to_owned()))?;
         let reply = replies.first().and_then(|bytes| Reply::decode(bytes).ok());

@@ -128,6 +128,7 @@ pub(super) async fn start_and_supervise(
         required_tasks: JoinSet::new(),
         cluster_checks: JoinSet::new(),
         killed: false,
+        has_dropped_uploads: false,
         interrupted: false,
         is_aborting: false,
         suite_started: false,
@@ -178,6 +179,8 @@ pub(super) struct ProcessSupervisor {
     pub(super) cluster_checks: JoinSet<TaskOutcome>,
     /// Whether the coordinator ordered the process killed.
     pub(super) killed: bool,
+    /// Whether a kill has ended the wait for the uploads of the exited process.
+    pub(super) has_dropped_uploads: bool,
     /// Whether the process was interrupted, or is about to be. A second interrupt would abort its clean-up.
     interrupted: bool,
     /// Whether the process is being stopped by answering Ginkgo's abort poll. Unlike a signal, an abort does not

@@ -57,7 +57,9 @@ impl ProcessSupervisor {
         inbox: &mut ProcessInbox,
     ) {
         let mut deadline = None;
-        while !(self.required_tasks.is_empty() && self.cluster_checks.is_empty()) {
+        while !(self.has_dropped_uploads
+            || self.required_tasks.is_empty() && self.cluster_checks.is_empty())
+        {
             let result = tokio::select! {
                 biased;
                 Some(result) = self.required_tasks.join_next() => result,
@@ -78,7 +80,7 @@ impl ProcessSupervisor {
                 },
                 // A worker that shuts down has its own time limit.
                 Some(()) = async { sleep_until(deadline?).await; Some(()) }, if !self.is_shutting_down => {
-                    self.killed = true;
+                    self.has_dropped_uploads = true;
                     return;
                 }
                 // During a shutdown, announce the exit without waiting for slow uploads, because process 1 cannot start
@@ -161,11 +163,22 @@ impl ProcessSupervisor {
             discover::invalidate_cache(&target.dry_run_report);
         }
         let mut out = Vec::new();
-        driver.handle(Input::Ended(exit_event), &mut out);
-        self.perform_outputs(&mut out).await;
-        // Do not wait after a kill: the process has nothing more to report, and its pending uploads may never finish.
-        if !self.killed {
-            self.wait_for_uploads(&mut driver, &mut out, inbox).await;
+        if !self.has_dropped_uploads {
+            // The uploads that are still pending after a kill may never finish.
+            self.required_tasks.abort_all();
+            driver.handle(Input::Ended(exit_event), &mut out);
+            self.perform_outputs(&mut out).await;
+            self.flush_reports(&mut driver, &mut out, inbox).await;
+        }
+        if self.has_dropped_uploads {
+            // A dropped report may be a failure, so the process must not count as having finished.
+            let last_output = "[multibeam: its last reports could not be stored]".to_owned();
+            let end = to_process_end(Exit::Killed);
+            return send_event(
+                &self.context,
+                ProcessEvent::Ended { end, complete: false, last_output },
+            )
+            .await;
         }
         driver.handle(Input::Closed, &mut out);
         self.perform_outputs(&mut out).await;

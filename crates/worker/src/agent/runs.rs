@@ -48,6 +48,8 @@ use crate::retention::{self, OutputRetention};
 #[derive(Debug)]
 pub(super) struct ActiveRuns {
     worker_state: Arc<WorkerState>,
+    /// The endpoints of all calls to the coordinator, except the stream of a worker service.
+    coordinators: Endpoints,
     epoch: watch::Sender<Option<Epoch>>,
     lease_deadline: watch::Sender<BootMillis>,
     /// When the last acknowledged heartbeat was sent.
@@ -101,7 +103,7 @@ impl ActiveRuns {
             end_reports: Arc::new(EndReports::new(aggregators.clone())),
             aggregators,
             uploader: FileUploader::new(coordinators.clone()),
-            progress_client: ProgressClient::new(coordinators),
+            progress_client: ProgressClient::new(coordinators.clone()),
             events,
             targets: Mutex::default(),
             cluster: Mutex::default(),
@@ -112,6 +114,7 @@ impl ActiveRuns {
         };
         Self {
             worker_state: Arc::new(worker_state),
+            coordinators,
             epoch: watch::Sender::new(None),
             lease_deadline: watch::Sender::new(lease),
             last_acked_heartbeat,
@@ -159,6 +162,10 @@ impl ActiveRuns {
                 if self.coordinator_epoch() != Some(epoch) {
                     // The processes continue, and the new coordinator adopts them.
                     tracing::info!(%epoch, processes = self.processes.len(), "connected to a new coordinator");
+                    // A replaced coordinator that is cut off from the ledger still answers on its old connections.
+                    if self.is_service() {
+                        self.coordinators.reconnect();
+                    }
                     self.epoch.send_replace(Some(epoch));
                 }
             }

@@ -91,9 +91,7 @@ impl WorkerState {
         order: &Prepare,
     ) -> Result<(PreparedTarget, multibeam_model::link::DiscoverySummary), PrepareError> {
         // A worker gets specs only for prepared targets, and must get none whose results it cannot store.
-        while let Some(outage) = self.aggregators.outage() {
-            self.aggregators.outage_changed(Some(outage.message())).await;
-        }
+        self.aggregators.wait_until_usable().await;
         let cluster = self.connect(order.limits.cluster_unready).await?;
         if let Some(cluster) = &cluster {
             self.send_findings(cluster, order).await;

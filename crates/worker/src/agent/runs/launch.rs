@@ -114,9 +114,13 @@ impl ActiveRuns {
             &limits.start_queue
         };
         let queue = (start_queue.clone(), start_queue.enqueue());
+        let node_flags = async move {
+            // No process starts while its results cannot be stored.
+            worker_state.aggregators.wait_until_usable().await;
+            wait_for_node_flags(probe_job).await
+        };
         self.process_tasks.spawn(
-            process::start_and_supervise(context, wait_for_node_flags(probe_job), queue, inbox)
-                .instrument(span),
+            process::start_and_supervise(context, node_flags, queue, inbox).instrument(span),
         );
         self.started_processes.insert((run.clone(), process));
         self.processes.insert((run, process), orders);
