@@ -169,7 +169,9 @@ impl LedgerHandle {
         });
         match answer.await? {
             Answer::Replies(replies) => {
-                self.commit_times.observe(started.elapsed().as_secs_f64());
+                if !replies.is_empty() {
+                    self.commit_times.observe(started.elapsed().as_secs_f64());
+                }
                 Ok(replies)
             }
             other => Err(self.error_from_answer(other)),
