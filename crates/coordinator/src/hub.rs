@@ -3,7 +3,7 @@
 
 mod presence;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use multibeam_model::event::EventKind;
@@ -21,8 +21,7 @@ use crate::committer;
 use crate::effects::CommitOutcome;
 use crate::effects::EffectSender;
 use crate::ledger::Ledger;
-use crate::messages::ActiveHub;
-use crate::messages::HubMessage;
+use crate::messages::{ActiveHub, HubMessage, HubRuns};
 use crate::metrics::CoordinatorMetrics;
 use crate::run::{ActiveRun, RunSetup};
 use crate::survivors::PendingResumes;
@@ -41,6 +40,8 @@ pub(crate) struct HubTask {
     inbox: mpsc::Sender<HubMessage>,
     workers: Workers,
     runs: BTreeMap<RunId, ActiveRun>,
+    /// The runs that were dropped before their end.
+    abandoned: BTreeSet<RunId>,
     /// Resume requests that wait for survivors (suite processes left from before the resume) to exit.
     pending_resumes: PendingResumes,
     ended_runs: broadcast::Sender<RunId>,
@@ -78,6 +79,7 @@ impl HubTask {
             inbox: active.inbox.clone(),
             workers: Workers::default(),
             runs: BTreeMap::new(),
+            abandoned: BTreeSet::new(),
             pending_resumes: PendingResumes::default(),
             ended_runs: broadcast::Sender::new(Self::INBOX_CAPACITY),
             tasks: JoinSet::new(),
@@ -103,7 +105,7 @@ impl HubTask {
         }
         for run in skip_queue {
             self.activate(&run, now);
-            // These workers were told to forget the run while this hub lacked it, and send no second inventory.
+            // If this hub had abandoned the run, these workers were told to forget it, and send no second inventory.
             for worker in self.workers.with_inventory() {
                 self.with_run(&run, |run| run.adopt_processes(&worker, Vec::new(), now));
             }
@@ -219,9 +221,10 @@ impl HubTask {
                     queued_runs.filter_map(|(id, run)| Some((id.clone(), run.blocking_run()?)));
                 let _ = reply.send(queued_runs.collect());
             }
-            HubMessage::ListUnfinishedRuns { reply } => {
+            HubMessage::ListRuns { reply } => {
                 let unfinished = self.runs.iter().filter(|(_, run)| !run.has_published_end());
-                let _ = reply.send(unfinished.map(|(id, _)| id.clone()).collect());
+                let unfinished = unfinished.map(|(id, _)| id.clone()).collect();
+                let _ = reply.send(HubRuns { unfinished, abandoned: self.abandoned.clone() });
             }
             HubMessage::Timeline { run, reply } => {
                 let _ = reply.send(self.runs.get(&run).map(ActiveRun::timeline));
@@ -247,6 +250,7 @@ impl HubTask {
 
     fn add_run(&mut self, setup: RunSetup) {
         let id = setup.run.clone();
+        self.abandoned.remove(&id);
         let (effects, receiver) = mpsc::unbounded_channel();
         let committer = self.tasks.spawn(committer::commit_effects(
             self.ledger.clone(),
@@ -361,6 +365,7 @@ impl HubTask {
 
     /// Drops a run that has not ended. It can be resumed.
     fn abandon(&mut self, run: &RunId, now: Moment) {
+        self.abandoned.insert(run.clone());
         self.release_workers(run, ActiveRun::take_workers);
         if let Some(run) = self.runs.remove(run) {
             // The run's uncommitted decisions must not reach the ledger after a later resume.

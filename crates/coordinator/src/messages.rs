@@ -72,14 +72,22 @@ pub(crate) enum HubMessage {
     ForecastDone { run: RunId, forecast: Option<(Forecast, Duration)> },
     /// Asks for the queued runs, and the run that each one waits for.
     ListQueuedRuns { reply: oneshot::Sender<BTreeMap<RunId, RunId>> },
-    /// Asks for the runs whose end is not yet in the ledger.
-    ListUnfinishedRuns { reply: oneshot::Sender<BTreeSet<RunId>> },
+    /// Asks which runs the hub knows.
+    ListRuns { reply: oneshot::Sender<HubRuns> },
     /// Asks for a run's timeline: its planned schedule and its incidents.
     Timeline { run: RunId, reply: oneshot::Sender<Option<Timeline>> },
     /// Asks for the ids of the runs that end from now on.
     SubscribeToRunEnds { reply: oneshot::Sender<broadcast::Receiver<RunId>> },
     /// Asks for the state of a run and its next events.
     Watch { run: RunId, reply: oneshot::Sender<Option<RunSubscription>> },
+}
+
+/// The runs that the hub knows, and whose end is not in the ledger.
+#[derive(Debug)]
+pub(crate) struct HubRuns {
+    pub(crate) unfinished: BTreeSet<RunId>,
+    /// The runs that the hub has dropped.
+    pub(crate) abandoned: BTreeSet<RunId>,
 }
 
 /// The hub of the active coordinator, for one epoch.

@@ -98,7 +98,7 @@ impl CoordinatorService {
         // Do the slow work first: once the run is in the ledger, it must start at once.
         let expected_durations =
             ExpectedDurations::load(ledger, &self.extra_history, &spec).await?;
-        let _starting = self.hub.run_sync.start_lock.lock().await;
+        let _starting = self.hub.run_sync.start_lock.read().await;
         let replies = ledger.try_propose(&[create]).await?;
         // Several clients may submit the same run. A late submission must not restart it.
         if replies == [Reply::Duplicate] && ledger.read_run_record(&run).await?.ended.is_some() {

@@ -3,7 +3,7 @@
 //! A call that writes to the ledger can be interrupted, or fail, after the write and before the hub (the coordinator's
 //! event loop) is told. So a coordinator service compares the two after each such call, and periodically.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,14 +14,14 @@ use multibeam_model::{RunId, TargetId};
 use multibeam_proto::aggregator::v1::{RunRow, RunState};
 use multibeam_rt::backoff::{Recover as _, Recovery};
 use multibeam_sched::RecoveredRun;
-use tokio::sync::{Mutex, Notify};
+use tokio::sync::{Notify, RwLock};
 use tonic::Status;
 
 use crate::catalog::ReceivedCatalog;
 use crate::compat;
 use crate::expected_durations::ExpectedDurations;
 use crate::ledger::Ledger;
-use crate::messages::{ActiveHub, HubMessage};
+use crate::messages::{ActiveHub, HubMessage, HubRuns};
 use crate::run::RunSetup;
 use crate::spec::{parse_known_failures, parse_run_spec};
 
@@ -34,8 +34,8 @@ const SYNC_RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Keeps the hub's runs in line with the ledger's.
 #[derive(Debug, Default)]
 pub(crate) struct RunSync {
-    /// Held from before a run is stored until the hub has it, and during a comparison.
-    pub(crate) start_lock: Mutex<()>,
+    /// Held from before a run is stored until the hub has it, and during a comparison. Only new runs share it.
+    pub(crate) start_lock: RwLock<()>,
     due: Notify,
 }
 
@@ -76,15 +76,17 @@ impl RunSync {
         hub: &ActiveHub,
         lock_holder: &str,
     ) -> Result<(), Status> {
-        let _no_starts = self.start_lock.lock().await;
+        let _no_starts = self.start_lock.write().await;
         // Ask the hub first, so that a run that ends in between does not look missing.
-        let in_hub: BTreeSet<RunId> =
-            hub.ask(|reply| HubMessage::ListUnfinishedRuns { reply }).await?;
-        let (known, missing): (Vec<_>, Vec<_>) = ledger
-            .list_runs()
-            .await?
-            .into_iter()
-            .partition(|row| in_hub.contains(&RunId(row.run.clone())));
+        let HubRuns { unfinished, abandoned } =
+            hub.ask(|reply| HubMessage::ListRuns { reply }).await?;
+        let rows = ledger.list_runs().await?.into_iter();
+        let (known, mut missing): (Vec<_>, Vec<_>) =
+            rows.partition(|row| unfinished.contains(&RunId(row.run.clone())));
+        // An abandoned run would fail in the same way again. It waits for a resume or a cancel.
+        missing.retain(|row| {
+            row.state() == RunState::Cancelling || !abandoned.contains(&RunId(row.run.clone()))
+        });
         for row in known.into_iter().filter(|row| row.state() == RunState::Cancelling) {
             let run = RunId(row.run);
             if let Some(cancellation) = ledger.read_run_record(&run).await?.cancelled {

@@ -1,8 +1,8 @@
 //! The coordinator's registry of workers, and reliable delivery of messages to them, with sequence numbers and
 //! acknowledgements.
 //!
-//! A lease is renewed only for work that the worker has and can report. So a worker that cannot reach the ledger gets
-//! no work, and loses the work that it has.
+//! A lease is renewed only for work that the worker has and can report. So a worker that cannot reach the ledger
+//! loses its lease, and is not admitted to runs when it starts again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

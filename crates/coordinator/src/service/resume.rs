@@ -71,7 +71,7 @@ impl CoordinatorService {
         let resume_command = to_command(Decision::Resume { at: wall_time() });
         let commands: Vec<Command> =
             end_live_attempts.chain(close_sessions).chain([resume_command]).collect();
-        let _starting = self.hub.run_sync.start_lock.lock().await;
+        let _starting = self.hub.run_sync.start_lock.write().await;
         self.ensure_not_running(&run).await?;
         fail_on_refusal(self.hub.ledger.try_propose(&commands).await?)?;
         let record = self.hub.ledger.read_run_record(&run).await?;
