@@ -3,6 +3,7 @@
 use multibeam_model::event::EventKind;
 
 use super::ActiveRun;
+use crate::clock::timestamped_event;
 use crate::workers::Workers;
 
 impl ActiveRun {
@@ -21,6 +22,12 @@ impl ActiveRun {
         self.status
             .warnings
             .retain(|warning| current.contains(warning) || !previous.contains(warning));
+        if current.is_empty() && !previous.is_empty() && !workers.is_ledger_down {
+            // Watchers keep every warning, so they need to be told that it is outdated.
+            let message = "the run no longer waits for the ledger".to_owned();
+            tracing::info!(run = %self.id, "{message}");
+            let _ = self.events.send(timestamped_event(EventKind::Warning { message }));
+        }
         for message in current.into_iter().filter(|message| !previous.contains(message)) {
             tracing::warn!(run = %self.id, reason = message, "the run may have to wait");
             self.publish(EventKind::Warning { message });
