@@ -94,7 +94,9 @@ impl RequireRole {
         let peer = identify_peer(request, self.plaintext)?;
         let roles = self.table.get(path).or_else(|| self.table.get(service));
         let Some(roles) = roles else {
-            return Err(Status::unimplemented("no such method is served here"));
+            return Err(Status::unimplemented(
+                "no such method is served here (hint: is this the address of another kind of service?)",
+            ));
         };
         if roles.iter().any(|role| peer.may_act_as(*role)) {
             Ok(peer)

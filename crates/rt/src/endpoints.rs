@@ -1,10 +1,12 @@
 //! Client-side failover between interchangeable gRPC servers: one is used until it fails, then the next.
 //!
-//! Nothing is retried here. A failed call returns its error to the caller, who knows whether it is safe to
-//! repeat ([`crate::replicas`]), and the next call goes to the next server.
+//! A failed call returns its error, and the next call goes to the next server. Only the caller knows which calls are safe
+//! to repeat. It uses [`crate::replicas`] if any server can answer them, and [`Takeover`] if only the active one can.
 //!
 //! One address may stand for several servers, like that of a Kubernetes Service. A connection stays with the
 //! server that it reached, so after a failure the next call makes a new connection.
+
+mod takeover;
 
 use std::fmt;
 use std::future::Future;
@@ -19,6 +21,9 @@ use tokio::time::Instant;
 use tonic::body::Body;
 use tonic::transport::Channel;
 use tower::Service;
+
+#[doc(hidden)]
+pub use self::takeover::Takeover;
 
 /// The response header in which a server that had to forward a call gives the leader's URL, so that the client can call
 /// the leader directly.
@@ -37,6 +42,7 @@ pub struct Endpoints {
     current: Arc<AtomicUsize>,
     /// The server that gets all calls of this clone, whichever one is in use.
     pinned: Option<usize>,
+    takeover: Option<&'static Takeover>,
     /// The channel that `poll_ready` chose for the next call.
     ready: Option<(ChannelId, Channel)>,
 }
@@ -118,7 +124,7 @@ impl Endpoints {
         };
         let servers: Arc<[_]> = servers.map(server).collect();
         assert!(!servers.is_empty(), "a client needs at least one server");
-        Self { servers, current: Arc::default(), pinned: None, ready: None }
+        Self { servers, current: Arc::default(), pinned: None, takeover: None, ready: None }
     }
 
     /// The same servers, over new connections. A stream that nobody reads, or a large one, delays all other calls on
@@ -150,8 +156,22 @@ impl Endpoints {
         (0..self.servers.len()).map(|index| self.pinned_to(index))
     }
 
+    /// A client that calls only the server that is in use now.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn current_server(&self) -> Self {
+        self.pinned_to(self.current_index())
+    }
+
+    /// Makes calls wait for a takeover, except those to one particular server.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn with_takeover(self, takeover: &'static Takeover) -> Self {
+        Self { takeover: Some(takeover), ..self }
+    }
+
     pub(crate) fn pinned_to(&self, server_index: usize) -> Self {
-        Self { pinned: Some(server_index), ready: None, ..self.clone() }
+        Self { pinned: Some(server_index), takeover: None, ready: None, ..self.clone() }
     }
 
     /// The indexes of all servers, starting with the one in use.
@@ -269,6 +289,10 @@ impl Service<Request<Body>> for Endpoints {
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
+        if let Some(takeover) = self.takeover.filter(|takeover| takeover.applies_to(&request)) {
+            self.ready = None;
+            return Box::pin(takeover.call(self.clone(), request));
+        }
         let (channel_id, mut channel) = self.ready.take().unwrap_or_else(|| self.current_channel());
         let this = self.clone();
         Box::pin(async move {

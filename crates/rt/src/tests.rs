@@ -3,7 +3,7 @@
 mod admin;
 mod calls;
 mod drain;
-mod echo;
+pub(crate) mod echo;
 mod limits;
 mod local;
 mod mutual_tls;

@@ -8,10 +8,8 @@ use futures::stream::FuturesUnordered;
 use multibeam_proto::coordinator::v1::StatusRequest;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_proto::{LEDGER_OUTAGE_KEY, STANDBY_METADATA_KEY};
-use multibeam_rt::backoff::{
-    Recover as _, Recovery, is_hostname_mismatch, is_timeout_status, root_cause_message,
-};
-use multibeam_rt::endpoints::Endpoints;
+use multibeam_rt::backoff::{Recover as _, Recovery, is_hostname_mismatch, is_timeout_status};
+use multibeam_rt::endpoints::{Endpoints, Takeover};
 use multibeam_rt::replicas::Refusals;
 use multibeam_rt::tls::{Credentials, PemFiles, Security};
 use tonic::{Code, Status};
@@ -63,6 +61,16 @@ pub fn endpoints_with_security(urls: &[String], security: &Security) -> Result<E
 /// How long to wait for a standby coordinator to take over, for example because the active one hangs.
 const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Lets a user's calls continue at the standby if their coordinator fails. A second `Submit` would start a second run,
+/// and the other two exceptions are streams.
+static TAKEOVER: Takeover = Takeover {
+    is_repeatable: |path| {
+        !matches!(path.rsplit('/').next(), Some("Submit" | "Work" | "UploadCatalog"))
+    },
+    standby_header: STANDBY_METADATA_KEY,
+    timeout: ACTIVATION_TIMEOUT,
+};
+
 /// The pause between two attempts.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -97,7 +105,8 @@ pub async fn coordinators(
             || Error::environment(format!("no coordinator is active: {refusals}")),
             Error::from,
         )),
-        _ => Ok(endpoints),
+        Err(_) => Ok(endpoints),
+        Ok(()) => Ok(endpoints.with_takeover(&TAKEOVER)),
     }
 }
 
@@ -174,10 +183,8 @@ async fn await_active(
                 continue;
             }
             if !std::mem::replace(&mut has_warned, true) {
-                notices.info(format_args!(
-                    "waiting for a coordinator to become active: {}",
-                    root_cause_message(&status)
-                ));
+                notices
+                    .info(format_args!("waiting for a coordinator to become active: {refusals}"));
             }
             tokio::time::sleep(RETRY_PAUSE).await;
         }
@@ -196,7 +203,7 @@ enum Role {
 async fn ask_role(endpoints: &Endpoints) -> Result<Role, Status> {
     // Ask for a run that does not exist. Only an active coordinator responds with "not found".
     let request = StatusRequest { run: String::new() };
-    match CoordinatorClient::new(endpoints.clone()).status(request).await {
+    match CoordinatorClient::new(endpoints.current_server()).status(request).await {
         Err(status) if status.code() != Code::NotFound => Err(status),
         Err(status) if status.metadata().contains_key(LEDGER_OUTAGE_KEY) => Ok(Role::CutOff),
         _ => Ok(Role::Active),

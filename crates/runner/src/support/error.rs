@@ -9,6 +9,7 @@ use multibeam_coverage::StoreError;
 use multibeam_images::ImageError;
 use multibeam_reader::ReadError;
 use multibeam_results::ExportError;
+use multibeam_rt::backoff::root_cause_message;
 use multibeam_runfile::{Diagnostics, Severity, Styles};
 pub use multibeam_text::format_error_chain;
 use multibeam_text::sanitize_line;
@@ -223,7 +224,7 @@ impl From<Findings> for Error {
 /// An error from a service.
 impl From<Status> for Error {
     fn from(status: Status) -> Self {
-        Self::new(ErrorKind::from_grpc_code(status.code()), status.message())
+        Self::new(ErrorKind::from_grpc_code(status.code()), root_cause_message(&status))
     }
 }
 

@@ -1,0 +1,125 @@
+//! Repeats a call whose server fails, until a standby has taken over.
+
+use std::time::Duration;
+
+use http::{Request, Response};
+use http_body_util::{BodyExt as _, Full};
+use tokio::time::Instant;
+use tonic::body::Body;
+use tower::ServiceExt as _;
+
+use super::Endpoints;
+
+/// The pause after each server was asked.
+const ROUND_PAUSE: Duration = Duration::from_millis(500);
+
+/// How many rounds may pass without an answer from any standby. Behind one address, the second one may reach another
+/// server.
+const MAX_ROUNDS_WITHOUT_STANDBY: usize = 2;
+
+/// How calls survive a takeover, for a service with one active server and its standbys.
+#[derive(Debug)]
+pub struct Takeover {
+    /// Whether the method at this path is safe to repeat. Its request must not be a stream.
+    pub is_repeatable: fn(&str) -> bool,
+    /// The response header with which a standby refuses a call.
+    pub standby_header: &'static str,
+    /// How long to wait for a standby to become active.
+    pub timeout: Duration,
+}
+
+impl Takeover {
+    pub(super) fn applies_to(&self, request: &Request<Body>) -> bool {
+        (self.is_repeatable)(request.uri().path())
+    }
+
+    /// Returns the first answer of an active server, or else the last result.
+    pub(super) async fn call(
+        &self,
+        endpoints: Endpoints,
+        request: Request<Body>,
+    ) -> Result<Response<Body>, tonic::transport::Error> {
+        let (head, body) = request.into_parts();
+        let body = match body.collect().await {
+            Ok(body) => body.to_bytes(),
+            Err(status) => return Ok(status.into_http()),
+        };
+        let (deadline, servers) = (Instant::now() + self.timeout, endpoints.servers.len());
+        let (mut calls, mut calls_without_standby) = (0, 0);
+        loop {
+            let request = Request::from_parts(head.clone(), Body::new(Full::new(body.clone())));
+            let result = endpoints.current_server().oneshot(request).await;
+            calls += 1;
+            calls_without_standby = match &result {
+                Ok(response) if response.headers().contains_key(self.standby_header) => 0,
+                Ok(_) => return result,
+                Err(_) => calls_without_standby + 1,
+            };
+            if calls_without_standby >= MAX_ROUNDS_WITHOUT_STANDBY * servers
+                || Instant::now() >= deadline
+            {
+                return result;
+            }
+            if calls % servers == 0 {
+                tokio::time::sleep(ROUND_PAUSE).await;
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
+    use multibeam_proto::aggregator::v1::{ProposeRequest, ReportRequest};
+    use tonic::Status;
+    use tonic::service::InterceptorLayer;
+
+    use super::*;
+    use crate::memory;
+    use crate::tasks::TaskGroup;
+    use crate::tests::echo::{Echo, rules};
+
+    static TAKEOVER: Takeover = Takeover {
+        is_repeatable: |path| path.ends_with("/Propose"),
+        standby_header: "standby",
+        timeout: Duration::from_secs(60),
+    };
+
+    /// A client of a server that has exited, and of a standby that is active once `is_active` is set.
+    fn client(tasks: &TaskGroup, is_active: Arc<AtomicBool>) -> LedgerClient<Endpoints> {
+        let refuse_on_standby = move |request| {
+            let mut status = Status::unavailable("on standby");
+            status.metadata_mut().insert("standby", 1.into());
+            if is_active.load(Ordering::Relaxed) { Ok(request) } else { Err(status) }
+        };
+        let ((exited, _), (standby, incoming)) = (memory::duplex(), memory::duplex());
+        let mut server =
+            memory::server().layer(rules()).layer(InterceptorLayer::new(refuse_on_standby));
+        let served = server.add_service(Echo::default().server()).serve_with_incoming(incoming);
+        tasks.spawner().spawn("standby", async move { served.await.unwrap() });
+        let servers = [("a".to_owned(), exited.channel()), ("b".to_owned(), standby.channel())];
+        LedgerClient::new(Endpoints::new(servers).with_takeover(&TAKEOVER))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_repeatable_call_waits_for_the_standby_for_a_limited_time() {
+        let (tasks, is_active) = (TaskGroup::new(), Arc::new(AtomicBool::new(false)));
+        let (mut client, started) = (client(&tasks, Arc::clone(&is_active)), Instant::now());
+        client.report(ReportRequest::default()).await.unwrap_err();
+        assert_eq!(started.elapsed(), Duration::ZERO, "other calls are not repeated");
+        client.propose(ProposeRequest::default()).await.unwrap_err();
+        assert_eq!(started.elapsed().as_secs(), TAKEOVER.timeout.as_secs());
+
+        let take_over = async {
+            tokio::time::sleep(Duration::from_secs(15)).await;
+            is_active.store(true, Ordering::Relaxed);
+        };
+        let commands = vec![b"command".to_vec().into()];
+        let (answer, ()) =
+            tokio::join!(client.propose(ProposeRequest { commands: commands.clone() }), take_over);
+        assert_eq!(answer.unwrap().into_inner().replies, commands);
+    }
+}
