@@ -1,8 +1,9 @@
-//! Reads stored data introduced in 0.6.0: withdrawn skips and provisional reports in a ledger, the phase of a run, and
-//! a run's expected targets.
+//! Reads stored data introduced in 0.6.0 and 0.7.0: skips that other clusters have overruled, provisional reports, the
+//! phase of a run, and a run's expected targets.
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 
 use multibeam_e2e::Results;
 use serde_json::{Value, json};
@@ -12,8 +13,10 @@ use super::archive::{
 };
 use crate::support::stored::{StoredReleaseData, stop};
 
-fn open() -> (StoredReleaseData, Value) {
-    archive::open("0.6.0", "runs")
+const RELEASES: [&str; 2] = ["0.6.0", "0.7.0"];
+
+fn open(release: &str) -> (StoredReleaseData, Value) {
+    archive::open(release, "runs")
 }
 
 /// The id of the run with this name.
@@ -32,21 +35,40 @@ fn listed(stored: &StoredReleaseData, location_args: &str) -> Value {
     rows.map(|row| (row["run"].as_str().unwrap(), row.clone())).collect()
 }
 
+/// Checks what `runs` says about the runs of a location, and what `status` says if that was recorded.
+#[track_caller]
+fn assert_states(stored: &StoredReleaseData, expected: &Value, location: &str, args: &str) {
+    assert_json_subset(&expected["states"][location], &listed(stored, args));
+    for (id, status) in expected["statuses"][location].as_object().into_iter().flatten() {
+        assert_json_subset(status, &stored.json(&words(&format!("status --json {id} {args}"))));
+    }
+}
+
 /// Checks that each spec of a run on two clusters has one result, and that none is a withdrawn skip.
 #[track_caller]
 fn assert_no_skips(results: &Results) {
-    assert_eq!(results.target("v1.34")["specs"]["states"], json!({"passed": 4, "failed": 1}));
-    assert_eq!(results.report("v1.34").specs().count(), 5);
+    let specs = &results.target("v1.34")["specs"];
+    assert_eq!(specs["states"], json!({"passed": 4, "failed": 1}));
+    assert_eq!(specs["total"], results.report("v1.34").specs().count());
 }
 
-/// Checks that all three specs have passed, that the first did not run again, and that no report of the stop is left.
+/// Checks that all specs without a result have passed, that no passed one ran again, and that no report of the stop is
+/// left.
 #[track_caller]
 fn assert_finished(before: &Results, after: &Results) {
-    const FIRST: &str = "[sig-frozen] Steps takes step 1 [Conformance]";
     assert_eq!(after.summary()["verdict"], "passed");
-    assert_eq!(after.target("v1.34")["specs"]["states"], json!({"passed": 3}));
+    let specs = &before.target("v1.34")["specs"];
+    let states = match specs["states"]["skipped"].as_u64() {
+        Some(skipped) => {
+            json!({"passed": specs["selected"].as_u64().unwrap() - skipped, "skipped": skipped})
+        }
+        None => json!({"passed": specs["selected"]}),
+    };
+    assert_eq!(after.target("v1.34")["specs"]["states"], states);
     let (before, after) = (before.report("v1.34"), after.report("v1.34"));
-    assert_eq!(after.spec(FIRST).started, before.spec(FIRST).started);
+    for spec in before.specs().filter(|spec| spec.state == "passed") {
+        assert_eq!(after.spec(&spec.text()).started, spec.started, "{} ran again", spec.text());
+    }
     assert!(after.spec_reports.iter().all(|line| line.state != "interrupted"), "{after:#?}");
 }
 
@@ -77,99 +99,149 @@ fn gate(stored: &StoredReleaseData, dirs: &str) -> Value {
 }
 
 #[test]
-fn runs_keep_their_phases_and_withdrawn_skips() {
-    let (stored, expected) = open();
-    assert_json_subset(&expected["states"]["results"], &listed(&stored, "--results results"));
-    let runs = &expected["results"];
-    for id in runs.as_object().unwrap().keys() {
-        // Without these files, the results can only come from the ledger.
-        let directory = stored.scratch.path().join("results").join(id);
-        if directory.join("run.json").exists() {
-            fs::remove_file(directory.join("run.json")).unwrap();
-            fs::remove_dir_all(directory.join("v1.34")).unwrap();
+fn runs_keep_their_phases_and_results() {
+    for (stored, expected) in RELEASES.map(open) {
+        assert_states(&stored, &expected, "results", "--results results");
+        let runs = &expected["results"];
+        for id in runs.as_object().unwrap().keys() {
+            // Without these files, the results can only come from the ledger.
+            let directory = stored.scratch.path().join("results").join(id);
+            if directory.join("run.json").exists() {
+                fs::remove_file(directory.join("run.json")).unwrap();
+                fs::remove_dir_all(directory.join("v1.34")).unwrap();
+            }
+            for command in ["results", "logs", "report -o report.html"] {
+                run(&stored, &format!("{command} {id}"), 0);
+            }
         }
-        for command in ["results", "logs", "report -o report.html"] {
-            run(&stored, &format!("{command} {id}"), 0);
-        }
+        assert_runs(&stored, "results", runs);
+        assert_no_skips(&results(&stored, "results", id(runs, "ended")));
+        run(&stored, &format!("status --watch {}", id(runs, "ended")), 1);
     }
-    assert_runs(&stored, "results", runs);
-    assert_no_skips(&results(&stored, "results", id(runs, "ended")));
-    run(&stored, &format!("status --watch {}", id(runs, "ended")), 1);
+}
+
+#[test]
+fn runs_that_did_not_start_have_no_results() {
+    let (stored, expected) = open("0.7.0");
+    let runs = &expected["states"]["results"];
+    let refused = stored.run(&["results", id(runs, "not-started")]).expect(3);
+    assert!(refused.stderr.contains("suites/missing"), "{refused:?}");
+    run(&stored, &format!("run --resume {}", id(runs, "starting")), 3);
+}
+
+/// Resumes runs at the same time, each with its flags, and checks that they pass.
+fn assert_resumed(release: &str, stored: &StoredReleaseData, runs: &[(&str, &str)]) {
+    let (untouched, expected) = open(release);
+    let start = |(name, flags): &(&str, &str)| {
+        let id = id(&expected["results"], name);
+        Some((id, start_mounted(stored, &format!("run {flags} {id} --results results"))?))
+    };
+    for (id, resumed) in Vec::from_iter(runs.iter().map_while(start)) {
+        let _ = resumed.wait().expect(0);
+        run(&untouched, &format!("results {id}"), 0);
+        assert_finished(&results(&untouched, "results", id), &results(stored, "results", id));
+        assert_eq!(listed(stored, "--results results")[id]["state"], "ended");
+    }
 }
 
 #[test]
 fn slow_a_stopped_and_a_killed_run_resume() {
-    let ((stored, expected), (untouched, _)) = (open(), open());
-    for name in ["stopped", "killed"] {
-        let id = id(&expected["results"], name);
-        let Some(resumed) = start_mounted(&stored, &format!("run --resume {id}")) else { return };
-        let _ = resumed.wait().expect(0);
-        run(&untouched, &format!("results {id}"), 0);
-        assert_finished(&results(&untouched, "results", id), &results(&stored, "results", id));
-        assert_eq!(listed(&stored, "--results results")[id]["state"], "ended");
+    for release in RELEASES {
+        let runs = [("stopped", "--resume"), ("killed", "--resume")];
+        assert_resumed(release, &open(release).0, &runs);
     }
 }
 
 #[test]
-fn slow_a_ledger_and_its_backup_keep_withdrawn_skips_and_a_stopped_run() {
-    let (stored, expected) = open();
-    run(&stored, "aggregator restore restored --from ledger.backup", 0);
+fn slow_runs_remember_their_flags_and_their_host() {
+    let (stored, expected) = open("0.7.0");
+    let killed = id(&expected["results"], "killed");
+    // With the inode of its own lock, the run is no copy, and may still be alive on its host.
+    let hidden = stored.scratch.path().join("results").join(killed).join(".multibeam");
+    let mut phase = read_json(&hidden.join("phase.json"));
+    phase["lock"] = fs::metadata(hidden.join("owner.lock")).unwrap().ino().into();
+    fs::write(hidden.join("phase.json"), phase.to_string()).unwrap();
+
+    let refused = stored.run(&["run", "--resume", killed]).expect(3);
+    assert!(refused.stderr.contains("host-1"), "{refused:?}");
+    let same_flags = "-f /srv/multibeam/files/flags.yaml --seed 8 --resume";
+    let runs = [("flags", same_flags), ("killed", "--force --resume")];
+    assert_resumed("0.7.0", &stored, &runs);
+}
+
+#[test]
+fn slow_a_ledger_and_its_backup_keep_overruled_skips_and_a_stopped_run() {
+    for (stored, expected) in RELEASES.map(open) {
+        run(&stored, "aggregator restore restored --from ledger.backup", 0);
+        for ledger in ["ledger", "restored"] {
+            assert_ledger(&stored, &expected, ledger);
+        }
+    }
+}
+
+/// Serves a ledger, checks its runs, and finishes the stopped one.
+fn assert_ledger(stored: &StoredReleaseData, expected: &Value, ledger: &str) {
     let runs = &expected["served"];
     let [ended, known, stopped] =
         ["served-ended", "served-known", "served-stopped"].map(|name| id(runs, name));
-    for ledger in ["ledger", "restored"] {
-        run(&stored, &format!("aggregator check {ledger}"), 0);
-        let (aggregator, aggregator_url) =
-            stored.serve("aggregator", &["aggregator", "--data", ledger]);
-        let line =
-            format!("coordinator --name coordinator-2 --take-over --aggregator {aggregator_url}");
-        let (coordinator, endpoint) = stored.serve("coordinator", &words(&line));
-        let endpoint_args = format!("--endpoint {endpoint} --plaintext");
-        assert_json_subset(&expected["states"]["served"], &listed(&stored, &endpoint_args));
-        let (before, after) = (format!("from-{ledger}"), format!("finished-{ledger}"));
-        for id in [ended, known, stopped] {
-            run(&stored, &format!("results {id} --to {before}/{id} {endpoint_args}"), 0);
-        }
-        assert_runs(&stored, &before, runs);
-        assert_no_skips(&results(&stored, &before, ended));
-        assert_json_subset(
-            &expected["conclusion"],
-            &conclusion(&stored, &format!("{known} {endpoint_args}")),
-        );
-
-        let services =
-            format!("--coordinator {endpoint} --aggregator {aggregator_url} --plaintext");
-        let line =
-            format!("worker --cluster east --processes 1 --data worker-of-{ledger} {services}");
-        let Some(worker) = start_mounted(&stored, &line) else { return };
-        run(&stored, &format!("attach {stopped} {endpoint_args}"), 0);
-        run(&stored, &format!("results {stopped} --to {after}/{stopped} {endpoint_args}"), 0);
-        assert_finished(&results(&stored, &before, stopped), &results(&stored, &after, stopped));
-        [worker, coordinator, aggregator].into_iter().for_each(stop);
+    run(stored, &format!("aggregator check {ledger}"), 0);
+    let (aggregator, aggregator_url) =
+        stored.serve("aggregator", &["aggregator", "--data", ledger]);
+    let line =
+        format!("coordinator --name coordinator-2 --take-over --aggregator {aggregator_url}");
+    let (coordinator, endpoint) = stored.serve("coordinator", &words(&line));
+    let endpoint_args = format!("--endpoint {endpoint} --plaintext");
+    assert_states(stored, expected, "served", &endpoint_args);
+    let (before, after) = (format!("from-{ledger}"), format!("finished-{ledger}"));
+    for id in [ended, known, stopped] {
+        run(stored, &format!("results {id} --to {before}/{id} {endpoint_args}"), 0);
     }
+    assert_runs(stored, &before, runs);
+    assert_no_skips(&results(stored, &before, ended));
+    assert_json_subset(
+        &expected["conclusion"],
+        &conclusion(stored, &format!("{known} {endpoint_args}")),
+    );
+
+    let services = format!("--coordinator {endpoint} --aggregator {aggregator_url} --plaintext");
+    let [Some(east), Some(west)] = ["east", "west"].map(|name| {
+        let line = format!("worker --cluster {name} --processes 1 --data {name}-of-{ledger}");
+        start_mounted(stored, &format!("{line} {services}"))
+    }) else {
+        return;
+    };
+    run(stored, &format!("attach {stopped} {endpoint_args}"), 0);
+    run(stored, &format!("results {stopped} --to {after}/{stopped} {endpoint_args}"), 0);
+    assert_finished(&results(stored, &before, stopped), &results(stored, &after, stopped));
+    [east, west, coordinator, aggregator].into_iter().for_each(stop);
 }
 
 /// The gate gets neither the run file nor the file of known failures.
 #[test]
 fn the_gate_knows_the_cells_and_known_failures_of_each_night() {
-    let (stored, expected) = open();
-    assert_json_subset(&expected["gates"]["good"], &gate(&stored, "nights/good"));
-    for last in ["missing", "nothing", "retired"] {
-        let actual = gate(&stored, &format!("nights/good nights/{last}"));
-        assert_json_subset(&expected["gates"][last], &actual);
-    }
-    for night in ["good", "missing", "retired"] {
-        assert_runs(&stored, &format!("nights/{night}"), &expected[night]);
-    }
+    for (release, whole, half) in [
+        ("0.6.0", "cells", "cells/iptables"),
+        ("0.7.0", "cells/101", "cells/100/iptables cells/101/ipvs"),
+    ] {
+        let (stored, expected) = open(release);
+        for (last, verdict) in expected["gates"].as_object().unwrap() {
+            let more = if last == "good" { String::new() } else { format!(" nights/{last}") };
+            assert_json_subset(verdict, &gate(&stored, &format!("nights/good{more}")));
+            // These nights have left no results.
+            if !["nothing", "not-started"].contains(&last.as_str()) {
+                assert_runs(&stored, &format!("nights/{last}"), &expected[last]);
+            }
+        }
 
-    run(&stored, "merge cells -f files/matrix.yaml --results again", 0);
-    run(&stored, "merge cells/iptables -f files/matrix.yaml --results half", 2);
-    assert_json_subset(&expected["gates"]["good"], &gate(&stored, "nights/good again"));
+        run(&stored, &format!("merge {whole} -f files/matrix.yaml --results again"), 0);
+        run(&stored, &format!("merge {half} -f files/matrix.yaml --results half"), 2);
+        assert_json_subset(&expected["gates"]["good"], &gate(&stored, "nights/good again"));
+    }
 }
 
 #[test]
 fn merged_shards_keep_an_unchecked_test_main() {
-    let (stored, expected) = open();
+    let (stored, expected) = open("0.6.0");
     run(&stored, "results --results merged", 0);
     assert_runs(&stored, "merged", &expected["merged"]);
 
@@ -183,11 +255,13 @@ fn merged_shards_keep_an_unchecked_test_main() {
 
 #[test]
 fn run_files_stay_valid() {
-    let (stored, _) = open();
-    for entry in fs::read_dir(stored.scratch.path().join("files")).unwrap() {
-        let path = entry.unwrap().path();
-        if path.extension().is_some_and(|extension| extension == "yaml") {
-            let _ = stored.run(&["check", "--file-only", "-f", path.to_str().unwrap()]).expect(0);
+    for (stored, _) in RELEASES.map(open) {
+        for entry in fs::read_dir(stored.scratch.path().join("files")).unwrap() {
+            let path = entry.unwrap().path();
+            if path.extension().is_some_and(|extension| extension == "yaml") {
+                let _ =
+                    stored.run(&["check", "--file-only", "-f", path.to_str().unwrap()]).expect(0);
+            }
         }
     }
 }
