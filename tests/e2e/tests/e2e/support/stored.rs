@@ -98,6 +98,10 @@ impl StoredReleaseData {
 
     pub(crate) fn command(&self, args: &[&str]) -> Command {
         let mut command = self.scratch.multibeam(args);
+        if args.first() == Some(&"grid") {
+            // The stored runs get older every day.
+            command.args(["--stale-after", "4000000000"]);
+        }
         command.env("FROZEN_SUITE", suites::built("frozen", "frozen.test"));
         command
     }

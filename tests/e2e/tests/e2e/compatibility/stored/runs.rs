@@ -74,8 +74,7 @@ fn assert_finished(before: &Results, after: &Results) {
 
 /// The verdict of the gate for these directories, without its wording.
 fn gate(stored: &StoredReleaseData, dirs: &str) -> Value {
-    // The stored runs get older every day.
-    let output = stored.run(&words(&format!("grid {dirs} --gate --json --stale-after 1000000")));
+    let output = stored.run(&words(&format!("grid {dirs} --gate --json")));
     let gate: Value = output.stdout.parse().unwrap_or_else(|error| panic!("{error}: {output:?}"));
     let text = |value: &Value| value.as_str().unwrap().to_owned();
     let reasons = gate["reasons"].as_array().unwrap().iter();

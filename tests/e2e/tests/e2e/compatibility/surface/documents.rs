@@ -56,9 +56,8 @@ fn json_output_of_commands() {
         ("conformance diff --json", &["conformance", "diff", "--json", "v1.33", "v1.34"]),
         ("conformance stats --json", &["conformance", "stats", "--json", "v1.34"]),
         ("conformance releases --json", &["conformance", "releases", "--json"]),
-        // The stored runs get older every day.
-        ("grid --json", &["grid", "--json", "--stale-after", "1000000"]),
-        ("grid --gate --json", &["grid", "--gate", "--json", "--stale-after", "1000000"]),
+        ("grid --json", &["grid", "--json"]),
+        ("grid --gate --json", &["grid", "--gate", "--json"]),
         ("aggregator check --json", &["aggregator", "check", "--json", "ledger"]),
     ] {
         add(surface, name, &stored, args);
