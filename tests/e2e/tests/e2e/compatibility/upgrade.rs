@@ -250,24 +250,13 @@ fn run_with_skips(aggregator: &Path, others: &Path) -> (Site, ProgramOutput) {
 fn a_cluster_skips_specs_that_another_one_runs() {
     let Some(released) = released() else { return };
     let new = program_path();
-
-    // A new aggregator applies the entries with which a released coordinator moves skipped specs.
-    let (site, output) = run_with_skips(&new, &released);
-    let _ = output.expect(1);
-    let results = site.scratch.results();
-    let counts = &results.target("t")["specs"]["states"];
-    assert_eq!(*counts, json!({"passed": 8, "failed": 1, "skipped": 1}));
-    let report = results.report("t");
-    assert_eq!((report.specs().count(), &*report.spec("has a bug").state), (10, "failed"));
-    drop(site);
-
-    // A released aggregator may not know the entries that a new coordinator needs for that, so skips may stand.
-    let (site, output) = run_with_skips(&released, &new);
-    assert!(matches!(output.code(), 0 | 1), "{output:?}");
-    let results = site.scratch.results();
-    let specs = &results.target("t")["specs"];
-    let counts = specs["states"].as_object().unwrap().values();
-    assert_eq!(counts.map(|count| count.as_u64().unwrap()).sum::<u64>(), 10, "{specs:#}");
-    assert_eq!((&specs["notRun"], &specs["lost"]), (&json!(0), &json!(0)), "{specs:#}");
-    assert_eq!(results.report("t").specs().count(), 10);
+    for (aggregator, others) in [(&new, &released), (&released, &new)] {
+        let (site, output) = run_with_skips(aggregator, others);
+        let _ = output.expect(1);
+        let results = site.scratch.results();
+        let counts = &results.target("t")["specs"]["states"];
+        assert_eq!(*counts, json!({"passed": 8, "failed": 1, "skipped": 1}));
+        let report = results.report("t");
+        assert_eq!((report.specs().count(), &*report.spec("has a bug").state), (10, "failed"));
+    }
 }
