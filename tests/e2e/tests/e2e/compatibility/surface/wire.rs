@@ -1,6 +1,6 @@
 //! The gRPC services, with their methods and messages, and the numbers and types of all fields.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use multibeam_e2e::Surface;
 use protox::prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
@@ -63,12 +63,10 @@ fn enumeration(surface: &mut Surface, package: &str, enumeration: &EnumDescripto
 #[test]
 fn services_and_messages() {
     let protos = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../proto/proto");
-    let entries = ["aggregator", "control", "coordinator", "reports"]
-        .map(|name| format!("multibeam/{name}/v1"));
-    let files = entries.iter().flat_map(|directory| {
-        let entries = std::fs::read_dir(protos.join(directory)).unwrap();
-        entries.map(move |entry| format!("{directory}/{}", entry.unwrap().file_name().display()))
-    });
+    let entries = |path: PathBuf| path.read_dir().unwrap().map(|entry| entry.unwrap().path());
+    // The files are `multibeam/PACKAGE/VERSION/NAME.proto`.
+    let files = entries(protos.join("multibeam")).flat_map(entries).flat_map(entries);
+    let files = files.map(|file| file.strip_prefix(&protos).unwrap().to_owned());
     let descriptors = protox::compile(files, [&protos]).unwrap();
     let mut surface = Surface::default();
     for file in &descriptors.file {
