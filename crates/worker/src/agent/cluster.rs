@@ -224,7 +224,9 @@ impl ClusterConnection {
         };
         let tolerated_outage =
             self.readiness_config.spacing * self.readiness_config.looks.saturating_sub(1);
-        if self.login_history().record_check(
+        // Hold the lock until the change is announced, so that no other check lets a stale process continue first.
+        let mut history = self.login_history();
+        if history.record_check(
             Instant::now(),
             &readiness,
             self.cluster.credential_replacements(),

@@ -269,9 +269,10 @@ impl ProcessSupervisor {
                     continue;
                 }
                 // Check for new credentials before the task results. Otherwise a finished wait for the cluster would
-                // let the process continue with its stale credentials.
-                Some(()) = async { credential_changes.as_mut()?.changed().await.ok() } => {
-                    self.restart_with_new_credentials(&driver).await;
+                // let the process continue with its stale credentials. After the last spec, the change stays unread
+                // unless that spec turns out to be lost, because no other process would repeat the after-suite.
+                Some(()) = async { credential_changes.as_mut()?.changed().await.ok() }, if !driver.has_finished_specs() => {
+                    self.restart_with_new_credentials().await;
                     continue;
                 }
                 Some(outcome) = self.required_tasks.join_next() => match self.on_task_outcome(outcome, &mut driver).await {
@@ -431,6 +432,8 @@ impl ProcessSupervisor {
     pub(super) async fn perform_outputs(&mut self, outputs: &mut Vec<Output>) {
         for output in outputs.drain(..) {
             match output {
+                // A kill takes a moment, in which the process must not start its next spec or its after-suite.
+                Output::Answer(..) if self.kill_reason.is_some() => {}
                 Output::Answer(ticket, answer) if self.interrupt_state.is_pending() => {
                     self.interrupt_state.withhold_answer(ticket, answer)
                 }

@@ -66,11 +66,7 @@ impl Driver {
             }
         } else if self.is_shutting_down && !self.has_mismatch && self.suite_end.is_none() {
             self.report_killed_spec(ticket, GoTime::from_unix_nanos(at.0), out);
-        } else if self
-            .pending_requests
-            .iter()
-            .any(|(_, pending)| matches!(pending, PendingRequest::ClusterRecovery))
-        {
+        } else if self.waits_for_cluster() {
             // The process was waiting for its cluster to recover from an outage, so it has not started its next serial
             // group.
             for attempt in self.serial.unreported_attempts() {
@@ -164,9 +160,15 @@ impl Driver {
         self.report_before_suite.is_some_and(SpecState::is_failure)
     }
 
-    /// Whether the process has run all its specs, so that only nodes such as `AfterSuite` remain.
+    /// Whether the process is held until its cluster has recovered from an outage.
+    fn waits_for_cluster(&self) -> bool {
+        let mut pending = self.pending_requests.iter();
+        pending.any(|(_, pending)| matches!(pending, PendingRequest::ClusterRecovery))
+    }
+
+    /// Whether only nodes such as `AfterSuite` remain for the process, and no outage keeps it from running them.
     pub(crate) fn has_finished_specs(&self) -> bool {
-        self.phase() == ProcessPhase::Finishing
+        self.phase() == ProcessPhase::Finishing && !self.waits_for_cluster()
     }
 
     fn phase(&self) -> ProcessPhase {

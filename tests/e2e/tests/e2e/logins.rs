@@ -71,6 +71,22 @@ fn specs_wait_while_the_credentials_are_refused() {
 }
 
 #[test]
+fn slow_a_process_that_loses_its_last_spec_runs_no_after_suite_with_the_old_token() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    let spec = marked("Serial", it("asks", &["pause+request"]));
+    let suite = GeneratedSuite::new(&[spec, node("AfterSuite", &["request"])]);
+    suite.run_file(|file| file.target_json(target("t", &[&cluster])));
+    let run = suite.start_paused("run -f run.yaml");
+    accept_only(&cluster, "sesame-new");
+    suite.unpause();
+    run.wait_for_output("lost:");
+    cluster.server.kubeconfig("{token: sesame-new}");
+    let _ = run.wait().expect(0);
+    assert_eq!((suite.runs_of("It").len(), suite.runs_of("AfterSuite").len()), (2, 1));
+}
+
+#[test]
 fn processes_are_restarted_if_the_token_is_replaced_without_a_gap() {
     let lab = Lab::new();
     let cluster = lab.cluster("a");

@@ -4,16 +4,11 @@
 use tokio::task::JoinSet;
 
 use super::{ProcessSupervisor, TaskOutcome};
-use crate::driver::Driver;
 
 impl ProcessSupervisor {
     /// Kills the process, unless it is about to end anyway. An interrupt would make it clean up with the old credentials.
-    pub(super) async fn restart_with_new_credentials(&mut self, driver: &Driver) {
-        if self.interrupted
-            || self.killed
-            || self.kill_reason.is_some()
-            || driver.has_finished_specs()
-        {
+    pub(super) async fn restart_with_new_credentials(&mut self) {
+        if self.interrupted || self.killed || self.kill_reason.is_some() {
             return;
         }
         self.kill_reason = Some(
