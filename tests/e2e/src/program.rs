@@ -1,5 +1,6 @@
 //! Runs the binary under test as a child process, and captures its output.
 
+use std::os::fd::AsFd;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -62,8 +63,9 @@ struct Stream {
 }
 
 impl Stream {
-    fn new(mut source: impl std::io::Read + Send + 'static) -> Self {
+    fn new(source: Option<impl std::io::Read + Send + 'static>) -> Self {
         let bytes = Arc::new(Mutex::new(Vec::new()));
+        let Some(mut source) = source else { return Self { bytes, reader: None } };
         let sink = Arc::clone(&bytes);
         let reader = std::thread::spawn(move || {
             let mut buffer = [0; 8192];
@@ -90,14 +92,22 @@ impl Program {
     /// Starts a program.
     #[must_use]
     pub fn start(mut command: Command) -> Self {
+        command.stdout(Stdio::piped()).stderr(Stdio::piped());
+        Self::spawn(command)
+    }
+
+    /// Starts a program whose standard output and error are not captured, but go to a file or a pipe.
+    #[must_use]
+    pub fn start_into(mut command: Command, output: impl AsFd) -> Self {
+        let copy = || output.as_fd().try_clone_to_owned().unwrap();
+        command.stdout(copy()).stderr(copy());
+        Self::spawn(command)
+    }
+
+    fn spawn(mut command: Command) -> Self {
         let command_line = format!("{command:?}");
-        let mut child = command
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap_or_else(|error| panic!("{command_line}: {error}"));
-        let stdout = Stream::new(child.stdout.take().unwrap());
-        let stderr = Stream::new(child.stderr.take().unwrap());
+        let mut child = command.spawn().unwrap_or_else(|error| panic!("{command_line}: {error}"));
+        let (stdout, stderr) = (Stream::new(child.stdout.take()), Stream::new(child.stderr.take()));
         Self { child, command_line, stdout, stderr }
     }
 

@@ -1,10 +1,11 @@
 //! Results on a disk that stalls, on a network drive, and on one that several hosts share.
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use multibeam_e2e::wait_for;
+use multibeam_e2e::{Program, wait_for};
 use multibeam_rt::walk::files_below;
 use nix::sys::signal::Signal::{SIGINT, SIGKILL, SIGTERM};
 use serde_json::Value;
@@ -56,6 +57,41 @@ fn slow_a_run_outlasts_a_stall_that_is_longer_than_all_its_limits() {
     assert_ran_once(&suite);
 }
 
+/// Starts a run whose output goes to a file on its disk, and stalls that disk during a spec.
+fn start_with_stalled_log() -> (GeneratedSuite, Disk, Program) {
+    let (suite, disk, line) =
+        paused_suite(&[(["limits", "lease"], "15s"), (["limits", "heartbeat"], "1s")]);
+    let log = File::create(suite.scratch.path().join("run.log")).unwrap();
+    // With one thread, any task that waits for the log holds up all others.
+    let command = suite.command(&format!("DISK=log TOKIO_WORKER_THREADS=1 {line}"));
+    let mut run = Program::start_into(command, log);
+    assert!(suite.wait_for_pause(&mut run));
+    disk.stall();
+    disk.wait_until_felt();
+    (suite, disk, run)
+}
+
+#[test]
+fn slow_a_log_on_the_stalled_disk_expires_no_lease() {
+    let (suite, disk, run) = start_with_stalled_log();
+    // Longer than a lease lasts.
+    std::thread::sleep(Duration::from_secs(17));
+    disk.recover();
+    suite.unpause();
+    let _ = run.wait().expect(0);
+    assert_ran_once(&suite);
+    assert!(suite.read("run.log").contains(WAITING));
+}
+
+#[test]
+fn slow_signals_end_a_run_whose_log_is_stalled() {
+    let (suite, _disk, run) = start_with_stalled_log();
+    run.signal(SIGTERM);
+    wait_for("the teardown", || (teardowns(&suite) == 1).then_some(()));
+    run.signal_again(SIGTERM);
+    let _ = run.wait().expect(2);
+}
+
 #[test]
 fn a_run_waits_for_the_disk_while_it_opens_its_ledger() {
     let (suite, disk, line) = paused_suite(&[]);
@@ -74,9 +110,7 @@ fn a_process_whose_start_waits_for_the_disk_holds_up_nothing_else() {
     let (suite, disk, line) = paused_suite(&[]);
     disk.stall();
     let mut run = suite.start(&format!("DISK=frozen TOKIO_WORKER_THREADS=1 {line}"));
-    wait_for("the start of a process", || {
-        suite.scratch.path().join("stall.seen").exists().then_some(())
-    });
+    disk.wait_until_felt();
     // The coordinator answers this on the only thread of the runtime.
     suite.output("status", 0);
     disk.recover();

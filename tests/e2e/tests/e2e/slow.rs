@@ -5,5 +5,6 @@ mod host;
 mod large_reports;
 mod network;
 mod search;
+mod services;
 mod takeover;
 mod tracing;

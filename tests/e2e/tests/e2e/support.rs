@@ -1,5 +1,6 @@
 //! Helpers for several tests: clusters, services, networks, and processes.
 
+pub(crate) mod admin;
 pub(crate) mod aggregator_group;
 pub(crate) mod collector;
 pub(crate) mod disk;

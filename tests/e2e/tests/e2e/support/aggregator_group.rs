@@ -30,11 +30,25 @@ impl System {
 
     /// Starts all services in `scratch`, which may already contain the aggregators' data directories.
     pub(crate) fn start_in(scratch: Scratch) -> Self {
+        Self::start_with(scratch, "aggregator-one")
+    }
+
+    /// Starts everything, but the certificate of member 1 lacks its host name.
+    pub(crate) fn with_bad_certificate(scratch: Scratch) -> Self {
+        Self::start_with(scratch, "aggregator-misnamed")
+    }
+
+    /// `first_holder` names the certificate of member 1.
+    fn start_with(scratch: Scratch, first_holder: &str) -> Self {
         let host = loopback();
         scratch.certificates(&["--host", &host]);
+        let misnamed = ["pki", "issue", "aggregator", "--name", "misnamed", "--host", "other.test"];
+        let _ = scratch.run(misnamed).expect(0);
         let urls: Vec<String> = (1..=4).map(|node| format!("https://{host}:740{node}")).collect();
         let initial_members = (1..=3).map(|node| {
-            Some(scratch.start(initial_member_args(&urls, node, &data_dir_name(node))))
+            let holder = if node == 1 { first_holder } else { "aggregator-one" };
+            let args = initial_member_args(&urls, node, &data_dir_name(node));
+            Some(scratch.start(args.iter().map(|arg| arg.replace("aggregator-one", holder))))
         });
         let aggregators = initial_members.collect();
         let url = format!("https://{host}:7400");

@@ -1,6 +1,7 @@
 // Makes a local disk behave like one of a CI runner, or like a network drive. A program gets it through LD_PRELOAD.
 //
 //   DISK_STALL=FILE   syncs wait while the file exists
+//   DISK=log          so do writes to a file on standard output or error, which create FILE.seen
 //   DISK=frozen       instead, making the directory of a suite process waits, and creates FILE.seen
 //   DISK=nfs          a shared lock needs a file that is open for reading, and an exclusive one for writing
 //   DISK=no-locks     locks below a directory named "results" fail
@@ -43,14 +44,24 @@ int fsync(int fd) { return REAL(fsync)(after_stall(fd)); }
 
 int fdatasync(int fd) { return REAL(fdatasync)(after_stall(fd)); }
 
-int mkdir(const char *path, mode_t mode) {
+static void wait_visibly(void) {
   char seen[4096];
-  while (is("frozen") && strstr(path, "/s1p") && access(getenv("DISK_STALL"), F_OK) == 0) {
+  while (access(getenv("DISK_STALL"), F_OK) == 0) {
     snprintf(seen, sizeof seen, "%s.seen", getenv("DISK_STALL"));
     close(open(seen, O_CREAT | O_WRONLY | O_CLOEXEC, 0644));
     usleep(20000);
   }
+}
+
+int mkdir(const char *path, mode_t mode) {
+  if (is("frozen") && strstr(path, "/s1p")) wait_visibly();
   return REAL(mkdir)(path, mode);
+}
+
+ssize_t write(int fd, const void *bytes, size_t size) {
+  struct stat file;
+  if ((fd == 1 || fd == 2) && is("log") && fstat(fd, &file) == 0 && S_ISREG(file.st_mode)) wait_visibly();
+  return REAL(write)(fd, bytes, size);
 }
 
 int flock(int fd, int how) {

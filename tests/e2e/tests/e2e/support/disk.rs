@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use multibeam_e2e::Scratch;
+use multibeam_e2e::{Scratch, wait_for};
 
 /// The message that a run prints while its disk stalls.
 pub(crate) const WAITING: &str = "waiting for the disk";
@@ -33,6 +33,11 @@ impl Disk {
 
     pub(crate) fn stall(&self) {
         std::fs::write(&self.stall, "").unwrap();
+    }
+
+    /// Waits until the stall holds up a call that `disk.c` reports.
+    pub(crate) fn wait_until_felt(&self) {
+        wait_for("a stalled call", || self.stall.with_extension("seen").exists().then_some(()));
     }
 
     pub(crate) fn recover(&self) {

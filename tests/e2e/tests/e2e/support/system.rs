@@ -1,17 +1,20 @@
 //! A running system of services as separate processes, with mutual TLS.
 
 use std::path::Path;
+use std::process::Command;
 
 use multibeam_e2e::{Program, ProgramOutput, Results, RunFile, Scratch, wait_for};
 use nix::sys::signal::Signal;
 use serde_json::Value;
+
+use super::admin;
 
 /// A running system: an aggregator, a coordinator, two workers for cluster a, and one for cluster b.
 pub(crate) struct System<'a> {
     scratch: &'a Scratch,
     /// The URLs of the coordinators. At first, the first one is active.
     pub(crate) coordinators: Vec<String>,
-    aggregator: String,
+    pub(crate) aggregator: String,
     pub(crate) workers: Vec<Program>,
     /// The coordinator processes. A killed one is `None`.
     pub(crate) coordinator_programs: Vec<Option<Program>>,
@@ -49,7 +52,7 @@ impl<'a> System<'a> {
 
     fn servers(scratch: &'a Scratch, count: usize) -> Self {
         scratch.certificates(&[]);
-        let (aggregator_program, aggregator) = serve(scratch, "aggregator", &[]);
+        let (aggregator_program, aggregator) = serve(scratch, "aggregator", &strings(&admin::ARGS));
         let extra_args = strings(&["--aggregator", &aggregator]);
         let mut system = Self {
             scratch,
@@ -117,17 +120,26 @@ impl<'a> System<'a> {
         data: &str,
         extra_args: &[&str],
     ) -> Program {
+        Program::start(self.worker_command(cluster, holder, data, extra_args))
+    }
+
+    /// The command of a worker. A flag in `extra_args` replaces its default.
+    pub(crate) fn worker_command(
+        &self,
+        cluster: &str,
+        holder: &str,
+        data: &str,
+        extra_args: &[&str],
+    ) -> Command {
         let mut args = strings(&["worker", "--cluster", cluster, "--data", data]);
-        if !extra_args.contains(&"--processes") {
-            args.extend(strings(&["--processes", "2"]));
-        }
         args.extend(strings(extra_args));
-        for coordinator in &self.coordinators {
-            args.extend(strings(&["--coordinator", coordinator]));
+        let coordinators = self.coordinators.iter().map(|url| ["--coordinator", url]);
+        let defaults = [["--processes", "2"], ["--aggregator", &self.aggregator], admin::ARGS];
+        for flag in coordinators.chain(defaults).filter(|flag| !extra_args.contains(&flag[0])) {
+            args.extend(strings(&flag));
         }
-        args.extend(strings(&["--aggregator", &self.aggregator]));
         args.extend(certificate_args(&format!("worker-{holder}")));
-        self.scratch.start(args)
+        self.scratch.multibeam(args)
     }
 
     /// The arguments for a user's command with this system.

@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
-use multibeam_e2e::{Program, Scratch, loopback, program_path, wait_for};
+use multibeam_e2e::{Program, Scratch, loopback, program_path};
 use nix::sys::signal::Signal;
 
 use super::unit::Unit;
+use crate::support::admin;
 
 /// The service of a host.
 pub(crate) struct Service<'a> {
@@ -204,28 +203,17 @@ impl InstalledUnit {
 
     /// Fetches an admin endpoint. Returns the body if the status is 200.
     pub(crate) fn admin_get(&self, path: &str) -> Result<String, String> {
-        let request = || -> std::io::Result<String> {
-            let mut stream = TcpStream::connect(&self.admin)?;
-            stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())?;
-            let mut response = String::new();
-            stream.read_to_string(&mut response)?;
-            Ok(response)
-        };
-        let response = request().map_err(|error| format!("{}: {error}", self.admin))?;
-        let (head, body) = response.split_once("\r\n\r\n").ok_or("incomplete answer")?;
-        if head.starts_with("HTTP/1.0 200") { Ok(body.to_owned()) } else { Err(response) }
+        admin::get(&self.admin, path)
     }
 
     /// Waits until the service reports that it is not ready because of `reason`.
     pub(crate) fn wait_until_unready(&self, reason: &str) {
-        wait_for(&format!("{} to say {reason:?}", self.admin), || {
-            self.admin_get("/ready").err().filter(|answer| answer.contains(reason)).map(drop)
-        });
+        admin::wait_until_unready(&self.admin, reason);
     }
 
     /// Waits until it is ready.
     pub(crate) fn wait_until_ready(&self) {
-        wait_for(&format!("{} to be ready", self.admin), || self.is_ready().then_some(()));
+        admin::wait_until_ready(&self.admin);
     }
 }
 
