@@ -171,6 +171,11 @@ func act(ctx SpecContext, does string, id int) {
 	case "pass":
 	case "slow":
 		time.Sleep(30 * time.Millisecond)
+	case "wait":
+		select {
+		case <-ctx.Done():
+		case <-time.After(duration(value)):
+		}
 	case "fail":
 		Fail(fmt.Sprintf("node %d fails", id))
 	case "fail-in", "fail-on", "fail-with":
