@@ -3,9 +3,13 @@
 mod availability;
 mod fault;
 mod fault_free;
+mod hosts;
 mod lab;
 mod system;
 
 pub(crate) use fault::Fault;
 pub(crate) use fault_free::Suite;
-pub(crate) use system::{AGGREGATORS, BECAME_ACTIVE, COORDINATORS, ON_STANDBY, System, WORKERS};
+pub(crate) use hosts::{
+    AGGREGATORS, BECAME_ACTIVE, COORDINATORS, Hosts, REMOTE_USER, USER, WORKERS,
+};
+pub(crate) use system::{ON_STANDBY, System};

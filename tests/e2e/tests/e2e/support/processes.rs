@@ -130,7 +130,8 @@ impl SignalScope {
     }
 }
 
-fn tree(pid: i32) -> Vec<i32> {
+/// A process, followed by its descendants.
+pub(crate) fn tree(pid: i32) -> Vec<i32> {
     let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
     let children: String = threads
         .filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok())

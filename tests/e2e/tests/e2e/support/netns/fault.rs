@@ -9,6 +9,8 @@ pub(crate) enum Fault<'a> {
     InboundBlocked(&'a str),
     /// All packets between the host and each of the others are dropped.
     Partitioned(&'a str, &'a [&'a str]),
+    /// Packets from any of the first hosts to any of the second are dropped.
+    OneWay(&'a [&'a str], &'a [&'a str]),
     /// This percentage of the packets between the host and each of the others is lost.
     Lossy(&'a str, &'a [&'a str], u32),
 }
@@ -16,13 +18,13 @@ pub(crate) enum Fault<'a> {
 impl Fault<'_> {
     /// The router's rules for it. `address` returns the address of a host.
     fn rules(self, address: &impl Fn(&str) -> String) -> Vec<String> {
+        let one_way = |from: &[&str], to: &[&str], action: &str| {
+            let [from, to] =
+                [from, to].map(|hosts| Vec::from_iter(hosts.iter().map(|host| address(host))));
+            format!("ip saddr {{ {} }} ip daddr {{ {} }} {action}", from.join(", "), to.join(", "))
+        };
         let between = |source: &str, others: &[&str], action: &str| {
-            let others: Vec<String> = others.iter().map(|other| address(other)).collect();
-            let (source, others) = (address(source), others.join(", "));
-            vec![
-                format!("ip saddr {source} ip daddr {{ {others} }} {action}"),
-                format!("ip daddr {source} ip saddr {{ {others} }} {action}"),
-            ]
+            vec![one_way(&[source], others, action), one_way(others, &[source], action)]
         };
         match self {
             Self::Isolated(host) => {
@@ -31,6 +33,7 @@ impl Fault<'_> {
             }
             Self::InboundBlocked(host) => vec![format!("ip daddr {} drop", address(host))],
             Self::Partitioned(source, others) => between(source, others, "drop"),
+            Self::OneWay(from, to) => vec![one_way(from, to, "drop")],
             Self::Lossy(source, others, percent) => {
                 between(source, others, &format!("numgen random mod 100 < {percent} drop"))
             }

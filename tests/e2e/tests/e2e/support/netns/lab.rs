@@ -3,7 +3,7 @@
 
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt as _;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::sync::Once;
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -92,14 +92,30 @@ impl Lab {
 
     /// The address of a host.
     pub(crate) fn address(&self, host: &str) -> String {
+        format!("10.99.{}.2", self.subnet(host))
+    }
+
+    fn subnet(&self, host: &str) -> usize {
         let index = self.hosts.iter().position(|name| *name == host);
-        format!("10.99.{}.2", index.unwrap_or_else(|| panic!("no host {host}")) + 1)
+        index.unwrap_or_else(|| panic!("no host {host}")) + 1
     }
 
     /// Wraps a command so that it runs in the namespace of a host.
     pub(crate) fn on_host(&self, host: &str, command: &Command) -> Command {
+        self.wrap(host, &[], command)
+    }
+
+    /// Wraps a command so that it runs on a host as in a pod: as process 1, and with the name of the host. It becomes
+    /// the only child of the process that is started.
+    pub(crate) fn in_pod(&self, host: &str, command: &Command) -> Command {
+        let unshare = ["unshare", "--pid", "--uts", "--mount-proc", "--kill-child"];
+        let set_name = ["sh", "-c", r#"hostname "$0" && exec "$@""#, host];
+        self.wrap(host, &[&unshare[..], &set_name].concat(), command)
+    }
+
+    fn wrap(&self, host: &str, wrapper: &[&str], command: &Command) -> Command {
         let mut wrapped = Command::new("ip");
-        wrapped.args(["netns", "exec", &self.namespace(host)]);
+        wrapped.args(["netns", "exec", &self.namespace(host)]).args(wrapper).stdin(Stdio::null());
         wrapped.arg(command.get_program()).args(command.get_args());
         if let Some(directory) = command.get_current_dir() {
             wrapped.current_dir(directory);
@@ -120,6 +136,14 @@ impl Lab {
             &["ip", "netns", "exec", &self.namespace("router"), "nft", "-f", "-"],
             &script,
         );
+    }
+
+    /// Limits what a host receives to a rate such as `1mbit`. The router queues the rest, and loses nothing.
+    pub(crate) fn limit_download(&self, host: &str, rate: &str) {
+        let link = self.subnet(host);
+        let queue =
+            format!("qdisc replace dev to{link} root tbf rate {rate} burst 32k limit 16m\n");
+        run_or_panic(&["tc", "-n", &self.namespace("router"), "-batch", "-"], &queue);
     }
 
     /// The processes on a host.

@@ -2,24 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_e2e::{Program, ProgramOutput, Results, Scratch, wait_for};
+use multibeam_e2e::{Program, ProgramOutput, Results, wait_for};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use super::fault::Fault;
 use super::fault_free::{CLUSTERS, Suite};
-use super::lab::Lab;
+use super::hosts::{AGGREGATORS, BECAME_ACTIVE, COORDINATORS, Hosts, USER, WORKERS};
 
-/// The hosts of the aggregators.
-pub(crate) const AGGREGATORS: [&str; 3] = ["keep1", "keep2", "keep3"];
-/// The hosts of the coordinators. At first, the first one is active.
-pub(crate) const COORDINATORS: [&str; 2] = ["serve1", "serve2"];
-/// The hosts of the workers: two for each cluster. Their names start with that of the cluster.
-pub(crate) const WORKERS: [&str; 4] = ["a1", "a2", "b1", "b2"];
-const USER: &str = "user";
-
-/// What a coordinator logs when it becomes active.
-pub(crate) const BECAME_ACTIVE: &str = "became the active coordinator";
 /// What a coordinator logs when it goes on standby.
 pub(crate) const ON_STANDBY: &str = "on standby";
 /// What a worker logs when it has no coordinator.
@@ -36,19 +26,15 @@ pub(crate) struct System {
     programs: BTreeMap<&'static str, Program>,
     /// The process ids of workers that were killed.
     dead_workers: Vec<i32>,
-    lab: Lab,
-    scratch: Scratch,
+    hosts: Hosts,
 }
 
 impl System {
     /// Starts everything; `None` if networks cannot be created here.
     pub(crate) fn start() -> Option<Self> {
-        let services: Vec<_> = AGGREGATORS.into_iter().chain(COORDINATORS).chain(WORKERS).collect();
-        let lab = Lab::new(&[&services[..], &[USER]].concat())?;
-        let scratch = Scratch::new();
-        let mut this = Self { programs: BTreeMap::new(), dead_workers: Vec::new(), lab, scratch };
-        this.make_certificates();
-        for host in services {
+        let hosts = Hosts::new()?;
+        let mut this = Self { programs: BTreeMap::new(), dead_workers: Vec::new(), hosts };
+        for host in AGGREGATORS.into_iter().chain(COORDINATORS).chain(WORKERS) {
             this.start_on(host);
             if host == COORDINATORS[0] {
                 this.wait_for_log(host, BECAME_ACTIVE);
@@ -57,55 +43,9 @@ impl System {
         Some(this)
     }
 
-    fn make_certificates(&self) {
-        let _ = self.scratch.run(["pki", "ca"]).expect(0);
-        for (role, name, hosts) in [
-            ("aggregator", "all", &AGGREGATORS[..]),
-            ("coordinator", "all", &COORDINATORS),
-            ("worker", "a", &[]),
-            ("worker", "b", &[]),
-            ("user", "me", &[]),
-        ] {
-            let mut args = strings(&["pki", "issue", role, "--name", name]);
-            for host in hosts {
-                args.extend(strings(&["--host", &self.lab.address(host)]));
-            }
-            let _ = self.scratch.run(args).expect(0);
-        }
-    }
-
-    fn url(&self, host: &str) -> String {
-        format!("https://{}:7400", self.lab.address(host))
-    }
-
-    /// `--FLAG URL` for each of the hosts.
-    fn flags<'a>(&self, flag: &str, hosts: impl IntoIterator<Item = &'a str>) -> Vec<String> {
-        hosts.into_iter().flat_map(|host| [flag.to_owned(), self.url(host)]).collect()
-    }
-
     /// Starts the service of a host, with its old data if there is any.
     pub(crate) fn start_on(&mut self, host: &'static str) {
-        let listen = format!("{}:7400", self.lab.address(host));
-        let mut args;
-        if let Some(index) = AGGREGATORS.iter().position(|name| *name == host) {
-            let (node, data) = ((index + 1).to_string(), format!("data-{host}"));
-            args = strings(&["aggregator", "--node", &node, "--data", &data, "--listen", &listen]);
-            for (index, member) in (1..).zip(AGGREGATORS) {
-                args.extend(strings(&["--member", &format!("{index}={}", self.url(member))]));
-            }
-            args.extend(certificate("aggregator-all"));
-        } else if COORDINATORS.contains(&host) {
-            args = strings(&["coordinator", "--name", host, "--listen", &listen]);
-            args.extend(self.flags("--aggregator", AGGREGATORS));
-            args.extend(certificate("coordinator-all"));
-        } else {
-            let (cluster, data) = (&host[..1], format!("data-{host}"));
-            args = strings(&["worker", "--cluster", cluster, "--processes", "1", "--data", &data]);
-            args.extend(self.flags("--coordinator", COORDINATORS));
-            args.extend(self.flags("--aggregator", AGGREGATORS));
-            args.extend(certificate(&format!("worker-{cluster}")));
-        }
-        let program = Program::start(self.lab.on_host(host, &self.scratch.multibeam(args)));
+        let program = Program::start(self.hosts.lab.on_host(host, &self.hosts.service(host, 1)));
         assert!(self.programs.insert(host, program).is_none(), "{host} has a program already");
     }
 
@@ -116,13 +56,13 @@ impl System {
 
     /// Kills everything on a host like a power failure: no connection is closed.
     pub(crate) fn crash(&mut self, host: &'static str) {
-        self.lab.set_faults(&[Fault::Isolated(host)]);
+        self.hosts.lab.set_faults(&[Fault::Isolated(host)]);
         self.kill(host);
     }
 
     /// Kills everything on a host. The kernel closes its connections.
     pub(crate) fn kill(&mut self, host: &'static str) {
-        self.lab.kill_all(host);
+        self.hosts.lab.kill_all(host);
         let program = self.programs.remove(host).unwrap();
         if WORKERS.contains(&host) {
             self.dead_workers.push(program.pid());
@@ -132,14 +72,14 @@ impl System {
 
     /// Sets exactly these faults in the network.
     pub(crate) fn set_faults(&self, faults: &[Fault<'_>]) {
-        self.lab.set_faults(faults);
+        self.hosts.lab.set_faults(faults);
     }
 
     /// Starts a run of a suite in which workers have this lease, and waits until all workers take part.
     pub(crate) fn submit(&self, suite: Suite, lease: &str) -> Run {
         let file = suite.run_file(true);
         let limits = json!({"grace": "2s", "lease": lease, "heartbeat": "1s"});
-        let path = self.scratch.run_file("run.yaml", file.set(&["limits"], limits));
+        let path = self.hosts.scratch.run_file("run.yaml", file.set(&["limits"], limits));
         let submit = self.user(&["run", "--detach", "-f", path.to_str().unwrap()]).expect(0);
         let run = Run { suite, name: submit.stdout.trim().to_owned() };
         // Serial specs only need one process per cluster.
@@ -158,10 +98,10 @@ impl System {
     /// Waits until this many Serial specs have ended on a cluster, and returns the host that runs them.
     pub(crate) fn wait_for_serial_specs(&self, cluster: &str, count: usize) -> &'static str {
         wait_for(&format!("{count} Serial specs on {cluster}"), || {
-            let lines = self.scratch.trace(cluster);
+            let lines = self.hosts.scratch.trace(cluster);
             let ended = lines.iter().filter(|line| line.event == "end" && line.serial);
             let pid = ended.clone().nth(count - 1)?.pid;
-            WORKERS.into_iter().find(|host| self.lab.processes(host).contains(&pid))
+            WORKERS.into_iter().find(|host| self.hosts.lab.processes(host).contains(&pid))
         })
     }
 
@@ -180,7 +120,7 @@ impl System {
 
     /// How many events of a kind are in the trace, by suite process.
     fn lines(&self, event: &str) -> BTreeMap<i32, usize> {
-        let lines = CLUSTERS.iter().flat_map(|cluster| self.scratch.trace(cluster));
+        let lines = CLUSTERS.iter().flat_map(|cluster| self.hosts.scratch.trace(cluster));
         let mut counts = BTreeMap::new();
         for line in lines.filter(|line| line.event == event) {
             *counts.entry(line.pid).or_default() += 1;
@@ -193,7 +133,7 @@ impl System {
         let mut pids_by_host: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
         wait_for(&format!("{more} times {event:?} of every worker"), || {
             for host in WORKERS.iter().filter(|host| self.programs.contains_key(**host)) {
-                pids_by_host.entry(host).or_default().extend(self.lab.processes(host));
+                pids_by_host.entry(host).or_default().extend(self.hosts.lab.processes(host));
             }
             let now = self.lines(event);
             let has_progressed = |pid: &i32| {
@@ -207,9 +147,10 @@ impl System {
 
     /// The members, according to one of these aggregators.
     fn members(&self, hosts: &[&str]) -> Option<Vec<Value>> {
-        let mut args = strings(&["aggregator", "list", "--json"]);
-        args.extend(self.flags("--aggregator", hosts.iter().copied()));
-        let list: Value = serde_json::from_str(&self.user_command(args).stdout).ok()?;
+        let mut command = self.hosts.command(USER, &["aggregator", "list", "--json"]);
+        command.args(self.hosts.flags("--aggregator", hosts));
+        let output = Program::start(self.hosts.lab.on_host(USER, &command)).wait();
+        let list: Value = serde_json::from_str(&output.stdout).ok()?;
         Some(list["members"].as_array()?.clone())
     }
 
@@ -253,14 +194,7 @@ impl System {
 
     /// Runs a user's command with the coordinators.
     fn user(&self, args: &[&str]) -> ProgramOutput {
-        let mut args = strings(args);
-        args.extend(self.flags("--endpoint", COORDINATORS));
-        self.user_command(args)
-    }
-
-    fn user_command(&self, mut args: Vec<String>) -> ProgramOutput {
-        args.extend(certificate("user-me"));
-        Program::start(self.lab.on_host(USER, &self.scratch.multibeam(args))).wait()
+        Program::start(self.hosts.client(USER, args)).wait()
     }
 
     /// Waits for the end of a run, and checks that the results are the same as without faults.
@@ -272,17 +206,8 @@ impl System {
             (output.code() != 4).then_some(output)
         })
         .expect(suite.code());
-        let to = self.scratch.path().join("fetched");
+        let to = self.hosts.scratch.path().join("fetched");
         let _ = self.user(&["results", name, "--to", to.to_str().unwrap()]).expect(0);
-        suite.assert_same_as_fault_free(&self.scratch, &Results::at(to), &self.dead_workers);
+        suite.assert_same_as_fault_free(&self.hosts.scratch, &Results::at(to), &self.dead_workers);
     }
-}
-
-fn strings(texts: &[&str]) -> Vec<String> {
-    texts.iter().map(|text| (*text).to_owned()).collect()
-}
-
-fn certificate(holder: &str) -> Vec<String> {
-    let (cert, key) = (format!("pki/{holder}.pem"), format!("pki/{holder}.key"));
-    strings(&["--ca", "pki/ca.pem", "--cert", &cert, "--key", &key])
 }
