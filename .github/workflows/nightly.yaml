@@ -54,3 +54,31 @@ jobs:
         with:
           name: soak
           path: target/soak
+
+  # This search needs root for its namespaces and mounts, so the job above skips it.
+  services:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    container:
+      image: rust:1.95.0-trixie
+      options: --privileged --init
+    env:
+      MULTIBEAM_NETWORK_TESTS: required
+      MULTIBEAM_DISK_TESTS: required
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v7
+        with:
+          go-version: stable
+          cache: false
+      - run: tools/soak services
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: services
+          path: |
+            target/soak
+            /tmp/mb-e2e-*/logs
+            /tmp/mb-e2e-*/plan.txt

@@ -31,5 +31,5 @@ pub use report::{Report, SpecLine};
 pub use results::Results;
 pub use runfile::{RunFile, zoo};
 pub use scratch::Scratch;
-pub use search::search;
+pub use search::{search, search_side_by_side};
 pub use surface::Surface;

@@ -7,4 +7,5 @@ mod gate;
 mod ginkgo;
 mod options;
 mod secrets;
+mod services;
 mod signals;
