@@ -70,6 +70,10 @@ pub const STANDBY_METADATA_KEY: &str = "multibeam-standby";
 #[doc(hidden)]
 pub const LEDGER_OUTAGE_KEY: &str = "multibeam-ledger-outage-bin";
 
+/// A metadata key of a worker's `Work` call: no active coordinator has answered this worker for a while.
+#[doc(hidden)]
+pub const STRANDED_WORKER_KEY: &str = "multibeam-stranded";
+
 /// A metadata key of a `FAILED_PRECONDITION` status: the sending aggregator's data directory differs from the one that
 /// its peers remember.
 pub const DIRECTORY_MISMATCH_KEY: &str = "multibeam-disowned";

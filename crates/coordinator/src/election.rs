@@ -6,9 +6,11 @@
 //! before a successor can take over. So if a worker does not connect to the successor within one lease period, the
 //! worker's lease has expired and its suite processes are dead.
 //!
-//! A coordinator that shuts down cleanly resigns, so that a successor can take over at once.
+//! A coordinator that shuts down cleanly resigns, so that a successor can take over at once. A standby also
+//! replaces an active coordinator that workers cannot reach.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use multibeam_model::{Epoch, RunId};
@@ -26,6 +28,7 @@ use crate::ledger::Ledger;
 use crate::messages::ActiveHub;
 use crate::messages::HubMessage;
 use crate::metrics::CoordinatorMetrics;
+use crate::stranded::StrandedWorkers;
 use crate::takeover::{self, RunSync};
 
 /// How often the active coordinator sends a heartbeat to the ledger.
@@ -55,6 +58,8 @@ pub struct Hub {
     pub(crate) spawner: Spawner,
     pub(crate) ledger: Ledger,
     pub(crate) run_sync: Arc<RunSync>,
+    /// Set when a worker calls that has not reached an active coordinator for a while.
+    pub(crate) has_stranded_worker: Arc<AtomicBool>,
     role: watch::Receiver<Role>,
     metrics: CoordinatorMetrics,
     /// Whether [`Hub::role_changed`] has returned at least once.
@@ -101,6 +106,7 @@ impl Hub {
             spawner: spawner.clone(),
             ledger,
             run_sync: Arc::default(),
+            has_stranded_worker: Arc::default(),
             role,
             metrics,
             has_reported_role: false,
@@ -125,9 +131,11 @@ impl Hub {
         let (run_sync, monitored) = (Arc::default(), ledger.clone());
         spawner
             .spawn_until_drain("ledger check", async move { match monitored.monitor().await {} });
+        let has_stranded_worker = Arc::default();
         let candidate = Candidate {
             ledger: ledger.clone(),
             run_sync: Arc::clone(&run_sync),
+            has_stranded_worker: Arc::clone(&has_stranded_worker),
             name,
             host,
             take_over,
@@ -138,7 +146,15 @@ impl Hub {
         spawner.spawn("hub", async move {
             candidate.run(drain).await;
         });
-        Self { spawner: spawner.clone(), ledger, run_sync, role, metrics, has_reported_role: false }
+        Self {
+            spawner: spawner.clone(),
+            ledger,
+            run_sync,
+            has_stranded_worker,
+            role,
+            metrics,
+            has_reported_role: false,
+        }
     }
 
     /// Registers the `coordinator_*` metrics: work in progress, and counts of assigned and lost attempts.
@@ -198,6 +214,7 @@ impl Hub {
             spawner,
             ledger,
             run_sync: Arc::default(),
+            has_stranded_worker: Arc::default(),
             role,
             metrics: CoordinatorMetrics::default(),
             has_reported_role: false,
@@ -240,6 +257,7 @@ impl Hub {
 struct Candidate {
     ledger: Ledger,
     run_sync: Arc<RunSync>,
+    has_stranded_worker: Arc<AtomicBool>,
     name: String,
     host: String,
     /// Whether the next claim replaces even a live coordinator.
@@ -253,6 +271,7 @@ impl Candidate {
     async fn run(mut self, drain: Drain) {
         let shutdown = drain.clone().requested();
         tokio::pin!(shutdown);
+        let mut stranded = StrandedWorkers::default();
         loop {
             let claim = self.ledger.claim_active_role(&self.name, self.take_over);
             let claimed = tokio::select! {
@@ -267,12 +286,24 @@ impl Candidate {
                         self.resign(epoch).await;
                         return;
                     }
-                    // This coordinator was replaced. Only its first claim may be forced, or it would now evict its
+                    // This coordinator was replaced. Its next claim must not be forced, or it would now evict its
                     // successor.
                     self.take_over = false;
+                    stranded.on_active();
                     self.stand_by("another one, since a moment ago");
                 }
-                Ok(Err(other)) => self.stand_by(&other.0),
+                Ok(Err(other)) => {
+                    self.stand_by(&other.0);
+                    let has_called = self.has_stranded_worker.swap(false, Ordering::Relaxed);
+                    self.take_over = stranded.on_claim_refused(has_called);
+                    if self.take_over {
+                        tracing::warn!(
+                            active = other.0,
+                            "taking over, because a worker cannot reach the active coordinator"
+                        );
+                        continue;
+                    }
+                }
                 Err(status) => {
                     tracing::error!(code = ?status.code(), message = status.message(), "the ledger did not accept a request to become the active coordinator");
                 }

@@ -32,6 +32,7 @@ mod reconcile;
 mod run;
 mod service;
 pub mod spec;
+mod stranded;
 mod survivors;
 mod takeover;
 mod workers;

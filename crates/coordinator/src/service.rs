@@ -21,10 +21,10 @@ use multibeam_model::load::Load;
 use multibeam_model::measurement::Measurement;
 use multibeam_model::run::SuiteSpec;
 use multibeam_model::{RunId, TargetId};
-use multibeam_proto::LEDGER_OUTAGE_KEY;
 use multibeam_proto::aggregator::v1::RunState;
 use multibeam_proto::coordinator::v1 as wire;
 use multibeam_proto::coordinator::v1::coordinator_server::Coordinator;
+use multibeam_proto::{LEDGER_OUTAGE_KEY, STRANDED_WORKER_KEY};
 use multibeam_rt::access::Peer;
 use multibeam_text::sanitize_line;
 use tokio::sync::mpsc;
@@ -163,6 +163,7 @@ impl Coordinator for CoordinatorService {
         let ledger_outage = request.metadata().get_bin(LEDGER_OUTAGE_KEY).map(|reason| {
             sanitize_line(&String::from_utf8_lossy(&reason.to_bytes().unwrap_or_default()))
         });
+        let is_stranded = request.metadata().contains_key(STRANDED_WORKER_KEY);
         let mut messages = request.into_inner();
         let first = messages.message().await?;
         let first = first.ok_or_else(|| Status::invalid_argument("expected a hello"))?;
@@ -179,7 +180,9 @@ impl Coordinator for CoordinatorService {
         let number = self.next_stream_id.fetch_add(1, Ordering::Relaxed);
         let worker = hello.worker.clone();
         // The stream is tied to the current hub, so it closes when this coordinator stops being active.
-        let active = self.hub.require_active()?;
+        let active = self.hub.require_active().inspect_err(|_| {
+            self.hub.has_stranded_worker.fetch_or(is_stranded, Ordering::Relaxed);
+        })?;
         let inbox = active.inbox.clone();
         hello.slots = load.map_or(hello.slots, |load| load.processes);
         active.send(HubMessage::Connected { hello, ledger_outage, stream: number, sender }).await?;

@@ -10,9 +10,9 @@ use super::AgentError;
 use multibeam_model::link::{CoordinatorMessage, Hello, WorkerMessage};
 use multibeam_model::load::Load;
 use multibeam_model::relay::{Inbox, Outbox};
-use multibeam_proto::LEDGER_OUTAGE_KEY;
 use multibeam_proto::coordinator::v1 as wire;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
+use multibeam_proto::{LEDGER_OUTAGE_KEY, STRANDED_WORKER_KEY};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::replicas::{Refusals, Replicas};
 use tokio::sync::{mpsc, watch};
@@ -36,6 +36,9 @@ const STANDBY_PAUSE: Duration = Duration::from_secs(1);
 /// For this long after its start, a worker does not warn of a missing coordinator. This exceeds the time that a new
 /// coordinator takes to become active.
 const STARTUP_GRACE: Duration = Duration::from_secs(30);
+
+/// After this long without a stream, a worker tells the standbys that it cannot reach the active coordinator.
+const STRANDED_TIME: Duration = Duration::from_secs(5);
 
 /// How much of the reason for a ledger outage is sent, so that it fits into the request's headers.
 const MAX_OUTAGE_BYTES: usize = 4 << 10;
@@ -131,12 +134,14 @@ impl CoordinatorLink {
         }
         let (mut pause, mut refusals) = (RECONNECT_PAUSES.0, Refusals::default());
         let started_at = Instant::now();
+        let mut disconnected_at = started_at;
         loop {
             let url = self.coordinators.current_url().to_owned();
-            let stream_end = match self.connect().await {
+            let stream_end = match self.connect(disconnected_at.elapsed() >= STRANDED_TIME).await {
                 Ok((stream, sender)) => {
                     (pause, refusals) = (RECONNECT_PAUSES.0, Refusals::default());
                     let stream_end = self.relay(stream, sender).await;
+                    disconnected_at = Instant::now();
                     // A broken stream gives no hint of which coordinator is active now, so try the next one in the
                     // list.
                     if matches!(stream_end, StreamEnd::Failed(_)) {
@@ -194,6 +199,7 @@ impl CoordinatorLink {
 
     async fn connect(
         &mut self,
+        is_stranded: bool,
     ) -> Result<(Streaming<wire::CoordinatorMessage>, mpsc::Sender<wire::WorkerMessage>), StreamEnd>
     {
         let (sender, stream) = mpsc::channel(STREAM_QUEUE_CAPACITY);
@@ -202,6 +208,9 @@ impl CoordinatorLink {
         sender.send(hello).await.expect("the receiver is in this function");
         let idle_timeout = *self.idle_timeout.borrow();
         let mut request = Request::new(ReceiverStream::new(stream));
+        if is_stranded {
+            request.metadata_mut().insert(STRANDED_WORKER_KEY, MetadataValue::from_static("true"));
+        }
         let outage = self.aggregators.as_ref().and_then(Replicas::outage);
         self.announced_outage = outage.map(|outage| outage.message().to_owned());
         if let Some(reason) = &self.announced_outage {
