@@ -39,6 +39,9 @@ const PEER_EVENT_CAPACITY: usize = 1024;
 /// How often to check for a leader, to update `/ready`.
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
+/// How long a shutdown waits for a ledger that is still being opened.
+const OPEN_GRACE: Duration = Duration::from_secs(5);
+
 /// The configuration of an aggregator.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -66,7 +69,8 @@ pub struct Settings {
 /// Serves a ledger, alone or as a member of a group, until a signal arrives.
 ///
 /// A watchdog checks the ledger's thread on a schedule (`Setup::looks`). If that thread hangs
-/// (`LedgerError::Standstill`), a clean shutdown is impossible: the error is reported, and `abort` is called.
+/// (`LedgerError::Standstill`), a clean shutdown is impossible: the error is reported, and `abort` is called. So it is
+/// if the ledger is still not open 5 s after a signal.
 ///
 /// # Errors
 /// When the aggregator cannot start, or fails while running.
@@ -87,14 +91,19 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
         let (settings, security, spawner) = (settings.clone(), security.clone(), spawner.clone());
         move || open_ledger(settings, (node, address), membership, security, spawner)
     };
-    // A long log takes a while to replay. It is safe to exit at any point of that.
-    let (ledger, peers, peer_identities) = tokio::select! {
-        opened = tokio::task::spawn_blocking(open) => opened.or_fail(ErrorKind::Environment)??,
-        asked = signals.recv() => {
-            tracing::info!(%asked, "ended: before the ledger was open");
-            return Ok(());
-        }
+    let mut opening = tokio::task::spawn_blocking(open);
+    let (opened, early_signal) = tokio::select! {
+        opened = &mut opening => (opened, None),
+        asked = signals.recv() => match tokio::time::timeout(OPEN_GRACE, opening).await {
+            Ok(opened) => (opened, Some(asked)),
+            // It is safe to exit at any point of replaying the log, but that thread cannot be stopped.
+            Err(_) => {
+                tracing::warn!(%asked, "ended: forced before the ledger was open");
+                abort()
+            }
+        },
     };
+    let (ledger, peers, peer_identities) = opened.or_fail(ErrorKind::Environment)??;
     let client_security = security.clone();
     let forwarder = LeaderForwarder::new(Arc::new(move |address: &str| {
         client_security.channel(address).map_err(|error| tonic::Status::internal(error.to_string()))
@@ -126,6 +135,7 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
     tracing::info!(address = %bound_address, %node, data = %settings.data.display(), "aggregator ready");
     serving.set_ready();
     let shutdown_reason = tokio::select! {
+        Some(signal) = std::future::ready(early_signal) => ShutdownReason::Signal(signal),
         signal = signals.recv() => ShutdownReason::Signal(signal),
         stopped = ledger.stopped() => match stopped {
             Ok(()) => ShutdownReason::Finished(Ok(())),
