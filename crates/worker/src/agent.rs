@@ -258,6 +258,10 @@ impl Agent {
                             CoordinatorMessage::Welcome { .. } | CoordinatorMessage::Process { .. }
                         );
                         knows_active_runs |= matches!(message, CoordinatorMessage::HeartbeatAck { .. });
+                        // Little may be left of the lease, so renew it before new specs start.
+                        if matches!(message, CoordinatorMessage::Welcome { .. }) {
+                            last_heartbeat = None;
+                        }
                         self.runs.handle(message, contexts).await;
                         if changes_hello {
                             hello_tx.send_replace(self.hello());

@@ -6,7 +6,9 @@ use std::convert::Infallible;
 
 use bytes::Bytes;
 use multibeam_model::RunId;
-use multibeam_model::command::{Change, Command, PART_BYTES, PayloadPart, Reply, ReportId};
+use multibeam_model::command::{
+    Change, Command, PART_BYTES, PayloadPart, Refusal, Reply, ReportId,
+};
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::aggregator::v1::ReportRequest;
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
@@ -107,14 +109,21 @@ impl LedgerUploader {
     async fn propose(&self, change: Change) -> Result<Reply, LedgerUploadError> {
         let command = Command::Run { run: self.run.clone(), change };
         let bytes = Bytes::from(command.encode());
-        let replies = self
-            .aggregators
-            .upload(bytes.len(), |server| report(server, vec![bytes.clone()]))
-            .await;
-        let replies =
-            replies.map_err(|status| LedgerUploadError::Refused(status.message().to_owned()))?;
-        let reply = replies.first().and_then(|bytes| Reply::decode(bytes).ok());
-        reply.ok_or(LedgerUploadError::UnreadableReply)
+        let store = |server| async {
+            let replies = report(server, vec![bytes.clone()]).await?;
+            match replies.first().and_then(|bytes| Reply::decode(bytes).ok()) {
+                // The coordinator's ledger has every run that is under way.
+                Some(Reply::Refused(Refusal::NoSuchRun)) => Err(Status::unavailable(format!(
+                    "it has no run {} (hint: give the worker the aggregators of its coordinator)",
+                    self.run
+                ))),
+                reply => Ok(reply),
+            }
+        };
+        match self.aggregators.upload(bytes.len(), store).await {
+            Ok(reply) => reply.ok_or(LedgerUploadError::UnreadableReply),
+            Err(status) => Err(LedgerUploadError::Refused(status.message().to_owned())),
+        }
     }
 }
 
