@@ -66,7 +66,8 @@ pub const MAX_FILE_BYTES: usize = 32 << 20;
 pub const STANDBY_METADATA_KEY: &str = "multibeam-standby";
 
 /// A metadata key for the sender's reason why it cannot use the ledger. A worker sets it on its `Work` call. A
-/// coordinator sets it on the `NOT_FOUND` of a `Status` call, because another one may have replaced it unnoticed.
+/// standby sets it on its refusals, because it cannot take over. The active coordinator sets it on the `NOT_FOUND` of a
+/// `Status` call, because another one may have replaced it unnoticed.
 #[doc(hidden)]
 pub const LEDGER_OUTAGE_KEY: &str = "multibeam-ledger-outage-bin";
 

@@ -239,7 +239,7 @@ impl Hub {
                 });
                 let flag = tonic::metadata::MetadataValue::from_static("true");
                 status.metadata_mut().insert(multibeam_proto::STANDBY_METADATA_KEY, flag);
-                Err(status)
+                Err(self.ledger.mark_if_cut_off(status))
             }
         }
     }

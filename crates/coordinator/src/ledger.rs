@@ -7,16 +7,17 @@ use multibeam_history::History;
 use multibeam_model::command::{Command, Refusal, Reply};
 use multibeam_model::record::{RECORD_FORMAT, RunRecord};
 use multibeam_model::{Epoch, RunId, TargetId};
-use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
 use multibeam_proto::aggregator::v1::{
     AttendRequest, Chunk, ListRunsRequest, ProposeRequest, ProposeResponse, ReadCatalogRequest,
     ReadHistoryRequest, ReadRunRequest, RunRow,
 };
+use multibeam_proto::{LEDGER_OUTAGE_KEY, MAX_MESSAGE_BYTES};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::replicas::Replicas;
 use multibeam_rt::trace::InjectTraceContext;
-use tonic::{Response, Status, Streaming};
+use tonic::metadata::MetadataValue;
+use tonic::{Code, Response, Status, Streaming};
 
 use crate::clock::wall_time;
 
@@ -44,6 +45,17 @@ impl Ledger {
     /// Why the ledger cannot be used, as a message; `None` while it can.
     pub(crate) fn outage(&self) -> Option<String> {
         self.aggregators.outage().map(|outage| outage.message().to_owned())
+    }
+
+    /// Adds to an error for a client that this coordinator cannot reach the ledger, if that is so.
+    pub(crate) fn mark_if_cut_off(&self, mut status: Status) -> Status {
+        if let Some(outage) =
+            self.aggregators.outage().filter(|outage| outage.code() == Code::Unavailable)
+        {
+            let reason = MetadataValue::from_bytes(outage.message().as_bytes());
+            status.metadata_mut().insert_bin(LEDGER_OUTAGE_KEY, reason);
+        }
+        status
     }
 
     /// Keeps [`Ledger::outage`] current. An empty proposal asks whether the ledger would accept reports.

@@ -300,7 +300,10 @@ impl Coordinator for CoordinatorService {
         _request: Request<wire::ListRunsRequest>,
     ) -> Result<Response<wire::ListRunsResponse>, Status> {
         let _ = self.hub.require_active()?;
-        let mut runs = self.hub.ledger.list_runs().await?;
+        let mut runs = match self.hub.ledger.list_runs().await {
+            Ok(runs) => runs,
+            Err(status) => return Err(self.with_hint_for_cancel(status).await),
+        };
         // Only this coordinator knows which runs are queued.
         let waits_for = self.hub.ask(|reply| HubMessage::ListQueuedRuns { reply }).await?;
         for row in runs.iter_mut().filter(|row| row.state() == RunState::Running) {

@@ -243,18 +243,24 @@ impl Endpoints {
         let is_usable_leader = |server: &Server| {
             leader == Some(server.url.as_str()) && !server.was_recently_unreachable()
         };
-        let unavailable = tonic::Code::Unavailable as i32;
-        let status = headers.get("grpc-status").and_then(|status| status.to_str().ok());
         match self.servers.iter().position(is_usable_leader) {
             Some(server_index) => {
                 let (from, to) = (channel_id.server_index, server_index);
                 let _ =
                     self.current.compare_exchange(from, to, Ordering::Relaxed, Ordering::Relaxed);
             }
-            None if status == Some(unavailable.to_string().as_str()) => self.fail_over(channel_id),
+            None if is_unavailable(headers) => self.fail_over(channel_id),
             None => {}
         }
     }
+}
+
+/// Whether a response with these headers has the status `UNAVAILABLE`.
+fn is_unavailable(headers: &HeaderMap) -> bool {
+    let status = headers.get("grpc-status");
+    status.is_some_and(|status| {
+        tonic::Code::from_bytes(status.as_bytes()) == tonic::Code::Unavailable
+    })
 }
 
 impl From<Channel> for Endpoints {

@@ -59,6 +59,18 @@ impl CoordinatorService {
         )))
     }
 
+    /// Adds the newest unfinished run to an error from listing runs, because a forced cancel then needs its id.
+    pub(super) async fn with_hint_for_cancel(&self, status: Status) -> Status {
+        let runs = self.hub.ask(|reply| HubMessage::ListRuns { reply }).await;
+        let Some(run) = runs.ok().and_then(|mut runs| runs.unfinished.pop_last()) else {
+            return status;
+        };
+        let hint = format!(
+            "`multibeam status {run}` and `multibeam cancel --force {run}` work without the ledger"
+        );
+        Status::new(status.code(), format!("{} (hint: {hint})", status.message()))
+    }
+
     /// Whether a run has ended. The ledger is not queried for a run in progress, so that the run can be killed while
     /// the ledger is unavailable.
     async fn has_ended(&self, run: &RunId) -> Result<bool, Status> {

@@ -2,12 +2,10 @@
 
 use multibeam_model::RunId;
 use multibeam_model::event::EventKind;
-use multibeam_proto::LEDGER_OUTAGE_KEY;
 use multibeam_proto::coordinator::v1 as wire;
 use multibeam_proto::coordinator::v1::watch_response::Update;
 use tokio::sync::{broadcast, mpsc};
-use tonic::metadata::MetadataValue;
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::{CoordinatorService, to_json_bytes};
 use crate::messages::HubMessage;
@@ -19,15 +17,9 @@ impl CoordinatorService {
         let subscription =
             self.hub.ask(|reply| HubMessage::Watch { run: run.clone(), reply }).await?;
         subscription.ok_or_else(|| {
-            let mut status = Status::not_found(format!(
+            self.hub.ledger.mark_if_cut_off(Status::not_found(format!(
                 "run {run} is not running (hint: `multibeam runs` lists all runs)"
-            ));
-            let outage = self.hub.ledger.aggregators.outage();
-            if let Some(outage) = outage.filter(|outage| outage.code() == Code::Unavailable) {
-                let reason = MetadataValue::from_bytes(outage.message().as_bytes());
-                status.metadata_mut().insert_bin(LEDGER_OUTAGE_KEY, reason);
-            }
-            status
+            )))
         })
     }
 

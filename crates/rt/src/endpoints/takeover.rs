@@ -2,28 +2,27 @@
 
 use std::time::Duration;
 
-use http::{Request, Response};
+use http::{HeaderMap, Request, Response};
 use http_body_util::{BodyExt as _, Full};
 use tokio::time::Instant;
 use tonic::body::Body;
 use tower::ServiceExt as _;
 
-use super::Endpoints;
+use super::{Endpoints, is_unavailable};
 
 /// The pause after each server was asked.
 const ROUND_PAUSE: Duration = Duration::from_millis(500);
 
-/// How many rounds may pass without an answer from any standby. Behind one address, the second one may reach another
-/// server.
-const MAX_ROUNDS_WITHOUT_STANDBY: usize = 2;
+/// How many servers are asked at least. Behind one address, a second call may reach another one.
+const MIN_CALLS: usize = 2;
 
 /// How calls survive a takeover, for a service with one active server and its standbys.
 #[derive(Debug)]
 pub struct Takeover {
     /// Whether the method at this path is safe to repeat. Its request must not be a stream.
     pub is_repeatable: fn(&str) -> bool,
-    /// The response header with which a standby refuses a call.
-    pub standby_header: &'static str,
+    /// Whether the refusal with these headers is from a standby that is able to take over.
+    pub is_ready_standby: fn(&HeaderMap) -> bool,
     /// How long to wait for a standby to become active.
     pub timeout: Duration,
 }
@@ -33,7 +32,8 @@ impl Takeover {
         (self.is_repeatable)(request.uri().path())
     }
 
-    /// Returns the first answer of an active server, or else the last result.
+    /// Returns the first answer other than `UNAVAILABLE`. Fails when no server is left that could take over, with the
+    /// first reason that a server has given.
     pub(super) async fn call(
         &self,
         endpoints: Endpoints,
@@ -45,21 +45,22 @@ impl Takeover {
             Err(status) => return Ok(status.into_http()),
         };
         let (deadline, servers) = (Instant::now() + self.timeout, endpoints.servers.len());
-        let (mut calls, mut calls_without_standby) = (0, 0);
+        let (mut calls, mut calls_without_standby, mut first_refusal) = (0, 0, None);
         loop {
             let request = Request::from_parts(head.clone(), Body::new(Full::new(body.clone())));
             let result = endpoints.current_server().oneshot(request).await;
-            calls += 1;
-            calls_without_standby = match &result {
-                Ok(response) if response.headers().contains_key(self.standby_header) => 0,
-                Ok(_) => return result,
-                Err(_) => calls_without_standby + 1,
-            };
-            if calls_without_standby >= MAX_ROUNDS_WITHOUT_STANDBY * servers
-                || Instant::now() >= deadline
-            {
-                return result;
+            (calls, calls_without_standby) = (calls + 1, calls_without_standby + 1);
+            match &result {
+                Ok(response) if !is_unavailable(response.headers()) => return result,
+                Ok(response) if (self.is_ready_standby)(response.headers()) => {
+                    calls_without_standby = 0
+                }
+                _ => {}
             }
+            if calls_without_standby >= servers.max(MIN_CALLS) || Instant::now() >= deadline {
+                return first_refusal.map_or(result, Ok);
+            }
+            first_refusal = first_refusal.or(result.ok().filter(|_| calls_without_standby > 0));
             if calls % servers == 0 {
                 tokio::time::sleep(ROUND_PAUSE).await;
             }
@@ -84,7 +85,7 @@ mod tests {
 
     static TAKEOVER: Takeover = Takeover {
         is_repeatable: |path| path.ends_with("/Propose"),
-        standby_header: "standby",
+        is_ready_standby: |headers| headers.contains_key("standby"),
         timeout: Duration::from_secs(60),
     };
 

@@ -61,13 +61,15 @@ pub fn endpoints_with_security(urls: &[String], security: &Security) -> Result<E
 /// How long to wait for a standby coordinator to take over, for example because the active one hangs.
 const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Lets a user's calls continue at the standby if their coordinator fails. A second `Submit` would start a second run,
+/// Lets a user's calls continue at the standby if their coordinator fails or loses the ledger. A second `Submit` would start a second run,
 /// and the other two exceptions are streams.
 static TAKEOVER: Takeover = Takeover {
     is_repeatable: |path| {
         !matches!(path.rsplit('/').next(), Some("Submit" | "Work" | "UploadCatalog"))
     },
-    standby_header: STANDBY_METADATA_KEY,
+    is_ready_standby: |headers| {
+        headers.contains_key(STANDBY_METADATA_KEY) && !headers.contains_key(LEDGER_OUTAGE_KEY)
+    },
     timeout: ACTIVATION_TIMEOUT,
 };
 

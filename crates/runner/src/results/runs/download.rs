@@ -109,10 +109,14 @@ impl<T: Part> Download<T> {
                 Ok(message) => return Ok(message),
                 Err(error) => error,
             };
-            if self.stream.take().is_some_and(|(_, opened)| opened.elapsed() >= STEADY_TIME) {
+            let opened_at = self.stream.take().map(|(_, opened_at)| opened_at);
+            if opened_at.is_some_and(|at| at.elapsed() >= STEADY_TIME) {
                 (retries, reason) = (0, None);
             }
-            let is_final = error.recovery() == Recovery::GiveUp || retries == MAX_RETRIES;
+            // A request that fails has already been to every server.
+            let is_final = opened_at.is_none()
+                || error.recovery() == Recovery::GiveUp
+                || retries == MAX_RETRIES;
             // A server's own explanation says more than a failed connection to another server.
             let best = reason.take().filter(|earlier| earlier.source().is_none()).unwrap_or(error);
             if is_final {
