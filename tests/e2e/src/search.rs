@@ -20,11 +20,11 @@ pub fn search(name: &str, cases: u64, mut check: impl FnMut(&mut Rng)) {
     search.conclude();
 }
 
-/// Like [`search`], for cases that mostly wait: `threads` of them run at once.
-pub fn search_side_by_side(name: &str, cases: u64, threads: usize, check: fn(&mut Rng)) {
+/// Like [`search`], for cases that mostly wait: one of them runs for each CPU.
+pub fn search_side_by_side(name: &str, cases: u64, check: fn(&mut Rng)) {
     let search = Search::new(name, cases);
     std::thread::scope(|scope| {
-        for _ in 0..threads {
+        for _ in 0..std::thread::available_parallelism().unwrap().get() {
             scope.spawn(|| search.work(check));
         }
     });

@@ -25,13 +25,10 @@ use self::pods::Pods;
 use self::suite::Suite;
 use crate::support::netns::Hosts;
 
-const CASES: u64 = 3;
+const CASES: u64 = 4;
 
-/// How many seeds run at once. They mostly wait.
-const SIDE_BY_SIDE: usize = 3;
-
-/// How long after the last fault every run and every command has to end. Noticing a broken connection, a takeover,
-/// and a lease add up to 45 s. The rest is for the specs.
+/// How long after the last fault every run and every command has to end. Noticing a broken connection, a forced
+/// takeover, and a lease add up to 70 s. The rest is for the specs.
 const END_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How often the search asks for the state of the runs.
@@ -40,7 +37,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 #[test]
 fn services_survive_random_faults() {
     if Pods::are_available() {
-        search_side_by_side("services", CASES, SIDE_BY_SIDE, check);
+        search_side_by_side("services", CASES, check);
     }
 }
 

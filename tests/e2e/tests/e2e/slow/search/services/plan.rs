@@ -142,7 +142,7 @@ impl Plan {
             let harm = Harm::new(rng, host, &roles);
             let (hosts, length) = match rng.u8(..10) {
                 0..2 if index == 0 => (roles[role].clone(), Some(OUTAGE_LENGTH)),
-                0..6 if host == victims[role] && harm.may_stay(host) => (vec![host], None),
+                0..6 if host == victims[role] => (vec![host], None),
                 _ => (vec![host], Some(length(rng))),
             };
             self.add(rng, length, Fault::Service(ServiceFault { hosts, harm }));
@@ -271,16 +271,6 @@ impl Harm {
         let direction = pick(rng, &[Direction::To, Direction::From, Direction::Both]);
         let cut = Self::Cut(direction, cut_off);
         pick(rng, &[&[Self::Kill, Self::Stop, Self::Pause, cut.clone(), cut], special].concat())
-    }
-
-    /// Whether the other services have to do without this host. A coordinator stays active as long as it reaches the
-    /// ledger, even if nobody reaches it.
-    fn may_stay(&self, host: Host) -> bool {
-        let hides_from_workers = match self {
-            Self::Cut(_, peers) => WORKERS.contains(&peers[0]),
-            harm => *harm == Self::BadCertificate,
-        };
-        !(hides_from_workers && COORDINATORS.contains(&host))
     }
 }
 
