@@ -90,7 +90,7 @@ fn hello(name: &str) -> Hello {
 
 fn connect(workers: &mut Workers, name: &str, now: Moment) {
     let (sender, _) = mpsc::channel(8);
-    workers.connect(hello(name), 1, sender, Epoch(2), now).unwrap();
+    workers.connect(hello(name), None, (1, sender), Epoch(2), now).unwrap();
 }
 
 /// Whether the hub would consider all suite processes of this run exited.

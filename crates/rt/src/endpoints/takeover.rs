@@ -98,7 +98,7 @@ mod tests {
         };
         let ((exited, _), (standby, incoming)) = (memory::duplex(), memory::duplex());
         let mut server =
-            memory::server().layer(rules()).layer(InterceptorLayer::new(refuse_on_standby));
+            memory::server().layer(InterceptorLayer::new(refuse_on_standby)).layer(rules());
         let served = server.add_service(Echo::default().server()).serve_with_incoming(incoming);
         tasks.spawner().spawn("standby", async move { served.await.unwrap() });
         let servers = [("a".to_owned(), exited.channel()), ("b".to_owned(), standby.channel())];
