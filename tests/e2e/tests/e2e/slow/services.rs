@@ -14,10 +14,15 @@ fn pausing_suite() -> GeneratedSuite {
     GeneratedSuite::new(&[it("waits", &["pause", "pass"])])
 }
 
-/// A run on cluster a that notices a lost worker quickly, and never gives up by itself.
+/// A run on cluster a whose limits are too long to end any wait of a test.
 fn run_of(suite: &GeneratedSuite) -> RunFile {
-    let limits = json!({"lease": "10s", "heartbeat": "1s", "grace": "2s", "noWorkerGiveUp": "1h"});
+    let limits = json!({"lease": "10m", "heartbeat": "1s", "grace": "2s", "noWorkerGiveUp": "1h"});
     suite.file().set(&["limits"], limits).target("t", &["a"])
+}
+
+/// A run that notices a lost worker quickly.
+fn short_lease_run_of(suite: &GeneratedSuite) -> RunFile {
+    run_of(suite).set(&["limits", "lease"], "10s")
 }
 
 /// Waits until this many specs have started.

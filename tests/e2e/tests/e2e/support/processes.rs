@@ -130,7 +130,7 @@ impl SignalScope {
     }
 }
 
-/// A process, followed by its descendants.
+/// A process and all its descendants, parents first.
 pub(crate) fn tree(pid: i32) -> Vec<i32> {
     let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
     let children: String = threads

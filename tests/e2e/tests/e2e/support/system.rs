@@ -98,6 +98,15 @@ impl<'a> System<'a> {
             Some(serve(self.scratch, "coordinator", &strings(&extra_args)).0);
     }
 
+    /// Starts another coordinator with these flags, and waits until it has taken over. It becomes number 0.
+    pub(crate) fn add_active_coordinator(&mut self, flags: &[String]) {
+        let flags = [flags, &strings(&["--take-over"])].concat();
+        let (program, url) = serve(self.scratch, "coordinator", &flags);
+        program.wait_for_text("became the active coordinator");
+        self.coordinator_programs.insert(0, Some(program));
+        self.coordinators.insert(0, url);
+    }
+
     /// Kills the aggregator, and starts it again with the ledger in this directory.
     pub(crate) fn replace_aggregator(&mut self, data: &str, meanwhile: impl FnOnce()) {
         self.aggregator_program.signal(Signal::SIGKILL);
@@ -187,7 +196,9 @@ pub(crate) fn serve(scratch: &Scratch, role: &str, extra_args: &[String]) -> (Pr
         args.extend(strings(&["--listen", "127.0.0.1:0"]));
     }
     args.extend_from_slice(extra_args);
-    args.extend(certificate_args(&format!("{role}-one")));
+    if !extra_args.iter().any(|arg| arg == "--cert") {
+        args.extend(certificate_args(&format!("{role}-one")));
+    }
     let path = scratch.path().join(&file);
     // There may be an old file of an earlier service.
     let _ = std::fs::remove_file(&path);

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use multibeam_e2e::{RunFile, Scratch, suites, wait_for};
 use serde_json::{Value, json};
 
-use super::{run_of, wait_for_specs};
+use super::{pausing_suite, run_of, wait_for_specs};
 use crate::support::admin;
 use crate::support::aggregator_group::{self, CLUSTERS, certificate_args, strings};
-use crate::support::generated::{GeneratedSuite, it, ordered};
+use crate::support::generated::{GeneratedSuite, it, marked, ordered};
 use crate::support::relay::Relay;
 use crate::support::system::System;
 
@@ -64,7 +64,7 @@ fn watchers_get_the_states_of_specs_that_end_during_a_takeover() {
     let mut system = System::without_workers(&suite.scratch);
     let relay = Relay::start(&system.coordinators);
     let worker = system.worker_with("a", "a", "data", &["--coordinator", &relay.url]);
-    let run = system.submit(run_of(&suite).processes(2).set(&["limits", "lease"], "10m"));
+    let run = system.submit(run_of(&suite).processes(2));
     wait_for_specs(&suite, 2);
     relay.cut();
     system.replace_coordinator();
@@ -91,4 +91,57 @@ fn watchers_get_the_states_of_specs_that_end_during_a_takeover() {
         "volume is deleted": "skipped",
     });
     assert_eq!(json!(states), expected);
+}
+
+#[test]
+fn a_followed_log_has_each_spec_once_although_its_aggregator_is_killed() {
+    let last = marked("Serial", it("last", &["pause"]));
+    let suite = GeneratedSuite::new(&[it("first", &[]), last]);
+    let mut group = aggregator_group::System::start();
+    let run = group.start_run(run_of(&suite));
+    wait_for_specs(&suite, 2);
+    let follower = group.scratch.start(group.user_args(&["logs", "--follow"]));
+    follower.wait_for_output("passed first");
+    // The coordinator reads from the member to which it writes.
+    group.kill(group.leader());
+    suite.unpause();
+    let _ = run.wait().expect(0);
+    let log = follower.wait().expect(0).stdout;
+    assert_eq!(
+        ["passed first", "passed last"].map(|line| log.matches(line).count()),
+        [1, 1],
+        "{log}"
+    );
+}
+
+#[test]
+fn a_watcher_leaves_a_coordinator_that_is_cut_off_from_the_ledger() {
+    let suite = pausing_suite();
+    let mut system = System::without_workers(&suite.scratch);
+    let relay = Relay::start(std::slice::from_ref(&system.aggregator));
+    system.add_active_coordinator(&strings(&["--aggregator", &relay.url]));
+    let _worker = system.worker("a", "a", "data");
+    // The worker leaves a silent coordinator after a part of its lease.
+    let run = system.submit(run_of(&suite).set(&["limits", "lease"], "60s"));
+    wait_for_specs(&suite, 1);
+    let watcher = suite.scratch.start(system.user_args(&["attach", "--plain", &run]));
+    watcher.wait_for_output("following run");
+    relay.cut();
+    suite.unpause();
+    let _ = watcher.wait().expect(0);
+    assert_eq!(suite.runs_of("It").len(), 1);
+}
+
+#[test]
+fn the_standby_takes_over_from_a_coordinator_with_a_bad_certificate() {
+    let suite = pausing_suite();
+    suite.unpause();
+    let mut system = System::without_workers(&suite.scratch);
+    suite.output("pki issue coordinator --name misnamed --host other.test", 0);
+    let ledger = strings(&["--aggregator", &system.aggregator]);
+    system.add_active_coordinator(&[ledger, certificate_args("coordinator-misnamed")].concat());
+    system.coordinator(1).wait_for_text("on standby");
+    let worker = system.worker("a", "a", "data");
+    admin::wait_until_ready(&admin::address(&worker));
+    let _ = system.finish(&system.submit(run_of(&suite)), 0);
 }

@@ -15,7 +15,7 @@ use crate::support::admin;
 use crate::support::generated::{GeneratedSuite, it};
 use crate::support::pipes::full_pipe;
 use crate::support::relay::Relay;
-use crate::support::system::{System, serve, strings};
+use crate::support::system::{System, strings};
 
 /// A suite with a spec `loud N` for each 100 kB that it prints, and the spec `quiet`. The text hardly compresses.
 fn loud_suite(bytes: usize) -> GeneratedSuite {
@@ -120,9 +120,7 @@ fn a_run_that_was_stored_starts_even_if_its_submission_is_interrupted() {
         }
     });
     system.kill_coordinator(0);
-    let flags = strings(&["--aggregator", &relay.url, "--take-over"]);
-    let (_coordinator, url) = serve(&suite.scratch, "coordinator", &flags);
-    system.coordinators = vec![url];
+    system.add_active_coordinator(&strings(&["--aggregator", &relay.url]));
     let _worker = system.worker("a", "a", "data");
 
     suite.scratch.run_file("run.yaml", run_of(&suite));
