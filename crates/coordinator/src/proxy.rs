@@ -92,28 +92,22 @@ impl Results for ResultsProxy {
         let request = request.get_ref();
         let lines = self.open(|mut client| async move { client.follow(request.clone()).await });
         let mut lines = lines.await?;
-        let (sender, stream) = mpsc::channel(FOLLOW_BUFFER_SIZE);
+        let (sender, stream) = mpsc::channel(FOLLOW_BUFFER_SIZE + 1);
+        // A stream that ends without an error is complete, so the error must fit even if the reader is behind.
+        let error_slot = sender.clone().reserve_owned().await.map_err(|_| shutdown_error())?;
         let drained = self.spawner.drain_signal().requested();
-        // A followed log may grow for hours, so shutdown ends the stream instead of waiting for it. The reader then has
-        // to get the rest from another coordinator.
+        // A followed log may grow for hours, so shutdown ends the stream instead of waiting for it. The reader then gets
+        // the rest from another coordinator.
         self.spawner.spawn("follower", async move {
-            tokio::pin!(drained);
-            loop {
-                let next = tokio::select! {
-                    next = lines.next() => next,
-                    () = sender.closed() => return,
-                    () = &mut drained => Some(Err(shutdown_error())),
-                };
-                let Some(next) = next else { return };
-                let is_last = next.is_err();
-                let sent = tokio::select! {
-                    sent = sender.send(next) => sent.is_ok(),
-                    // If the reader's buffer is full at shutdown, close the stream without sending the shutdown error.
-                    () = &mut drained, if !is_last => false,
-                };
-                if is_last || !sent {
-                    return;
+            let forward = async {
+                while let Some(next) = lines.next().await {
+                    let _ = sender.send(next).await;
                 }
+            };
+            tokio::select! {
+                () = forward => {}
+                () = sender.closed() => {}
+                () = drained => drop(error_slot.send(Err(shutdown_error()))),
             }
         });
         Ok(Response::new(Box::pin(ReceiverStream::new(stream))))

@@ -38,10 +38,9 @@ fn run_with_log(suite: &GeneratedSuite, system: &System<'_>) -> (String, String)
 }
 
 #[test]
-fn paused_readers_of_a_log_hold_up_nobody_else() {
+fn paused_readers_of_a_log_hold_up_nobody_else_and_get_all_of_it_after_a_takeover() {
     let suite = loud_suite(8_000_000);
-    let system = System::without_workers(&suite.scratch);
-    let _worker = system.worker("a", "a", "data");
+    let system = System::with_coordinators(&suite.scratch, 2);
     let (run, log) = run_with_log(&suite, &system);
     // Like `multibeam logs | less`, left on its first page.
     let readers = [(); 8].map(|()| {
@@ -53,6 +52,9 @@ fn paused_readers_of_a_log_hold_up_nobody_else() {
     });
     let quiet = run_of(&suite).set(&["suite", "focus"], json!(["quiet"]));
     let _ = system.finish(&system.submit(quiet), 0);
+    // The coordinator ends the streams while their buffers are full.
+    system.coordinator(0).signal(Signal::SIGTERM);
+    system.coordinator(0).wait_for_text("gave up the active role");
     for (reader, pipe) in readers {
         let text = io::read_to_string(pipe).unwrap();
         assert!(text == log, "{} of {} bytes", text.len(), log.len());
