@@ -145,9 +145,10 @@ fn the_active_coordinator_shuts_down_cleanly() {
     assert!(first.stderr.contains("drained in time"), "{}", first.stderr);
     // The standby coordinator need not wait for a timeout.
     assert!(first.stderr.contains("gave up the active role"), "{}", first.stderr);
-    let followed = logs.wait();
-    assert!(followed.stderr.contains("this coordinator is shutting down"), "{}", followed.stderr);
     let output = run.wait().expect(0);
+    // The log continues at the other coordinator, without a gap or a repeated spec.
+    let log = logs.wait().expect(0).stdout;
+    assert_eq!(log.matches("passed [sig-").count(), quarter::SPECS, "{log}");
     assert!(output.stdout.contains("looking for the active one"), "{}", output.stdout);
     assert_once(&scratch, &scratch.results());
     processes::wait_for_suites_to_exit(scratch.path());

@@ -220,3 +220,10 @@ fn read_url(file: &Path) -> Option<String> {
     let address = std::fs::read_to_string(file).ok()?;
     Some(format!("https://{}", address.trim()))
 }
+
+/// The id with which a worker has started, from its log.
+pub(crate) fn first_id(worker: &Program) -> String {
+    wait_for("the id of a worker", || {
+        Some(worker.stderr().split_once("worker starting worker=")?.1.split_once(' ')?.0.to_owned())
+    })
+}

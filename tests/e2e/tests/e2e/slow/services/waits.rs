@@ -14,7 +14,7 @@ use crate::support::disk::Disk;
 use crate::support::generated::GeneratedSuite;
 use crate::support::processes::{suites, tree, wait_for_suites_to_exit};
 use crate::support::relay::Relay;
-use crate::support::system::{System, serve, strings};
+use crate::support::system::{System, first_id, serve, strings};
 
 /// Starts a command as process 1 of a new namespace, which ends with the returned program. Skips the test if that is not
 /// permitted.
@@ -29,13 +29,6 @@ fn start_container(scratch: &Scratch, command: &Command) -> Option<Program> {
     container.arg(command.get_program()).args(command.get_args());
     container.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
     Some(Program::start(container))
-}
-
-/// The id with which a worker has started, from its log.
-fn first_id(worker: &Program) -> String {
-    wait_for("the id of a worker", || {
-        Some(worker.stderr().split_once("worker starting worker=")?.1.split_once(' ')?.0.to_owned())
-    })
 }
 
 /// Starts a worker whose link to the ledger can be cut.
@@ -95,7 +88,8 @@ fn sigterm_ends_process_1_while_it_opens_its_ledger() {
     let Some(container) = start_container(&suite.scratch, &command) else { return };
     wait_for("the ledger", || suite.scratch.path().join("results/ledger").exists().then_some(()));
     kill(Pid::from_raw(tree(container.pid())[1]), Signal::SIGTERM).unwrap();
-    assert!(!container.wait().expect(0).stderr.contains("aggregator ready"));
+    let stderr = container.wait().expect(4).stderr;
+    assert!(stderr.contains("forced before the ledger was open"), "{stderr}");
 }
 
 #[test]

@@ -70,7 +70,7 @@ impl Suite {
         self,
         scratch: &Scratch,
         results: &Results,
-        dead: &[i32],
+        dead: &[String],
     ) {
         let (want, report) = (self.fault_free_results(), results.report(TARGET));
         assert_same("outcomes", want.outcomes.clone(), Outcome::all(&report));
@@ -136,12 +136,12 @@ fn executions(scratch: &Scratch) -> Vec<trace::Execution> {
 }
 
 /// How many attempts of each spec were lost. Panics if one was lost although its worker had not died.
-fn lost_attempts(results: &Results, dead: &[i32]) -> ExecutionCounts {
+fn lost_attempts(results: &Results, dead: &[String]) -> ExecutionCounts {
     let target = results.target(TARGET);
     let mut lost = ExecutionCounts::new();
     for attempt in target["lostAttempts"].as_array().unwrap() {
         let worker = attempt["worker"].as_str().unwrap();
-        let died = dead.iter().any(|pid| worker.ends_with(&format!("-{pid}-1")));
+        let died = dead.iter().any(|id| id == worker);
         assert!(died, "this was lost although its worker was alive: {attempt:#}");
         for spec in attempt["specs"].as_array().into_iter().flatten().filter_map(Value::as_str) {
             *lost.entry(spec.to_owned()).or_default() += 1;

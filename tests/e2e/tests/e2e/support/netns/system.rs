@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::fault::Fault;
 use super::fault_free::{CLUSTERS, Suite};
 use super::hosts::{AGGREGATORS, BECAME_ACTIVE, COORDINATORS, Hosts, USER, WORKERS};
+use crate::support::system::first_id;
 
 /// What a coordinator logs when it goes on standby.
 pub(crate) const ON_STANDBY: &str = "on standby";
@@ -24,8 +25,8 @@ pub(crate) struct Run {
 /// A running system.
 pub(crate) struct System {
     programs: BTreeMap<&'static str, Program>,
-    /// The process ids of workers that were killed.
-    dead_workers: Vec<i32>,
+    /// The ids of workers that were killed.
+    dead_workers: Vec<String>,
     hosts: Hosts,
 }
 
@@ -65,7 +66,7 @@ impl System {
         self.hosts.lab.kill_all(host);
         let program = self.programs.remove(host).unwrap();
         if WORKERS.contains(&host) {
-            self.dead_workers.push(program.pid());
+            self.dead_workers.push(first_id(&program));
         }
         let _ = program.wait();
     }
@@ -108,14 +109,13 @@ impl System {
     /// Waits until the active coordinator has given a worker up. From then on, its attempts may be lost, like
     /// those of killed workers.
     pub(crate) fn wait_until_given_up(&mut self, host: &str) {
-        let pid = self.programs[host].pid();
-        let name = format!("-{pid}-1");
+        let id = first_id(&self.programs[host]);
         wait_for(&format!("the loss of {host}"), || {
             let stderr = self.programs[COORDINATORS[0]].stderr();
             let mut lines = stderr.lines().filter(|line| line.contains("worker lost"));
-            lines.any(|line| line.contains(&name)).then_some(())
+            lines.any(|line| line.contains(&id)).then_some(())
         });
-        self.dead_workers.push(pid);
+        self.dead_workers.push(id);
     }
 
     /// How many events of a kind are in the trace, by suite process.
