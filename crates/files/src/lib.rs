@@ -8,6 +8,7 @@
 mod archive;
 mod blocking;
 mod gzip;
+#[doc(hidden)]
 pub mod output;
 mod private;
 mod read;
