@@ -2,7 +2,6 @@
 
 use std::error::Error;
 use std::future::Future;
-use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
 use tonic::{Code, Status};
@@ -77,9 +76,7 @@ impl Backoff {
 /// A low-quality random number in `0.0..1.0`, suitable only for jitter.
 #[must_use]
 pub fn random() -> f64 {
-    // The standard library seeds each `RandomState` differently.
-    let bits = RandomState::new().hash_one(0_u8) >> 11;
-    bits as f64 / (1_u64 << 53) as f64
+    (crate::random::bits() >> 11) as f64 / (1_u64 << 53) as f64
 }
 
 /// Whether a retry can help.

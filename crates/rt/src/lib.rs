@@ -19,6 +19,8 @@ pub mod metrics;
 pub mod packed;
 pub mod pki;
 #[doc(hidden)]
+pub mod random;
+#[doc(hidden)]
 pub mod replicas;
 pub mod reverse;
 pub mod tasks;

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_coordinator::random_seed;
 use multibeam_kubernetes::pods::write_kubeconfig;
 use multibeam_model::WorkerId;
 use multibeam_rt::admin::Readiness;
@@ -161,7 +160,8 @@ pub async fn serve_with_registry(
     watch_readiness(&readiness, &worker_metrics, settings.suite.clone(), &tasks.spawner());
     serving.set_ready();
     // A restarted container has the same host name and process id, so only a random part makes the id new.
-    let id_prefix = format!("{}-{host}-{:08x}", settings.cluster, random_seed());
+    let id_prefix =
+        format!("{}-{host}-{:08x}", settings.cluster, multibeam_rt::random::bits() >> 32);
     let config = |start_number| AgentConfig {
         worker: WorkerId(format!("{id_prefix}-{start_number}")),
         cluster: settings.cluster.clone(),

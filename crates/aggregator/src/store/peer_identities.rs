@@ -11,7 +11,6 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -129,7 +128,7 @@ impl PeerIdentities {
 
 /// Never 0, which means "unknown" on the wire.
 fn random_directory_id() -> u64 {
-    RandomState::new().hash_one(multibeam_rt::clock::wall_ns()).max(1)
+    multibeam_rt::random::bits().max(1)
 }
 
 fn write(path: &Path, ids: &DirectoryIds) -> Result<(), StoreError> {

@@ -12,8 +12,5 @@ pub fn new_run_id() -> String {
 /// A random seed that Ginkgo accepts: not negative, 31 bits.
 #[must_use]
 pub fn random_seed() -> i64 {
-    use std::hash::{BuildHasher as _, Hasher as _};
-    // The keys of a new hasher come from the system's random numbers.
-    let hash = std::collections::hash_map::RandomState::new().build_hasher().finish();
-    i64::from((hash >> 33) as u32 & 0x7fff_ffff)
+    (multibeam_rt::random::bits() >> 33).cast_signed()
 }
