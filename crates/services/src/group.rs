@@ -10,7 +10,7 @@ use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::replicas::Replicas;
 use multibeam_runner::services::connect;
 use multibeam_runner::{Error, Notices, Tls};
-use tonic::{Code, Response, Status};
+use tonic::{Response, Status};
 
 pub use crate::compat::group_names::*;
 
@@ -123,24 +123,14 @@ impl AggregatorGroup {
     }
 
     /// Repeats a call until the leader responds. An election takes a second or two.
-    async fn call_leader<T, F>(&self, mut call: impl FnMut(Endpoints) -> F) -> Result<T, Error>
+    async fn call_leader<T, F>(&self, call: impl FnMut(Endpoints) -> F) -> Result<T, Error>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
-        // Every member gives a certificate the same role, so a member that is down is not worth waiting for.
-        let answer_or_denial = |server| {
-            let response = call(server);
-            async move {
-                match response.await {
-                    Err(status) if status.code() != Code::PermissionDenied => Err(status),
-                    answer => Ok(answer),
-                }
-            }
-        };
         // The outage ends with its call, so the call must outlive the timeout.
-        let mut response = std::pin::pin!(self.0.call(answer_or_denial));
+        let mut response = std::pin::pin!(self.0.call(call));
         match tokio::time::timeout(CHANGE_TIMEOUT, &mut response).await {
-            Ok(response) => Ok(response??.into_inner()),
+            Ok(response) => Ok(response?.into_inner()),
             Err(_) => Err(timeout_error(CHANGE_TIMEOUT, self.0.outage())),
         }
     }

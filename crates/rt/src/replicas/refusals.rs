@@ -35,12 +35,16 @@ impl Refusals {
         self.0.iter().map(|(_, status)| status)
     }
 
-    /// The error for the caller, if every server has answered that a retry cannot help. A failed connection is never
-    /// permanent, because even a certificate can be replaced while its server runs.
+    /// The error for the caller, if every server has answered that a retry cannot help, or a majority denies the caller's
+    /// role. A failed connection is never permanent, because even a certificate can be replaced while its server runs.
     #[must_use]
     pub fn permanent_error(&self) -> Option<Status> {
         let is_permanent =
             |status: &Status| status.source().is_none() && status.recovery() == Recovery::GiveUp;
+        let denials = self.errors().filter(|status| status.code() == Code::PermissionDenied);
+        if 2 * denials.count() > self.0.len() {
+            return Some(Status::permission_denied(self.to_string()));
+        }
         let first = self.errors().next().filter(|_| self.errors().all(is_permanent))?;
         Some(Status::new(first.code(), self.to_string()))
     }

@@ -125,6 +125,12 @@ async fn only_an_objection_or_a_permanent_refusal_by_all_ends_a_write() {
     let forbidden = Group::new([Fails(Code::PermissionDenied, "wrong role"); 3]);
     let error = forbidden.call().await.unwrap_err();
     assert_eq!((error.code(), error.message()), (Code::PermissionDenied, "0, 1, 2: wrong role"));
+
+    let denies = Fails(Code::PermissionDenied, "wrong role");
+    let one_down = Group::new([Unreachable(0), denies, denies]);
+    assert_eq!(one_down.call().await.unwrap_err().code(), Code::PermissionDenied);
+    let one_denies = Group::new([denies, NO_LEADER, NO_LEADER]);
+    assert_eq!(one_denies.try_call().await.unwrap_err().code(), Code::Unavailable);
 }
 
 #[tokio::test(start_paused = true)]
