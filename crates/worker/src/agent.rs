@@ -7,7 +7,6 @@
 //! the processes.
 
 mod attempt_spans;
-mod blocking;
 mod cache_warmer;
 mod catalog_uploads;
 mod cluster;

@@ -5,6 +5,7 @@
 //! how the requests of a process are answered, and the coordinator decides what runs. The worker has no durable state.
 
 pub mod agent;
+mod blocking;
 mod compat;
 pub mod discover;
 pub mod driver;

@@ -18,6 +18,7 @@ use multibeam_rt::trace::InjectTraceContext;
 use tonic::Status;
 use zstd::bulk::Compressor;
 
+use crate::blocking;
 use crate::driver::LedgerUpload;
 use crate::metrics::WorkerMetrics;
 
@@ -69,13 +70,13 @@ impl LedgerUploader {
         let change = match upload {
             LedgerUpload::Report(mut report) => {
                 let parent = ReportId::Report { attempt: report.attempt, ordinal: report.ordinal };
-                let payload = compress(report.payload).await?;
+                let payload = compress(report.payload)?;
                 report.payload = self.upload_parts(parent, payload).await?;
                 Change::Report(report)
             }
             LedgerUpload::SuiteNode(mut node) => {
                 let parent = ReportId::SuiteNode { process: node.process, ordinal: node.ordinal };
-                let payload = compress(node.payload).await?;
+                let payload = compress(node.payload)?;
                 node.payload = self.upload_parts(parent, payload).await?;
                 Change::SuiteNode(node)
             }
@@ -140,15 +141,10 @@ async fn report(server: Endpoints, commands: Vec<Bytes>) -> Result<Vec<Bytes>, S
     Ok(client.report(ReportRequest { commands }).await?.into_inner().replies)
 }
 
-/// Compresses a report. For large ones this happens on another thread.
-async fn compress(payload: Vec<u8>) -> std::io::Result<Vec<u8>> {
-    const OFFLOAD_THRESHOLD_BYTES: usize = 128 << 10;
-    if payload.len() < OFFLOAD_THRESHOLD_BYTES {
+fn compress(payload: Vec<u8>) -> std::io::Result<Vec<u8>> {
+    blocking::compute(payload.len(), || {
         let mut compressor =
             COMPRESSOR.take().map_or_else(|| Compressor::new(COMPRESSION_LEVEL), Ok)?;
-        return compressor.compress(&payload).inspect(|_| COMPRESSOR.set(Some(compressor)));
-    }
-    tokio::task::spawn_blocking(move || zstd::bulk::compress(&payload, COMPRESSION_LEVEL))
-        .await
-        .map_err(std::io::Error::other)?
+        compressor.compress(&payload).inspect(|_| COMPRESSOR.set(Some(compressor)))
+    })
 }

@@ -21,7 +21,6 @@ use tokio::sync::{OnceCell, mpsc, watch};
 use tokio::time::Instant;
 
 use super::AgentConfig;
-use super::blocking::with_blocking_io;
 use super::cluster::{CLEAN_UP_RETRY_WINDOW, CleanupOutcome, ClusterConnection, check_kubeconfig};
 use super::cluster_holds::{
     ClusterHolds, LOCK_RENEWAL_INTERVAL, process_mark, processes_before_restart, run_directory,
@@ -34,6 +33,7 @@ use super::notify::NoticeSender;
 use super::prepare::{DiscoveryTools, prepare_target};
 use super::probe::health_finding;
 use super::target::PreparedTarget;
+use crate::blocking::with_blocking_io;
 
 /// How long to collect orders to clean up after other workers' dead processes, so that one clean-up serves them all.
 /// These orders come in bursts, one per process.

@@ -15,6 +15,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::socket::accept_with_retry;
+use crate::blocking;
 
 /// The free space of the input buffer before each read.
 const READ_BYTES: usize = 16 << 10;
@@ -54,7 +55,10 @@ impl RpcConnection {
     /// [`MessageError`] if the message is not one that any known Ginkgo version sends.
     pub async fn next_call(&mut self) -> Result<Option<(Call, ReceivedBody)>, MessageError> {
         loop {
-            if let Some(call) = self.codec.decode_call(&mut self.input)? {
+            let bytes = self.input.len();
+            if let Some(call) =
+                blocking::compute(bytes, || self.codec.decode_call(&mut self.input))?
+            {
                 return Ok(Some(call));
             }
             self.input.reserve(READ_BYTES);

@@ -41,6 +41,7 @@ use tokio::task::JoinSet;
 use super::rpc::RpcConnection;
 use super::secrets::SecretTracker;
 use super::socket::accept_with_retry;
+use crate::blocking;
 pub use crate::compat::suite_server_names::*;
 
 /// The largest request body that is kept whole, in bytes. This is generous, because a report contains all
@@ -312,10 +313,13 @@ impl RequestHandler {
         path: &str,
         ReceivedBody { bytes, cut_at }: ReceivedBody,
     ) -> Result<Option<Answer>, MessageError> {
-        let has_reports = protocol::carries_report(path);
-        let bytes = if has_reports { self.redactor.redact_report(bytes) } else { bytes };
         let mut peer = self.peers().get(&process).copied().unwrap_or_default();
-        let request = match peer.read(method, path, bytes)? {
+        let message = blocking::compute(bytes.len(), || {
+            let has_reports = protocol::carries_report(path);
+            let bytes = if has_reports { self.redactor.redact_report(bytes) } else { bytes };
+            peer.read(method, path, bytes)
+        });
+        let request = match message? {
             Message::Request(request) => request,
             Message::Notice => return Ok(Some(Answer::Ok)),
             Message::UnknownNotice => {
@@ -330,7 +334,8 @@ impl RequestHandler {
                 self.peers().insert(process, peer);
             }
             (Request::EmitOutput(output), _) => {
-                self.redactor.add_masks(|masks| masks.read_text(output))
+                let add_masks = || self.redactor.add_masks(|masks| masks.read_text(output));
+                blocking::compute(output.len(), add_masks);
             }
             (Request::DidRun(report), Some(limit)) => tracing::error!(
                 "the report of [{}] {} is larger than {} MiB, so its long texts and lists are cut; the report says which",
@@ -413,4 +418,39 @@ fn empty_response(status: StatusCode) -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::default());
     *response.status_mut() = status;
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn other_tasks_run_while_a_large_report_is_processed() {
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        let runtime = builder.worker_threads(1).enable_all().build().unwrap();
+        let secrets = SecretTracker::default();
+        let server = runtime.block_on(Server::bind()).unwrap().with_secrets(secrets.clone());
+        let (Urls { address, token }, (incoming, _requests)) = (server.urls(), mpsc::channel(1));
+        runtime.spawn(server.run(incoming, pending()));
+        // The redaction of the report cannot end while the masks are locked.
+        secrets.add_masks(|_| {
+            let body = " ".repeat(1 << 20);
+            let head =
+                format!("POST /{token}/1/did-run HTTP/1.1\r\nContent-Length: {}", body.len());
+            let mut process = std::net::TcpStream::connect(address).unwrap();
+            write!(process, "{head}\r\n\r\n{body}").unwrap();
+            let (done, heartbeats) = std::sync::mpsc::channel();
+            runtime.spawn(async move {
+                for _ in 0..50 {
+                    tokio::time::sleep(Duration::from_millis(10)).await;
+                }
+                done.send(())
+            });
+            heartbeats.recv_timeout(Duration::from_secs(120)).expect("the runtime is blocked");
+            false
+        });
+    }
 }

@@ -29,10 +29,10 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 
 use super::{ProbeControl, ProbeTrigger};
-use crate::agent::blocking::with_blocking_io;
 use crate::agent::lease;
 use crate::agent::notify::NoticeSender;
 use crate::agent::target::{PreparedTarget, REPO_LIST_VARIABLE};
+use crate::blocking::with_blocking_io;
 use crate::suite::process::{GuardProgram, Launch, spawn};
 
 /// How long a check must keep failing to count as a fault. It is generous, because the first probe runs at the start of

@@ -1,0 +1,123 @@
+//! Performs the I/O that a process's [`Driver`] asks for, and turns its results into the driver's next inputs.
+
+use std::time::Duration;
+
+use multibeam_model::link::ProcessEvent;
+use tracing::Instrument as _;
+
+use super::{ProcessSupervisor, TaskOutcome, send_event};
+use crate::agent::cluster::Outage;
+use crate::driver::{Driver, Input, Output};
+
+/// How long a process may take to act on an "abort" answer after reading it. One second is ample, because Ginkgo only
+/// has to take a mutex.
+const ABORT_REACTION_TIME: Duration = Duration::from_secs(1);
+
+impl ProcessSupervisor {
+    /// Handles the result of a background task, and returns the input for the driver, if there is one.
+    pub(in crate::agent) async fn on_task_outcome(
+        &mut self,
+        outcome: Result<TaskOutcome, tokio::task::JoinError>,
+        driver: &mut Driver,
+    ) -> Option<Input> {
+        match outcome {
+            Ok(TaskOutcome::Input(input)) => Some(input),
+            Ok(TaskOutcome::ClusterChecked(ticket, outage)) => {
+                if outage == Some(Outage::CredentialsRejected) {
+                    driver.clear_disruptive_spec_blame();
+                }
+                Some(Input::ClusterChecked { ticket, unreachable: outage.is_some() })
+            }
+            Ok(TaskOutcome::GracePeriodEnded) => {
+                self.on_grace_period_end().await;
+                None
+            }
+            Ok(TaskOutcome::UploadRefused(message)) => {
+                send_event(&self.context, ProcessEvent::Mismatch { message }).await;
+                self.guard_control.kill().await;
+                None
+            }
+            Ok(TaskOutcome::PauseEnded) => {
+                let answer = self.context.idle_wait_skipper.take_held_answer();
+                self.perform_outputs(&mut Vec::from_iter(answer)).await;
+                None
+            }
+            Ok(TaskOutcome::InterruptTimer) => {
+                self.advance_interrupt().await;
+                None
+            }
+            Ok(TaskOutcome::Completed) => None,
+            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+            Err(_) => None,
+        }
+    }
+
+    /// Performs the I/O that the driver asks for, such as answering requests, uploading to the ledger (`Ship`),
+    /// checking the cluster, and sending events to the coordinator (`News`).
+    pub(in crate::agent) async fn perform_outputs(&mut self, outputs: &mut Vec<Output>) {
+        for output in outputs.drain(..) {
+            match output {
+                // A kill takes a moment, in which the process must not start its next spec or its after-suite.
+                Output::Answer(..) if self.kill_reason.is_some() => {}
+                Output::Answer(ticket, answer) if self.interrupt_state.is_pending() => {
+                    self.interrupt_state.withhold_answer(ticket, answer)
+                }
+                Output::Answer(ticket, answer) => {
+                    self.hang_detector.on_answer(ticket);
+                    self.polls.on_answer(ticket);
+                    // The process may have exited.
+                    let _ = self.replies.remove(&ticket).map(|reply| reply.send(answer));
+                }
+                Output::Ship(ticket, payload) => {
+                    let uploader = self.context.ledger_uploader.clone();
+                    let session = self.context.process.session;
+                    let span = self.spans.upload_span(&payload);
+                    let upload = async move {
+                        match uploader.upload(payload, session).await {
+                            Ok(reply) => TaskOutcome::Input(Input::Shipped { ticket, reply }),
+                            Err(error) => TaskOutcome::UploadRefused(error.to_string()),
+                        }
+                    };
+                    self.required_tasks.spawn(upload.instrument(span));
+                }
+                Output::CheckCluster(ticket) => {
+                    self.context.probes.on_spec_failure();
+                    let (cluster, since) =
+                        (self.context.cluster.clone(), self.last_report_times[0]);
+                    self.cluster_checks.spawn(async move {
+                        let outage = async { cluster?.outage_since(since).await };
+                        TaskOutcome::ClusterChecked(ticket, outage.await)
+                    });
+                }
+                Output::AwaitCluster(ticket) => {
+                    let cluster = self.context.cluster.clone();
+                    self.cancellable_tasks.spawn(async move {
+                        if let Some(cluster) = cluster {
+                            cluster.wait_until_ready().await;
+                        }
+                        TaskOutcome::Input(Input::ClusterBack { ticket })
+                    });
+                }
+                Output::AwaitAbort(ticket) => {
+                    self.cancellable_tasks.spawn(async move {
+                        tokio::time::sleep(ABORT_REACTION_TIME).await;
+                        TaskOutcome::Input(Input::AbortSeen { ticket })
+                    });
+                }
+                Output::KeepReport(report) => {
+                    self.context.end_reports.store_report(
+                        &self.context.run,
+                        self.context.process,
+                        report,
+                    );
+                }
+                Output::GatherReports(ticket) => self.gather_reports(ticket),
+                Output::News(event) => {
+                    self.spans.on_event(&event);
+                    self.context.observer.iter().for_each(|observer| observer.on_event(&event));
+                    send_event(&self.context, event).await;
+                }
+            }
+        }
+    }
+}
