@@ -3,6 +3,8 @@
 //! Meanwhile, another thread takes over the runtime's other tasks. Otherwise one such task could stop the heartbeats,
 //! and all suite processes would lose their lease.
 
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// Less data than this is processed sooner than another thread takes over.
@@ -19,9 +21,15 @@ pub(crate) fn compute<T>(input_bytes: usize, work: impl FnOnce() -> T) -> T {
     if input_bytes < LARGE_INPUT_BYTES { work() } else { block_in_place(work) }
 }
 
+/// Locks a mutex that another task may hold during [`compute`].
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    let wait = || mutex.lock().unwrap_or_else(PoisonError::into_inner);
+    mutex.try_lock().unwrap_or_else(|_| block_in_place(wait))
+}
+
 fn block_in_place<T>(work: impl FnOnce() -> T) -> T {
-    match Handle::current().runtime_flavor() {
-        RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),
+    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
         _ => work(),
     }
 }

@@ -4,7 +4,7 @@
 //! workers and other sessions (Ginkgo runs) of the same target come from the ledger, the run's durable record.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 use bytes::Bytes;
 use multibeam_ginkgo::protocol::Answer;
@@ -20,6 +20,7 @@ use multibeam_rt::replicas::Replicas;
 use tonic::{Code, Status};
 
 use super::process::extra_groups::is_invariant_marker;
+use crate::blocking;
 
 /// How many bytes of reports are kept untruncated per session: enough for thousands of specs with their output. Further
 /// reports are truncated. Once the total reaches twice this limit, further reports are dropped.
@@ -67,7 +68,7 @@ impl EndReports {
         }
         let mut truncator = ReportTruncator::of_suite(MAX_UNTRUNCATED_BYTES);
         if session_reports.bytes + report.len() > MAX_UNTRUNCATED_BYTES
-            && truncator.push(&report).is_ok()
+            && blocking::compute(report.len(), || truncator.push(&report)).is_ok()
         {
             report = truncator.finish().into();
         }
@@ -143,7 +144,9 @@ impl EndReports {
             stream.message().await.inspect_err(|_| server.avoid_current())?
         {
             let mut truncator = ReportTruncator::of_spec(MAX_UNTRUNCATED_BYTES / 64);
-            if bytes + report.len() > MAX_UNTRUNCATED_BYTES && truncator.push(&report).is_ok() {
+            if bytes + report.len() > MAX_UNTRUNCATED_BYTES
+                && blocking::compute(report.len(), || truncator.push(&report)).is_ok()
+            {
                 report = truncator.finish().into();
             }
             bytes += report.len();
@@ -164,7 +167,7 @@ impl EndReports {
     }
 
     fn runs(&self) -> MutexGuard<'_, BTreeMap<RunId, SessionReports>> {
-        self.runs.lock().unwrap_or_else(PoisonError::into_inner)
+        blocking::lock(&self.runs)
     }
 }
 

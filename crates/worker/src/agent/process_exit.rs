@@ -132,7 +132,7 @@ impl ProcessSupervisor {
     ) -> ProcessExitEvent {
         let output = handle.output_tail(crash_output::PIPE_CAPACITY_BYTES.into())
             + &self.stderr_pipe.take_unread();
-        self.context.target.redactor.add_masks(|masks| masks.read_text(output.as_bytes()));
+        self.context.target.redactor.add_masks_of_text(output.as_bytes());
         let mut output =
             crash_output::shorten_crash_output(&self.context.target.redactor.redact(&output));
         // The coordinator did not order this kill, so record the reason in the final output of the process.

@@ -6,12 +6,14 @@ use std::fs::File;
 use std::io::{self, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
 use multibeam_kubernetes::Cluster;
 use multibeam_model::secrets::Redactor;
 use multibeam_redact::{MaskedValues, SecretCleaner};
+
+use crate::blocking;
 
 /// How much of a process's output is searched for masks at once.
 const CHUNK_BYTES: u64 = 1 << 20;
@@ -59,6 +61,11 @@ impl SecretTracker {
         redactor.get_or_insert_with(build).clone()
     }
 
+    /// Adds the masks that the output of a process declares.
+    pub(crate) fn add_masks_of_text(&self, text: &[u8]) {
+        blocking::compute(text.len(), || self.add_masks(|masks| masks.read_text(text)));
+    }
+
     /// Lets `read` add masks. The closure must return whether it added any.
     pub(crate) fn add_masks(&self, read: impl FnOnce(&mut MaskedValues) -> bool) {
         let mut runtime_secrets = self.lock_runtime_secrets();
@@ -68,7 +75,7 @@ impl SecretTracker {
     }
 
     fn lock_runtime_secrets(&self) -> MutexGuard<'_, RuntimeSecrets> {
-        self.runtime_secrets.lock().unwrap_or_else(PoisonError::into_inner)
+        blocking::lock(&self.runtime_secrets)
     }
 
     fn scan_output_for_masks(&self) -> io::Result<()> {
@@ -86,7 +93,7 @@ impl SecretTracker {
                 None if chunk.len() as u64 == CHUNK_BYTES => chunk.len(),
                 None => break,
             };
-            self.add_masks(|masks| masks.read_text(&chunk[..length]));
+            self.add_masks_of_text(&chunk[..length]);
             start += length as u64;
         }
         searched.store(start, Ordering::Relaxed);

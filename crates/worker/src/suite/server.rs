@@ -333,10 +333,7 @@ impl RequestHandler {
             (Request::SuiteWillBegin(_), _) => {
                 self.peers().insert(process, peer);
             }
-            (Request::EmitOutput(output), _) => {
-                let add_masks = || self.redactor.add_masks(|masks| masks.read_text(output));
-                blocking::compute(output.len(), add_masks);
-            }
+            (Request::EmitOutput(output), _) => self.redactor.add_masks_of_text(output),
             (Request::DidRun(report), Some(limit)) => tracing::error!(
                 "the report of [{}] {} is larger than {} MiB, so its long texts and lists are cut; the report says which",
                 report.header.leaf_node_type,
@@ -428,20 +425,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn other_tasks_run_while_a_large_report_is_processed() {
+    fn other_tasks_run_while_reports_are_processed() {
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         let runtime = builder.worker_threads(1).enable_all().build().unwrap();
         let secrets = SecretTracker::default();
         let server = runtime.block_on(Server::bind()).unwrap().with_secrets(secrets.clone());
         let (Urls { address, token }, (incoming, _requests)) = (server.urls(), mpsc::channel(1));
         runtime.spawn(server.run(incoming, pending()));
-        // The redaction of the report cannot end while the masks are locked.
+        // The redaction of a report cannot end while the masks are locked.
         secrets.add_masks(|_| {
-            let body = " ".repeat(1 << 20);
-            let head =
-                format!("POST /{token}/1/did-run HTTP/1.1\r\nContent-Length: {}", body.len());
-            let mut process = std::net::TcpStream::connect(address).unwrap();
-            write!(process, "{head}\r\n\r\n{body}").unwrap();
+            let _processes = [1 << 20, 1].map(|bytes| {
+                let head = format!("POST /{token}/1/did-run HTTP/1.1\r\nContent-Length: {bytes}");
+                let mut process = std::net::TcpStream::connect(address).unwrap();
+                write!(process, "{head}\r\n\r\n{}", " ".repeat(bytes)).unwrap();
+                process
+            });
             let (done, heartbeats) = std::sync::mpsc::channel();
             runtime.spawn(async move {
                 for _ in 0..50 {
