@@ -9,6 +9,7 @@ mod schema;
 mod to_json;
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use thiserror::Error;
@@ -136,6 +137,13 @@ impl Codec {
         self.omits_specs = omits_specs;
     }
 
+    /// Whether [`Self::decode_call`] can do nothing with `input` until more bytes arrive.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn needs_more(input: &[u8]) -> bool {
+        matches!(find_message(input), Ok(None))
+    }
+
     /// Takes the next call and its body out of `input`. `None` if more bytes are needed.
     ///
     /// # Errors
@@ -244,6 +252,14 @@ impl Codec {
 
 /// Takes a message out of `input`, if all of it has arrived.
 fn next_message(input: &mut BytesMut) -> Result<Option<BytesMut>, RpcError> {
+    Ok(find_message(input)?.map(|content| {
+        input.advance(content.start);
+        input.split_to(content.len())
+    }))
+}
+
+/// Where the content of the first message is, if all of it has arrived.
+fn find_message(input: &[u8]) -> Result<Option<Range<usize>>, RpcError> {
     let mut reader = GobReader(input);
     let length = match reader.uint() {
         Ok(length) => usize::try_from(length).unwrap_or(usize::MAX),
@@ -254,11 +270,9 @@ fn next_message(input: &mut BytesMut) -> Result<Option<BytesMut>, RpcError> {
     if length > MAX_MESSAGE_BYTES {
         let path = "the RPC server".to_owned();
         return Err(MessageError::TooLarge { path, limit: MAX_MESSAGE_BYTES }.into());
-    } else if length > reader.0.len() {
-        return Ok(None);
     }
-    input.advance(input.len() - reader.0.len());
-    Ok(Some(input.split_to(length)))
+    let start = input.len() - reader.0.len();
+    Ok((length <= reader.0.len()).then_some(start..start + length))
 }
 
 /// Reads an `rpc.Request`.

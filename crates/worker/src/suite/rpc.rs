@@ -56,8 +56,9 @@ impl RpcConnection {
     pub async fn next_call(&mut self) -> Result<Option<(Call, ReceivedBody)>, MessageError> {
         loop {
             let bytes = self.input.len();
-            if let Some(call) =
-                blocking::compute(bytes, || self.codec.decode_call(&mut self.input))?
+            if !Codec::needs_more(&self.input)
+                && let Some(call) =
+                    blocking::compute(bytes, || self.codec.decode_call(&mut self.input))?
             {
                 return Ok(Some(call));
             }
