@@ -31,10 +31,7 @@ pub(super) struct LocalOnlyFiles {
 
 impl LocalOnlyFiles {
     pub(super) fn new() -> Self {
-        Self {
-            holder_id: crate::service::random_seed().cast_unsigned(),
-            omitted: OmittedFiles::default(),
-        }
+        Self { holder_id: multibeam_rt::random::bits(), omitted: OmittedFiles::default() }
     }
 
     /// Adds a file to the list, and returns the list as a ledger attachment. From that attachment, a later coordinator
