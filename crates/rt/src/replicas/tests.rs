@@ -119,7 +119,7 @@ async fn a_write_outlasts_an_outage_and_shows_it_meanwhile() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_an_objection_or_a_permanent_refusal_by_all_ends_a_write() {
+async fn a_write_fails_if_the_request_is_wrong_or_every_reachable_server_denies_it() {
     let missing = Group::new([Fails(Code::NotFound, "no such run"), Answers, Answers]);
     assert_eq!(missing.call().await.unwrap_err().message(), "no such run");
     let forbidden = Group::new([Fails(Code::PermissionDenied, "wrong role"); 3]);
