@@ -10,7 +10,6 @@ use multibeam_rt::identity::{Identity, Role};
 use multibeam_rt::pki::{self, AUTHORITY_CERTIFICATE, AUTHORITY_KEY};
 use multibeam_rt::tls::{Credentials, PemFiles};
 use multibeam_runner::error::OrFailWithSource as _;
-use multibeam_runner::files::read_text;
 use multibeam_runner::{Error, ErrorKind, Notices};
 
 /// A certificate that expires within this time is renewed, well before its expiry would stop the services.
@@ -53,8 +52,7 @@ impl<'a> DeploymentCa<'a> {
         let renewal_cutoff = (SystemTime::now() + window).duration_since(UNIX_EPOCH);
         let renewal_cutoff = renewal_cutoff.unwrap_or_default().as_secs();
         let is_valid = |existing: Credentials| {
-            *existing.identity() == identity
-                && existing.not_after().is_none_or(|expiry| expiry > renewal_cutoff)
+            *existing.identity() == identity && existing.not_after() > renewal_cutoff
         };
         if Credentials::read(&files).is_ok_and(is_valid) {
             return self.track_expiry(files);
@@ -78,9 +76,9 @@ impl<'a> DeploymentCa<'a> {
     }
 
     fn track_expiry(&self, files: PemFiles) -> Result<PemFiles, Error> {
-        let expiry = multibeam_trust::certificate_expiry(read_text(&files.certificate)?.as_bytes());
-        self.earliest_expiry
-            .update(|earliest| expiry.map_or(earliest, |expiry| expiry.min(earliest)));
+        let not_after = Credentials::read(&files).or_fail(ErrorKind::Input)?.not_after();
+        let expiry = Timestamp::from_second(not_after.cast_signed()).unwrap_or(Timestamp::MAX);
+        self.earliest_expiry.update(|earliest| earliest.min(expiry));
         Ok(files)
     }
 

@@ -222,12 +222,44 @@ async fn the_holder_of_an_expired_certificate_is_not_ready_until_it_is_replaced(
     worker.watch_expiry(&group.spawner(), readiness.latch("certificate"), in_half_a_year);
     tokio::time::sleep(limits::CERTIFICATE_INTERVAL * 2).await;
     let reasons: Vec<_> = readiness.unready().into_iter().map(|part| part.reason).collect();
-    assert_eq!(reasons, [format!("{} has expired", files.certificate.display())]);
+    assert_eq!(reasons, [format!("a certificate in {} has expired", files.certificate.display())]);
 
     certs.issue("worker", old, Role::Worker, "w");
     tokio::time::sleep(limits::CERTIFICATE_INTERVAL * 3).await;
     assert!(readiness.unready().is_empty());
     assert_eq!(group.shutdown(limits::DRAIN_GRACE).await, Ok(Vec::new()));
+}
+
+#[test]
+fn a_chain_expires_with_the_first_certificate_that_peers_need() {
+    use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, SanType};
+
+    let params = |name: &str, last_year| {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.not_after = rcgen::date_time_ymd(last_year, 1, 1);
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params
+    };
+    let [root_key, middle_key, key] = [(); 3].map(|()| KeyPair::generate().unwrap());
+    let (root, mut leaf) = (params("root", 4000), params("leaf", 3003));
+    leaf.is_ca = IsCa::NoCa;
+    leaf.subject_alt_names = vec![SanType::URI("multibeam://role/user/name/a".try_into().unwrap())];
+    let leaf = leaf.signed_by(&key, &Issuer::new(params("middle", 4000), &middle_key)).unwrap();
+    let files_dir = CertificateDir::new();
+    let files = files_dir.files("user");
+    fs::write(&files.authority, root.self_signed(&root_key).unwrap().pem()).unwrap();
+    fs::write(&files.key, key.serialize_pem()).unwrap();
+    let root = Issuer::new(root, root_key);
+    let middle = |year: &i32| params("middle", *year).signed_by(&middle_key, &root).unwrap().pem();
+    for (middle_years, expected) in
+        [(&[3001][..], 3001), (&[3004], 3003), (&[3001, 3002], 3002), (&[3002, 3001], 3002)]
+    {
+        let middles: String = middle_years.iter().map(middle).collect();
+        fs::write(&files.certificate, leaf.pem() + &middles).unwrap();
+        let expected = rcgen::date_time_ymd(expected, 1, 1).unix_timestamp().unsigned_abs();
+        assert_eq!(files_dir.credentials("user").not_after(), expected, "{middle_years:?}");
+    }
 }
 
 #[test]

@@ -81,10 +81,10 @@ impl Credentials {
         &self.0.identity
     }
 
-    /// When the certificate in use expires, in seconds since 1970.
+    /// When the certificate in use or one of its intermediate CAs expires, in seconds since 1970.
     #[doc(hidden)]
     #[must_use]
-    pub fn not_after(&self) -> Option<u64> {
+    pub fn not_after(&self) -> u64 {
         self.lock().current.not_after
     }
 
@@ -145,8 +145,8 @@ impl Credentials {
                 tokio::time::sleep(limits::CERTIFICATE_INTERVAL).await;
                 let now = now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
                 let path = this.0.files.certificate.display();
-                if this.current_configs().not_after.is_some_and(|end| end < now) {
-                    latch.set_unready(format!("{path} has expired"))
+                if this.current_configs().not_after < now {
+                    latch.set_unready(format!("a certificate in {path} has expired"))
                 } else {
                     latch.set_ready()
                 }
@@ -236,14 +236,12 @@ impl Collector for Credentials {
             let state = self.lock();
             (state.current.not_after, state.errors)
         };
-        if let Some(not_after) = not_after {
-            ConstGauge::new(not_after as f64).encode(encoder.encode_descriptor(
-                "tls_certificate_not_after_timestamp",
-                "When the certificate in use expires, since 1970",
-                Some(&Unit::Seconds),
-                MetricType::Gauge,
-            )?)?;
-        }
+        ConstGauge::new(not_after as f64).encode(encoder.encode_descriptor(
+            "tls_certificate_not_after_timestamp",
+            "When the certificate in use or one of its intermediate CAs expires, since 1970",
+            Some(&Unit::Seconds),
+            MetricType::Gauge,
+        )?)?;
         for (name, help, count) in [
             ("tls_renewals", "Renewed certificates that came into use", self.renewals()),
             ("tls_renewal_errors", "Changed certificates that could not be used", errors),

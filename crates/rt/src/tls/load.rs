@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use rustls::client::ClientConfig;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
@@ -18,6 +19,9 @@ use crate::limits;
 
 /// HTTP/2, the only protocol in use.
 const ALPN: &[u8] = b"h2";
+
+/// In seconds since 1970. No certificate can name a later date.
+const YEAR_10000: u64 = 253_402_300_800;
 
 /// The content of the three files.
 #[derive(PartialEq, Eq)]
@@ -35,8 +39,8 @@ pub(super) struct TlsConfigs {
     pub(super) server: Arc<ServerConfig>,
     pub(super) client: Arc<ClientConfig>,
     pub(super) client_verifier: Arc<dyn ClientCertVerifier>,
-    /// When the certificate expires, in seconds since 1970.
-    pub(super) not_after: Option<u64>,
+    /// When the certificate or one of its intermediate CAs expires, in seconds since 1970.
+    pub(super) not_after: u64,
 }
 
 impl PemContents {
@@ -68,11 +72,12 @@ pub(super) fn load_tls_configs(
         authority: files.authority.clone(),
         source,
     };
-    check_chain(&ca_certificates, &chain, UnixTime::now()).map_err(not_valid)?;
+    let now = UnixTime::now();
+    check_chain(&ca_certificates, &chain, now).map_err(not_valid)?;
     let identity = Identity::from_certificate(&chain[0])
         .map_err(|source| TlsError::Identity { path: files.certificate.clone(), source })?;
     let key = check_key(files, &chain, &contents.key)?;
-    let not_after = not_after(&ca_certificates, &chain);
+    let not_after = not_after(&ca_certificates, &chain, now);
 
     let setup_error = |source| TlsError::Setup {
         certificate: files.certificate.clone(),
@@ -156,15 +161,23 @@ fn check_chain(
         .map(|_| ())
 }
 
-/// When the chain expires. webpki reveals that only in its error for an expired chain, so the chain is verified at a
-/// time in the far future.
-fn not_after(ca_certificates: &[CertificateDer<'_>], chain: &[CertificateDer<'_>]) -> Option<u64> {
-    let far_future =
-        UnixTime::since_unix_epoch(std::time::Duration::from_secs(u32::MAX.into()) * 64);
-    match check_chain(ca_certificates, chain, far_future) {
-        Err(webpki::Error::CertExpired { not_after, .. }) => Some(not_after.as_secs()),
-        _ => None,
+/// The last second in which peers accept a chain that is valid `now`. It is found by bisection, because webpki does not
+/// reveal dates, and because a chain may have certificates that peers do not need, such as an old intermediate CA.
+fn not_after(
+    ca_certificates: &[CertificateDer<'_>],
+    chain: &[CertificateDer<'_>],
+    now: UnixTime,
+) -> u64 {
+    let is_valid = |seconds| {
+        let at = UnixTime::since_unix_epoch(Duration::from_secs(seconds));
+        check_chain(ca_certificates, chain, at).is_ok()
+    };
+    let (mut valid, mut expired) = (now.as_secs(), YEAR_10000);
+    while valid + 1 < expired {
+        let middle = valid.midpoint(expired);
+        if is_valid(middle) { valid = middle } else { expired = middle }
     }
+    valid
 }
 
 fn check_key(
