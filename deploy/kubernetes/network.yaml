@@ -1,6 +1,6 @@
 # Allowed connections: workers to coordinators and aggregators, coordinators to aggregators, aggregators to
-# each other, users to coordinators and aggregators, and scrapers to the admin ports. Everything else is
-# denied, in both directions. Ports are numbers, because some CNIs ignore named ones.
+# each other, users to coordinators and aggregators, scrapers to the admin ports, and services to a trace
+# collector. Everything else is denied, in both directions. Ports are numbers, because some CNIs ignore named ones.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -41,7 +41,7 @@ spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/part-of: multibeam
-  policyTypes: [Ingress]
+  policyTypes: [Ingress, Egress]
   ingress:
     - from:
         - namespaceSelector:
@@ -50,6 +50,14 @@ spec:
       ports:
         - protocol: TCP
           port: 7410
+  egress:
+    - to:
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: monitoring
+      ports:
+        - protocol: TCP
+          port: 4317
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

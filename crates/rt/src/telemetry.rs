@@ -3,6 +3,8 @@
 #[cfg(feature = "otlp")]
 mod environment;
 #[cfg(feature = "otlp")]
+mod outages;
+#[cfg(feature = "otlp")]
 mod sizes;
 
 use std::io::{self, IsTerminal};
@@ -69,7 +71,7 @@ pub enum TelemetryError {
 #[must_use]
 pub struct TelemetryGuard {
     #[cfg(feature = "otlp")]
-    provider: Option<opentelemetry_sdk::trace::SdkTracerProvider>,
+    provider: Option<(opentelemetry_sdk::trace::SdkTracerProvider, outages::OutageLog)>,
     warning: Option<String>,
 }
 
@@ -127,8 +129,9 @@ impl Telemetry {
             }
         };
         let oversized = sizes::OversizedVariables::from_variables(|name| std::env::var(name).ok());
+        let outage_log = outages::OutageLog::default();
         let provider = oversized
-            .capped_provider_builder(exporter)
+            .capped_provider_builder(outages::LoggingExporter(exporter, outage_log.clone()))
             .with_resource(resource(self.service))
             .build();
         opentelemetry::global::set_text_map_propagator(
@@ -145,7 +148,7 @@ impl Telemetry {
             .with_tracer(provider.tracer("multibeam"))
             .with_filter(filter_fn(is_exported).with_max_level_hint(LevelFilter::DEBUG))
             .boxed();
-        let provider = Some(provider);
+        let provider = Some((provider, outage_log));
         Ok((Some(layer), TelemetryGuard { provider, warning: oversized.warning() }))
     }
 }
@@ -172,7 +175,7 @@ fn exporter(
 
     let mut builder =
         opentelemetry_otlp::SpanExporter::builder().with_tonic().with_endpoint(endpoint);
-    if endpoint.starts_with("https://") {
+    if environment::uses_tls(endpoint, |name| std::env::var(name).ok()) {
         crate::tls::install_crypto_provider();
         let files = environment::TlsFiles::read(|name| std::env::var(name).ok())?;
         let mut tls = match files.ca_certificates {
@@ -220,10 +223,10 @@ impl TelemetryGuard {
     /// Call it outside of the runtime's worker threads, or in `spawn_blocking`.
     pub fn flush(self) {
         #[cfg(feature = "otlp")]
-        if let Some(provider) = self.provider
+        if let Some((provider, outage_log)) = self.provider
             && let Err(error) = provider.shutdown()
         {
-            tracing::warn!(%error, "the last traces were not exported");
+            outage_log.record_failure(&error);
         }
         output::flush_unless_stalled();
     }

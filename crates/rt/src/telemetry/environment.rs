@@ -56,6 +56,16 @@ impl Collector {
     }
 }
 
+/// Whether the exporter connects to `endpoint` with TLS. Without a scheme it does, unless a variable turns that off.
+pub(super) fn uses_tls(endpoint: &str, variable: impl Fn(&str) -> Option<String>) -> bool {
+    match endpoint.split_once("://") {
+        Some((scheme, _)) => scheme.eq_ignore_ascii_case("https"),
+        None => !variable("OTEL_EXPORTER_OTLP_TRACES_INSECURE")
+            .or_else(|| variable("OTEL_EXPORTER_OTLP_INSECURE"))
+            .is_some_and(|value| value.eq_ignore_ascii_case("true")),
+    }
+}
+
 /// Why the exporter of traces cannot be set up.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ExporterError {
@@ -111,6 +121,20 @@ mod tests {
             let entry = variables.iter().find(|(key, _)| *key == name);
             entry.map(|(_, value)| (*value).to_owned())
         })
+    }
+
+    #[test]
+    fn an_address_without_a_scheme_uses_tls_unless_it_is_insecure() {
+        for (endpoint, insecure, expected) in [
+            ("https://a:4317", "true", true),
+            ("http://a:4317", "false", false),
+            ("a:4317", "", true),
+            ("a:4317", "TRUE", false),
+        ] {
+            let variable =
+                |name: &str| (name == "OTEL_EXPORTER_OTLP_INSECURE").then(|| insecure.to_owned());
+            assert_eq!(uses_tls(endpoint, variable), expected, "{endpoint} {insecure}");
+        }
     }
 
     #[test]

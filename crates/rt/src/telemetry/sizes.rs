@@ -1,9 +1,8 @@
 //! Caps the sizes that OpenTelemetry's variables ask for. The SDK accepts any number and preallocates its queue and its
 //! batch, so a huge number would abort the process.
 
-use opentelemetry_otlp::SpanExporter;
 use opentelemetry_sdk::trace::{
-    BatchConfigBuilder, BatchSpanProcessor, SdkTracerProvider, TracerProviderBuilder,
+    BatchConfigBuilder, BatchSpanProcessor, SdkTracerProvider, SpanExporter, TracerProviderBuilder,
 };
 
 use crate::limits::MAX_TRACE_ITEMS;
@@ -29,7 +28,10 @@ impl OversizedVariables {
 
     /// Builds a batching provider that uses [`MAX_TRACE_ITEMS`] in place of each oversized variable. The SDK reads the
     /// other variables itself.
-    pub(super) fn capped_provider_builder(&self, exporter: SpanExporter) -> TracerProviderBuilder {
+    pub(super) fn capped_provider_builder(
+        &self,
+        exporter: impl SpanExporter + 'static,
+    ) -> TracerProviderBuilder {
         let mut batches = BatchConfigBuilder::default();
         if self.0.contains(&QUEUE) {
             batches = batches.with_max_queue_size(MAX_TRACE_ITEMS as usize);

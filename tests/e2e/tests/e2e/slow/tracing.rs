@@ -304,21 +304,22 @@ fn traces_go_over_https_only_to_a_collector_that_is_trusted() {
     let collector = Collector::with_tls(&scratch.path().join("pki"));
     let file = zoo(suites::KUBERNETES).set(&["suite", "focus"], ["States passes"]);
     let _ = scratch.run_file("run.yaml", file.processes(1).target("one", &["a"]));
-    let run = |ca_file: &str| {
+    let run = |url: &str, ca_file: &str| {
         let mut command = scratch.multibeam(["run", "--plain", "-f", "run.yaml"]);
         command.envs([
-            (ENDPOINT_VARIABLE, collector.url()),
+            (ENDPOINT_VARIABLE, url),
             ("OTEL_EXPORTER_OTLP_CERTIFICATE", ca_file),
             ("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE", "pki/user-me.pem"),
             ("OTEL_EXPORTER_OTLP_CLIENT_KEY", "pki/user-me.key"),
         ]);
         Program::start(command).wait().expect(0)
     };
-    let warned = run("missing.pem");
+    let warned = run(collector.url(), "missing.pem");
     assert!(warned.stderr.contains("CERTIFICATE: cannot read missing.pem"), "{}", warned.stderr);
     // An empty value selects the system's CAs.
-    let _ = run("");
+    let untrusted = run(collector.url(), "").stderr;
+    assert_eq!(untrusted.matches(" traces").count(), 1, "{untrusted}");
     assert_eq!(collector.spans(), []);
-    let output = run("pki/ca.pem");
+    let output = run(collector.url().trim_start_matches("https://"), "pki/ca.pem");
     assert_eq!(named(&collector.spans(), "run").len(), 1, "{}", output.stderr);
 }
