@@ -23,6 +23,10 @@ use crate::credentials;
 const RUN_FILE_MARK: &str =
     "# `multibeam deploy --kubeconfig` replaces this file. To change it, deploy it with -f.\n";
 
+/// The limit for the files of one Secret. `kubectl apply` copies the Secret, with its files in base64, into an
+/// annotation, and annotations may have 256 KiB.
+const MAX_SECRET_BYTES: usize = 190 << 10;
+
 /// The options of `multibeam deploy`.
 #[derive(Clone, Debug)]
 pub struct DeployOptions {
@@ -87,8 +91,12 @@ impl Plan {
         let (workers, registry) = (plan_workers(&parsed_file, notices)?, registry(&parsed_file)?);
         warn_of_custom_suites(&parsed_file, notices);
         let cron_job = options.schedule.clone().map(|schedule| {
-            read_known_failures(&run_file, &run_file_content)
-                .map(|known_failures| CronJobSettings { schedule, known_failures })
+            let known_failures = read_known_failures(&run_file, &run_file_content)?;
+            let bytes = run_file_content.len() + known_failures.as_ref().map_or(0, String::len);
+            check_secret_size("the run file with its notes", bytes).map_err(|error| {
+                error.hint("shorten them, or leave out --schedule and submit the run from CI")
+            })?;
+            Ok::<_, Error>(CronJobSettings { schedule, known_failures })
         });
         Ok(Self {
             cron_job: cron_job.transpose()?,
@@ -183,9 +191,21 @@ fn plan_worker(cluster: &ClusterSpec, notices: &Notices) -> Result<Worker, Error
             .hint("its worker needs one: name it in the run file"));
     }
     let kubeconfig = kubeconfig_for_pod(&cluster.into()).or_fail(ErrorKind::Input)?;
+    check_secret_size(&format!("the kubeconfig of `{}`", cluster.name), kubeconfig.len())
+        .map_err(|error| error.hint("name only the cluster's own CA in it"))?;
     credentials::check_expiry(&cluster.name, &kubeconfig, notices)?;
     let name = cluster.name.to_ascii_lowercase().replace(['.', '_'], "-");
     Ok(Worker { name: format!("worker-{name}"), cluster: cluster.clone(), kubeconfig })
+}
+
+fn check_secret_size(content: &str, bytes: usize) -> Result<(), Error> {
+    if bytes <= MAX_SECRET_BYTES {
+        return Ok(());
+    }
+    let [kib, limit] = [bytes, MAX_SECRET_BYTES].map(|bytes| bytes.div_ceil(1024));
+    Err(Error::input(format!(
+        "{content} has {kib} KiB, expected at most {limit} KiB for a Secret that `kubectl apply` creates"
+    )))
 }
 
 /// The registry from which workers get Kubernetes' suite.

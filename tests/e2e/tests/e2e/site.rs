@@ -334,6 +334,9 @@ fn other_mistakes_are_refused_before_anything_is_written() {
     assert_refused(&scratch, "-f run.yaml", "shard");
     run_file(&scratch, "reportDir: out", east);
     assert_refused(&scratch, "-f run.yaml --schedule @daily", "--report-dir");
+    scratch.write("long.txt", &"# a comment\n".repeat(17_000));
+    run_file(&scratch, "notes: long.txt", east);
+    assert_refused(&scratch, "-f run.yaml --schedule @daily", "its notes has 200 KiB");
 
     fs::create_dir(scratch.path().join("site")).unwrap();
     for (file, reason) in [("run.yaml", "is yours"), ("kustomization.yaml", "is in use")] {
