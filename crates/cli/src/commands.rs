@@ -107,7 +107,7 @@ pub(crate) fn dispatch(cli: Cli, added_flags: AddedFlags) -> Result<Exit, CliErr
         Command::Report(args) => runtime::run(log, report::run(args)),
         Command::Merge(args) => merge::run(args, &added_flags, color),
         Command::Compare(args) => compare::run(&args, color),
-        Command::Grid(args) => grid::run(&args, added_flags.strict, color),
+        Command::Grid(args) => grid::run(&args, &added_flags, color),
         Command::Export(args) => export::run(&args),
         Command::Verify(args) => verify::run(&args, color),
         Command::Bundle(args) => bundle::run(&args, color),

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use multibeam_images::SuiteSource;
 use multibeam_kubernetes::ClusterAccess;
 use multibeam_kubernetes::kubeconfig::for_pod::kubeconfig_for_pod;
-use multibeam_runfile::Mode;
+use multibeam_runfile::{DEFAULT_RUN_NAME, Mode};
 use multibeam_runner::error::OrFailWithSource as _;
 use multibeam_runner::files::read_text;
 use multibeam_runner::model::run::{ClusterSpec, PodSpec};
@@ -47,6 +47,8 @@ pub(crate) struct Plan {
     pub(crate) run_file: PathBuf,
     /// The content of the run file.
     pub(crate) run_file_content: Vec<u8>,
+    /// The `name` in the run file.
+    pub(crate) run_name: String,
     pub(crate) workers: Vec<Worker>,
     /// The registry from which workers pull their suites.
     pub(crate) registry: String,
@@ -80,7 +82,7 @@ impl Plan {
                     .hint("each run reads it again"));
             }
             Some(file) => SourceFile::read(file)?,
-            None => generate_run_file(&options.clusters, &run_file)?,
+            None => generate_run_file(options, &run_file)?,
         };
         let run_file_content = source.bytes.clone();
         if let Some(file) = &options.file {
@@ -90,6 +92,12 @@ impl Plan {
         let parsed_file = load_source(source, None, PathChecks::NOTHING, &Notices::default())?;
         let (workers, registry) = (plan_workers(&parsed_file, notices)?, registry(&parsed_file)?);
         warn_of_custom_suites(&parsed_file, notices);
+        if options.schedule.is_some() && parsed_file.run.name == DEFAULT_RUN_NAME {
+            notices.warn(format_args!(
+                "the scheduled runs are named `{DEFAULT_RUN_NAME}`, like every run without a name, so `grid --name` and the metrics cannot tell them apart (hint: add `name: nightly` to {})",
+                run_file.display()
+            ));
+        }
         let cron_job = options.schedule.clone().map(|schedule| {
             let known_failures = read_known_failures(&run_file, &run_file_content)?;
             let bytes = run_file_content.len() + known_failures.as_ref().map_or(0, String::len);
@@ -102,6 +110,7 @@ impl Plan {
             cron_job: cron_job.transpose()?,
             run_file,
             run_file_content,
+            run_name: parsed_file.run.name,
             workers,
             registry,
             has_mirror: parsed_file.mirror.is_some(),
@@ -128,17 +137,20 @@ fn check_image_and_schedule(
 
 /// Generates a run file that certifies each cluster. Each cluster gets its own target, because the clusters may run
 /// different Kubernetes releases.
-fn generate_run_file(clusters: &ClusterSelection, path: &Path) -> Result<SourceFile, Error> {
+fn generate_run_file(options: &DeployOptions, path: &Path) -> Result<SourceFile, Error> {
     if path.exists() && !read_text(path)?.starts_with(RUN_FILE_MARK) {
         return Err(Error::input(format!("{} is yours, and is not replaced", path.display()))
             .hint("deploy it with -f, or move it away"));
     }
     let focus = json!(Mode::CertifiedConformance.focus());
+    let name = if options.schedule.is_some() { "name: nightly\n" } else { "" };
     let mut text = format!(
-        "{RUN_FILE_MARK}apiVersion: multibeam.dev/v1\nkind: Run\ncertified: true\n\
+        "{RUN_FILE_MARK}apiVersion: multibeam.dev/v1\nkind: Run\n{name}certified: true\n\
          suite:\n  focus: {focus}\ndefaults: {{processes: 8}}\ntargets:\n"
     );
-    for ClusterAccess { cluster, kubeconfig, context } in connection_settings(None, clusters)? {
+    for ClusterAccess { cluster, kubeconfig, context } in
+        connection_settings(None, &options.clusters)?
+    {
         let kubeconfig = kubeconfig.ok_or_else(|| {
             Error::input(format!("the context of {cluster} is spread over several files"))
                 .hint("merge them with `kubectl config view --flatten`")

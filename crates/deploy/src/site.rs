@@ -53,6 +53,8 @@ pub struct GeneratedSite {
     pub clusters: Vec<String>,
     /// The run file for these clusters.
     pub run_file: PathBuf,
+    /// The name of its runs.
+    pub run_name: String,
     /// Commands that delete obsolete resources, which `kubectl apply` leaves in the cluster.
     pub delete_commands: Vec<String>,
     /// When the first certificate expires.
@@ -118,6 +120,7 @@ pub async fn write_site(
     Ok(GeneratedSite {
         clusters,
         run_file: plan.run_file,
+        run_name: plan.run_name,
         delete_commands,
         expiry: ca.earliest_expiry.get(),
     })

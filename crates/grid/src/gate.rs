@@ -24,7 +24,7 @@ pub struct GateBlocker {
     /// What is wrong.
     pub message: String,
     /// What the user can do.
-    pub hint: &'static str,
+    pub hint: String,
     /// The affected tests.
     pub tests: Vec<String>,
 }
@@ -86,23 +86,24 @@ impl InconclusiveTarget {
 }
 
 impl GateBlocker {
-    pub(crate) fn unknown(target: &str, message: String, hint: &'static str) -> Self {
+    pub(crate) fn unknown(target: &str, message: String, hint: &str) -> Self {
         Self {
             verdict: Verdict::Unknown,
             target: target.to_owned(),
             message,
-            hint,
+            hint: hint.to_owned(),
             tests: Vec::new(),
         }
     }
 
-    pub(crate) fn failed(
-        target: &str,
-        message: String,
-        hint: &'static str,
-        tests: Vec<String>,
-    ) -> Self {
-        Self { verdict: Verdict::Failed, target: target.to_owned(), message, hint, tests }
+    pub(crate) fn failed(target: &str, message: String, hint: &str, tests: Vec<String>) -> Self {
+        Self {
+            verdict: Verdict::Failed,
+            target: target.to_owned(),
+            message,
+            hint: hint.to_owned(),
+            tests,
+        }
     }
 }
 

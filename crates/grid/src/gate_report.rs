@@ -33,6 +33,8 @@ pub struct GateReport {
     /// The targets that were removed from their run file.
     pub(crate) retired_targets: BTreeSet<String>,
     pub(crate) inconclusive: Vec<InconclusiveTarget>,
+    /// Whether the runs of the selected targets have different names.
+    has_several_names: bool,
     is_strict: bool,
 }
 
@@ -64,6 +66,9 @@ impl GateReport {
         inconclusive.extend(
             histories.values().filter_map(|target| InconclusiveTarget::from_history(target, grid)),
         );
+        let runs = histories.values().flat_map(|target| &target.runs);
+        let has_several_names =
+            BTreeSet::from_iter(runs.filter_map(|run| run.run_name.as_ref())).len() > 1;
         let gaps = find_coverage_gaps(grid, results, histories, query, notes);
         let mut digest = Digest::from_grid(grid);
         for target in digest.targets.iter_mut().filter(|target| retired.contains(&target.name)) {
@@ -95,6 +100,7 @@ impl GateReport {
             blockers: Vec::new(),
             retired_targets: retired,
             inconclusive,
+            has_several_names,
             is_strict: false,
         }
         .decide_verdict()
@@ -163,6 +169,7 @@ impl From<&Digest> for GateReport {
             blockers,
             retired_targets: retired,
             inconclusive,
+            has_several_names: false,
             is_strict: false,
         }
     }

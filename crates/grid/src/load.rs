@@ -206,7 +206,8 @@ impl Results {
             };
             let (is_complete, roster) = (target.is_complete(), std::mem::take(&mut target.roster));
             let metadata = target.recorded.take();
-            self.add_with_roster(column, &target.into_outcomes(), roster, is_complete, metadata);
+            let (outcomes, name) = (target.into_outcomes(), run.given_name.clone());
+            self.add_with_roster(column, &outcomes, roster, is_complete, metadata, name);
         }
         run.errors.into_iter().map(Warning::Unreadable).chain(run.warnings).collect()
     }

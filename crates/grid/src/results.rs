@@ -1,6 +1,6 @@
 //! Compact storage for the test results of many runs, independent of the format that they were read from.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -120,6 +120,8 @@ pub(crate) struct ColumnResults {
     pub(crate) is_complete: bool,
     #[serde(rename = "recorded")]
     pub(crate) metadata: Option<TargetRunMetadata>,
+    /// The `name` of a Multibeam run, if it could be read.
+    pub(crate) run_name: Option<String>,
 }
 
 /// The results of many runs. Strings are interned.
@@ -161,7 +163,7 @@ impl Results {
     /// Adds a run of a target with the outcomes of its tests.
     pub fn add(&mut self, column: Column, outcomes: &Target) {
         let is_complete = outcomes.counted().any(|outcome| outcome.failed().is_some());
-        self.add_with_roster(column, outcomes, SpecRoster::default(), is_complete, None);
+        self.add_with_roster(column, outcomes, SpecRoster::default(), is_complete, None, None);
     }
 
     /// Like [`Self::add`], but also stores the `roster`: the list of all specs in the suite, with their source
@@ -173,6 +175,7 @@ impl Results {
         roster: SpecRoster,
         is_complete: bool,
         metadata: Option<TargetRunMetadata>,
+        run_name: Option<String>,
     ) {
         let mut cells = Vec::with_capacity(outcomes.specs.len());
         for (name, outcome) in &outcomes.specs {
@@ -204,6 +207,7 @@ impl Results {
             filters: roster.filters,
             is_complete,
             metadata,
+            run_name,
         });
     }
 
@@ -222,6 +226,22 @@ impl Results {
     /// All columns, in the order in which they were added.
     pub fn columns(&self) -> impl Iterator<Item = &Column> {
         self.columns.iter().map(|run| &run.column)
+    }
+
+    /// The names of all runs that have one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn run_names(&self) -> BTreeSet<&str> {
+        self.columns.iter().filter_map(|run| run.run_name.as_deref()).collect()
+    }
+
+    /// Keeps the runs with this name. A broken run of an unknown name stays too, because it may be one of them.
+    #[doc(hidden)]
+    pub fn retain_runs_named(&mut self, name: &str) {
+        self.columns.retain(|run| match &run.run_name {
+            Some(run_name) => run_name == name,
+            None => matches!(run.column.end, ColumnStatus::Incomplete(_)),
+        });
     }
 
     pub(crate) fn text_count(&self) -> usize {
@@ -337,6 +357,7 @@ impl<'a> ColumnCopier<'a> {
                 filters,
                 is_complete: run.is_complete,
                 metadata: run.metadata.clone(),
+                run_name: run.run_name.clone(),
             });
         }
     }

@@ -23,6 +23,9 @@ pub struct Run {
     pub id: String,
     /// The display name: Multibeam's run id, or the build number.
     pub name: String,
+    /// The `name` of a Multibeam run, which it shares with other runs of its run file.
+    #[doc(hidden)]
+    pub given_name: Option<String>,
     /// When it started, if its files say so.
     pub started: Option<Timestamp>,
     /// The modification time of its directory or file. Unreliable, because copying the results changes it.

@@ -144,6 +144,8 @@ pub fn apply_metadata(
 /// Adds an incomplete entry for each planned target that has no results, and attaches the run's metadata to all
 /// targets.
 fn add_expected_targets(run: &mut Run, expected: &ExpectedResults) {
+    let name = expected.name.as_ref().or(expected.run_file.as_ref().map(|file| &file.name));
+    run.given_name = name.cloned().or(run.given_name.take());
     let started = run.targets.iter().filter_map(|target| target.started).max();
     for (name, target) in &expected.targets {
         if run.targets.iter().all(|existing| existing.name != *name) {

@@ -54,6 +54,10 @@ pub struct AddedFlags {
     #[arg(skip)]
     pub(crate) strict: bool,
 
+    /// `grid --name`
+    #[arg(skip)]
+    pub(crate) run_name: Option<String>,
+
     /// `worker --registry`
     #[arg(skip)]
     pub(crate) registry: Option<String>,
@@ -89,9 +93,14 @@ impl AddedFlags {
     pub(super) fn flags_specific_to(command: &str) -> Vec<Arg> {
         let switch = |name: &'static str| Arg::new(name).long(name).action(ArgAction::SetTrue);
         match command {
-            "grid" => vec![switch("strict").requires("gate").display_order(50).help(
-                "With --gate: also fail for old failures and for specs that have stopped running, unless they are known failures",
-            )],
+            "grid" => vec![
+                Arg::new("run_name").long("name").value_name("NAME").display_order(4).help(
+                    "Use only the runs with this name, such as the `name` in the nightly run file",
+                ),
+                switch("strict").requires("gate").display_order(50).help(
+                    "With --gate: also fail for old failures and for specs that have stopped running, unless they are known failures",
+                ),
+            ],
             "list" => vec![
                 switch("matrix").requires("file").conflicts_with_all(["target", "counts", "shard"]).help(
                     "Print only the targets of the run file, as JSON for the matrix of a CI system. Needs no suite",
@@ -124,7 +133,10 @@ impl AddedFlags {
                 Self { notes, run_file, ..Self::default() }
             }
             Some(("list", flags)) => Self { matrix: flags.get_flag("matrix"), ..Self::default() },
-            Some(("grid", flags)) => Self { strict: flags.get_flag("strict"), ..Self::default() },
+            Some(("grid", flags)) => {
+                let run_name = flags.get_one("run_name").cloned();
+                Self { strict: flags.get_flag("strict"), run_name, ..Self::default() }
+            }
             Some(("worker", flags)) => {
                 Self { registry: flags.get_one("registry").cloned(), ..Self::default() }
             }

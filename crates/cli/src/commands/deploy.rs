@@ -14,7 +14,7 @@ pub(super) async fn run(args: DeployArgs) -> Result<Exit, CliError> {
     let DeployArgs { file, clusters, image, schedule, to } = args;
     let options =
         DeployOptions { file, clusters: (&clusters).into(), image, schedule, output_dir: to };
-    let GeneratedSite { clusters, run_file, delete_commands, expiry } =
+    let GeneratedSite { clusters, run_file, run_name, delete_commands, expiry } =
         multibeam_deploy::write_site(&options, &stderr_notices()).await?;
     let output_dir = options.output_dir.to_string_lossy();
     let endpoint = flag_with_value("--endpoint", &output_dir);
@@ -34,7 +34,8 @@ pub(super) async fn run(args: DeployArgs) -> Result<Exit, CliError> {
     let run_command = flag_with_value("multibeam run -f", &run_file.to_string_lossy());
     add_step("Submit a run", &[format!("{run_command} {endpoint}")]);
     if options.schedule.is_some() {
-        add_step("Show the test history", &[format!("multibeam grid {endpoint}")]);
+        let gate = format!("multibeam grid {endpoint} --name {run_name} --gate");
+        add_step("Check the history of the scheduled runs", &[gate]);
     }
     print_text(&text)?;
     Ok(Exit::SUCCESS)

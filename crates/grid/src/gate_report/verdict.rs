@@ -11,6 +11,8 @@ use crate::gate::{FIX_JOB_HINT, GateBlocker};
 
 const FIX_TESTS_HINT: &str = "fix the tests, or list them as known failures";
 const RESTORE_SPECS_HINT: &str = "make the specs run again, or list them as known failures";
+const SEVERAL_NAMES_HINT: &str =
+    "; the runs have several names, and `multibeam grid --name NAME` selects one";
 
 impl GateReport {
     /// Collects the blockers, and derives the verdict from them.
@@ -51,6 +53,9 @@ impl GateReport {
             BTreeMap::from_iter(unknown.map(|blocker| (blocker.target.clone(), blocker)))
                 .into_values(),
         );
+        if self.has_several_names {
+            blockers.iter_mut().for_each(|blocker| blocker.hint.push_str(SEVERAL_NAMES_HINT));
+        }
         self.digest.verdict = blockers.first().map_or(self.digest.verdict, |worst| worst.verdict);
         self.blockers = blockers;
         self

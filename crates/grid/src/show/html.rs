@@ -101,7 +101,7 @@ fn blocker_list(blockers: &[GateBlocker]) -> Markup {
     let items = |subset: &[GateBlocker]| {
         html! {
             ul.reasons {
-                @for blocker in subset { li { strong { (escape_unprintable(&blocker.target)) } ": " (escape_unprintable(&blocker.message)) ". " span.muted { (to_sentence(blocker.hint)) } } }
+                @for blocker in subset { li { strong { (escape_unprintable(&blocker.target)) } ": " (escape_unprintable(&blocker.message)) ". " span.muted { (to_sentence(&blocker.hint)) } } }
             }
         }
     };

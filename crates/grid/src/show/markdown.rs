@@ -30,7 +30,7 @@ impl GateReport {
                 "- {}: {}. {}.",
                 code(&blocker.target),
                 code(&blocker.message),
-                capitalize_first(blocker.hint)
+                capitalize_first(&blocker.hint)
             );
         }
         out.extend(self.blockers.first().map(|_| '\n'));

@@ -151,3 +151,15 @@ fn an_unreadable_run_hides_no_consistent_failure() {
         check(&results, verdict, failures, errors);
     }
 }
+
+#[test]
+fn a_broken_run_without_a_name_counts_for_every_name() {
+    let unreadable = ColumnStatus::Incomplete("it cannot be read".to_owned());
+    for (end, kept) in [(unreadable, 2), (ColumnStatus::Passed, 1)] {
+        let mut results = with_third_run(end, &[], None);
+        results.columns[0].run_name = Some("nightly".to_owned());
+        results.columns[1].run_name = Some("other".to_owned());
+        results.retain_runs_named("nightly");
+        assert_eq!(results.len(), kept);
+    }
+}

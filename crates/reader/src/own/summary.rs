@@ -61,6 +61,7 @@ pub fn run_with_rosters(
     let mut run = Run {
         id: summary.run.clone(),
         name: summary.run.clone(),
+        given_name: Some(summary.name.clone()).filter(|name| !name.is_empty()),
         started: Some(timestamp_from_go(&summary.started)),
         is_rerun: summary.is_rerun_or_repeat(),
         ..Run::default()

@@ -257,11 +257,11 @@ fn a_run_file_sets_up_the_workers_and_the_scheduled_runs() {
     let scratch = scratch_with_kubeconfigs();
     let notes = "# none yet\n";
     scratch.write("known.txt", notes);
-    let keys = "notes: known.txt\nimages: {mirror: mirror.invalid/k8s}";
+    let keys = "name: mine\nnotes: known.txt\nimages: {mirror: mirror.invalid/k8s}";
     run_file(&scratch, keys, "{name: '1', kubeconfig: east.yaml, processes: auto, workers: 2}");
     let printed = deploy(&scratch, "-f run.yaml --schedule '*/30 1 * * *'").expect(0).stdout;
-    for command in ["run -f run.yaml", "grid"] {
-        assert!(printed.contains(&format!("multibeam {command} --endpoint site\n")), "{printed}");
+    for command in ["run -f run.yaml --endpoint site", "grid --endpoint site --name mine --gate"] {
+        assert!(printed.contains(&format!("multibeam {command}\n")), "{printed}");
     }
     let objects = objects(&scratch);
     let deployment = &objects["Deployment/worker-1"]["spec"];
@@ -281,6 +281,17 @@ fn a_run_file_sets_up_the_workers_and_the_scheduled_runs() {
     let data = &objects["Secret/nightly-file"]["data"];
     assert_eq!(decoded(&data["run.yaml"]), read(&scratch, "run.yaml"));
     assert_eq!(decoded(&data["notes"]), notes);
+}
+
+#[test]
+fn scheduled_runs_need_a_name_of_their_own() {
+    let scratch = scratch_with_kubeconfigs();
+    let generated = deploy(&scratch, "--kubeconfig east.yaml --schedule @daily").expect(0);
+    assert!(generated.stdout.contains(" --name nightly --gate\n"), "{}", generated.stdout);
+    assert!(!generated.stderr.contains("warning"), "{}", generated.stderr);
+    run_file(&scratch, "", "{name: east, kubeconfig: east.yaml}");
+    let stderr = deploy(&scratch, "-f run.yaml --schedule @daily").expect(0).stderr;
+    assert!(stderr.contains("add `name: nightly` to run.yaml"), "{stderr}");
 }
 
 #[track_caller]

@@ -9,6 +9,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 pub(crate) use grid_support::read_known_failures_text;
+#[doc(hidden)]
+pub use grid_support::select_runs_named;
 pub use grid_support::{
     ensure_filter_matches, read_known_failures, report_url_for_test, warn_about_unused_notes,
 };

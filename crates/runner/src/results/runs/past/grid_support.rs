@@ -55,6 +55,25 @@ pub fn warn_about_unused_notes(
     }
 }
 
+/// Keeps only the runs with this name.
+///
+/// # Errors
+/// When there is none.
+#[doc(hidden)]
+pub fn select_runs_named(results: &mut Results, name: &str) -> Result<(), Error> {
+    let names = Vec::from_iter(results.run_names());
+    if !names.contains(&name) {
+        let hint = if names.is_empty() {
+            "only runs of Multibeam have names".to_owned()
+        } else {
+            format!("the names are {}", multibeam_text::sanitize_line(&names.join(", ")))
+        };
+        return Err(Error::input(format!("expected the name of a run, got {name:?}")).hint(hint));
+    }
+    results.retain_runs_named(name);
+    Ok(())
+}
+
 /// Checks that the filter selects something, because the CI check `grid --gate` would always pass on an empty grid.
 ///
 /// # Errors
