@@ -47,6 +47,14 @@ pub mod progress {
     include!("gen/multibeam.progress.v1.rs");
 }
 
+/// The service that says which clusters have workers.
+#[doc(hidden)]
+#[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
+#[allow(clippy::pedantic, clippy::nursery, unreachable_pub)]
+pub mod workers {
+    include!("gen/multibeam.workers.v1.rs");
+}
+
 /// The service on the local control socket of a `multibeam run` process.
 #[doc(hidden)]
 #[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
@@ -78,6 +86,11 @@ pub const STRANDED_WORKER_KEY: &str = "multibeam-stranded";
 /// A metadata key of a `FAILED_PRECONDITION` status: the sending aggregator's data directory differs from the one that
 /// its peers remember.
 pub const DIRECTORY_MISMATCH_KEY: &str = "multibeam-disowned";
+
+/// A metadata key of a `Deliver` call: the origin of the sending aggregator's ledger, in decimal. On a
+/// `FAILED_PRECONDITION` status, it says that the receiver's ledger has another origin.
+#[doc(hidden)]
+pub const ORIGIN_KEY: &str = "multibeam-origin";
 
 /// The size of the pieces that [`chunks`] makes, in bytes.
 pub const CHUNK_BYTES: usize = 256 << 10;

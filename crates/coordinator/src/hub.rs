@@ -221,6 +221,7 @@ impl HubTask {
                     queued_runs.filter_map(|(id, run)| Some((id.clone(), run.blocking_run()?)));
                 let _ = reply.send(queued_runs.collect());
             }
+            HubMessage::CountWorkers { reply } => drop(reply.send(self.workers.count_by_cluster())),
             HubMessage::ListRuns { reply } => {
                 let unfinished = self.runs.iter().filter(|(_, run)| !run.has_published_end());
                 let unfinished = unfinished.map(|(id, _)| id.clone()).collect();
@@ -403,6 +404,9 @@ impl HubTask {
             self.runs.iter().filter(|(_, run)| due(run)).map(|(id, _)| id.clone()).collect();
         for run in runs {
             self.with_run(&run, |run| run.tick(now));
+            if let Some(run) = self.runs.get_mut(&run) {
+                run.report_clusters_with_workers(&self.workers);
+            }
         }
     }
 

@@ -21,6 +21,8 @@ mod expected_durations;
 mod fake;
 pub mod files;
 mod hub;
+#[doc(hidden)]
+pub mod last_runs;
 mod ledger;
 mod messages;
 mod metrics;
@@ -35,6 +37,8 @@ pub mod spec;
 mod stranded;
 mod survivors;
 mod takeover;
+#[doc(hidden)]
+pub mod worker_counts;
 mod workers;
 
 pub use election::{Hub, HubError};

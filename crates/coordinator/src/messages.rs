@@ -72,6 +72,8 @@ pub(crate) enum HubMessage {
     ForecastDone { run: RunId, forecast: Option<(Forecast, Duration)> },
     /// Asks for the queued runs, and the run that each one waits for.
     ListQueuedRuns { reply: oneshot::Sender<BTreeMap<RunId, RunId>> },
+    /// Asks how many workers runs can use, by cluster.
+    CountWorkers { reply: oneshot::Sender<BTreeMap<String, u32>> },
     /// Asks which runs the hub knows.
     ListRuns { reply: oneshot::Sender<HubRuns> },
     /// Asks for a run's timeline: its planned schedule and its incidents.

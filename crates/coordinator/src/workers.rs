@@ -97,6 +97,15 @@ impl Workers {
         self.active.len()
     }
 
+    /// The number of admitted workers of each cluster that has any.
+    pub(crate) fn count_by_cluster(&self) -> BTreeMap<String, u32> {
+        let mut counts = BTreeMap::new();
+        for worker in self.active.values().filter(|worker| worker.is_admitted) {
+            *counts.entry(worker.hello.cluster.clone()).or_default() += 1;
+        }
+        counts
+    }
+
     /// Records that a worker has opened a stream. Returns whether it is admitted with this stream.
     ///
     /// # Errors

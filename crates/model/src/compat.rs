@@ -165,6 +165,9 @@ impl<'a> MissingWorkers<'a> {
     }
 }
 
+/// The start of the warning that accompanies [`MissingWorkers`], whose text cannot grow.
+pub(crate) const CLUSTERS_WITH_WORKERS_PREFIX: &str = "clusters with a worker: ";
+
 // Released names of renamed items, grouped by the module that exports them.
 
 pub(crate) mod command_names {

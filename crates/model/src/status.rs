@@ -18,6 +18,8 @@ use crate::plan::InitialForecast;
 use crate::remark::SpecWait;
 use crate::time::Timestamp;
 
+#[doc(hidden)]
+pub use apply::clusters_with_workers_warning;
 pub use apply::missing_workers_warning;
 
 /// A run at one moment.

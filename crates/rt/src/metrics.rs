@@ -2,7 +2,7 @@
 //! `register(registry) -> Self` returns a handle that is cheap to clone and to use.
 //!
 //! Names end in their unit (`_seconds`, `_bytes`), and the library adds `_total` to counters. The values of
-//! labels are from fixed lists in the code, never ids, addresses, or texts of a peer.
+//! labels are from fixed lists in the code, or their number has a limit. They are never ids or addresses.
 
 pub mod calls;
 mod process;

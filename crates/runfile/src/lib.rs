@@ -40,6 +40,8 @@ pub use multibeam_document::human::{ByteSize, HumanDuration, ParseDurationError,
 pub use multibeam_document::{Code, Diagnostic, Diagnostics, Severity, SourcePosition, Styles};
 #[doc(hidden)]
 pub use name::is_label_key;
+#[doc(hidden)]
+pub use name::is_run_or_cluster_name;
 pub use name::{MAX_RUN_OR_CLUSTER_NAME, MAX_TARGET_NAME, is_target_name};
 pub use schema::{schema, schema_text};
 pub use settings::cluster::{

@@ -98,7 +98,9 @@ fn slug(name: &str) -> String {
 }
 
 /// Whether a run or cluster can have this name.
-pub(crate) fn is_run_or_cluster_name(name: &str) -> bool {
+#[doc(hidden)]
+#[must_use]
+pub fn is_run_or_cluster_name(name: &str) -> bool {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
     let is_allowed_at_ends = |c: char| c.is_ascii_alphanumeric();
     name.len() <= MAX_RUN_OR_CLUSTER_NAME

@@ -1,6 +1,8 @@
 //! Starts a run's coordinator, ledger (database of results), and workers in this process, or connects to them if they
 //! run as separate services.
 
+#[doc(hidden)]
+pub mod clusters;
 pub mod connect;
 pub(crate) mod control_socket;
 pub(crate) mod disk;

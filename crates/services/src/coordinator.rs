@@ -4,17 +4,21 @@
 //! that the aggregator services store.
 
 use multibeam_coordinator::files::FilesService;
+use multibeam_coordinator::last_runs::LastRunMetrics;
 use multibeam_coordinator::progress::ProgressService;
+use multibeam_coordinator::worker_counts::WorkerCountService;
 use multibeam_coordinator::{CoordinatorService, Hub, ResultsProxy};
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::aggregator::v1::results_server::ResultsServer;
 use multibeam_proto::coordinator::v1::coordinator_server::CoordinatorServer;
+use multibeam_proto::workers::workers_server::WorkersServer;
 use multibeam_rt::admin::Readiness;
 use multibeam_rt::memory;
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::metrics::calls::CallMetrics;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::Security;
+use multibeam_runner::runs::last_runs::export_last_runs;
 use multibeam_runner::services::served::RunClient;
 use multibeam_runner::services::server::{host_name, listen, server_url, spawn_server};
 use multibeam_runner::services::{connect, roles};
@@ -41,9 +45,9 @@ pub struct Settings {
 /// Runs a coordinator until a signal arrives. While another coordinator is active, this one is a standby, and its
 /// readiness check named `office` reports that it is waiting.
 ///
-/// The API is served twice: on the network, and in memory for clients in this process. One such client retries the
-/// failed specs of runs that have ended. `start_clients` starts the others, such as the web UI. It receives an
-/// in-memory connection, and the URL for external users.
+/// The API is served twice: on the network, and in memory for clients in this process. When a run has ended, one
+/// such client retries its failed specs, and another exports its conclusion as metrics. `start_clients` starts the
+/// others, such as the web UI. It receives an in-memory connection, and the URL for external users.
 ///
 /// # Errors
 /// When the coordinator cannot start, or fails while running.
@@ -83,6 +87,7 @@ pub async fn serve(
     let service = CoordinatorService::new(hub.clone(), host);
     let files = FilesService::with_temporary_storage(service.clone());
     let progress = ProgressService::server(service.clone());
+    let workers = WorkersServer::new(WorkerCountService(hub.clone()));
     let service = CoordinatorServer::new(service)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
@@ -100,6 +105,15 @@ pub async fn serve(
     spawn_server(&spawner, "coordinator", (), server);
     // Each client has its own connection, so that one's unread data cannot block the other.
     let local_client = || RunClient::from_endpoints(connector.channel().into(), String::new());
+    let (metrics_client, metrics_hub, last_runs) =
+        (local_client(), hub.clone(), LastRunMetrics::default());
+    metrics.register(|registry| last_runs.register(registry));
+    spawner.spawn_until_drain("last runs", async move {
+        loop {
+            let ended_runs = metrics_hub.subscribe_to_run_ends().await;
+            export_last_runs(&metrics_client, ended_runs, &last_runs).await;
+        }
+    });
     let retry_client = local_client();
     spawner.spawn_until_drain("tries", async move {
         loop {
@@ -118,6 +132,7 @@ pub async fn serve(
         .add_service(service)
         .add_service(files)
         .add_service(progress)
+        .add_service(workers)
         .add_service(results);
     let connection_closer = incoming.take_closer();
     let server = router.serve_with_incoming_shutdown(incoming, spawner.drain_signal().requested());

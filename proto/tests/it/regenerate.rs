@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-const PROTOS: [&str; 8] = [
+const PROTOS: [&str; 9] = [
     "multibeam/aggregator/v1/aggregator.proto",
     "multibeam/aggregator/v1/raft.proto",
     "multibeam/control/v1/control.proto",
@@ -12,6 +12,7 @@ const PROTOS: [&str; 8] = [
     "multibeam/coordinator/v1/link.proto",
     "multibeam/progress/v1/progress.proto",
     "multibeam/reports/v1/reports.proto",
+    "multibeam/workers/v1/workers.proto",
 ];
 
 #[test]
@@ -40,7 +41,8 @@ fn generated_code_is_current() {
             "multibeam.control.v1.rs",
             "multibeam.coordinator.v1.rs",
             "multibeam.progress.v1.rs",
-            "multibeam.reports.v1.rs"
+            "multibeam.reports.v1.rs",
+            "multibeam.workers.v1.rs"
         ]
     );
 

@@ -147,6 +147,7 @@ impl HubTask {
             (self.clock.now(), self.worker_timeout(), self.ledger.outage());
         for run in self.runs.values_mut() {
             run.report_silent_workers(&self.workers, timeout, now);
+            run.report_clusters_with_workers(&self.workers);
             run.report_ledger_outages(outage.as_deref(), &self.workers);
         }
     }

@@ -327,6 +327,25 @@ async fn a_run_warns_of_clusters_without_a_worker() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_run_that_waits_for_a_worker_names_the_clusters_that_have_one() {
+    let mut hub = hub();
+    start_run(&mut hub, "r", &["a"]);
+    tokio::time::advance(Duration::from_secs(6)).await;
+    hub.tick();
+    let waiting = "waiting for a worker of cluster a";
+    assert_eq!(watch(&mut hub, "r").status.warnings, [waiting, "clusters with a worker: none"]);
+    for (worker, cluster) in [("c-1", "c"), ("b-1", "b"), ("b-2", "b")] {
+        connect(&mut hub, worker, cluster);
+        hub.report_waits();
+    }
+    assert_eq!(watch(&mut hub, "r").status.warnings, [waiting, "clusters with a worker: b, c"]);
+    assert_eq!(Vec::from_iter(hub.workers.count_by_cluster().into_values()), [2, 1]);
+    connect(&mut hub, "a-1", "a");
+    hub.report_waits();
+    assert_eq!(watch(&mut hub, "r").status.warnings, [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_run_is_refused_while_no_aggregator_answers() {
     let (tasks, task) = (TaskGroup::new(), hub());
     let (inbox, _messages) = mpsc::channel(8);

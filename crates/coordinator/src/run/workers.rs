@@ -7,13 +7,13 @@ use multibeam_model::event::EventKind;
 use multibeam_model::link::{CoordinatorMessage, Hello};
 use multibeam_model::load::Load;
 use multibeam_model::remark::ClusterFinding;
-use multibeam_model::status::missing_workers_warning;
+use multibeam_model::status::{clusters_with_workers_warning, missing_workers_warning};
 use multibeam_model::{ClusterId, Moment, TargetId, WorkerId};
 use multibeam_sched::Input;
 
 use super::ActiveRun;
 use crate::effects::Effect;
-use crate::workers::ShutdownAck;
+use crate::workers::{ShutdownAck, Workers};
 
 impl ActiveRun {
     /// Adds a worker to the run. `unready_reason` is set if the worker's cluster is not ready.
@@ -103,6 +103,14 @@ impl ActiveRun {
             let message = missing_workers_warning(&absent);
             tracing::warn!(run = %self.id, "{message}");
             self.warn_once(message);
+        }
+    }
+
+    /// While the run warns of clusters without a worker, names those that have one.
+    pub(crate) fn report_clusters_with_workers(&mut self, workers: &Workers) {
+        if !self.is_scheduling_finished() && self.status.waits_for_workers() {
+            let clusters = Vec::from_iter(workers.count_by_cluster().into_keys());
+            self.warn_once(clusters_with_workers_warning(&clusters));
         }
     }
 

@@ -7,7 +7,7 @@ use super::{
     ClusterStatus, Failure, QueueReason, RefusedWorker, RemainingTimeEstimate, RunStatus,
     RunningSpec, SessionStatus, TargetStatus, UnresponsivePeriod, UnsealedAttempt,
 };
-use crate::compat::MissingWorkers;
+use crate::compat::{CLUSTERS_WITH_WORKERS_PREFIX, MissingWorkers};
 use crate::counted::LedgerCounts;
 use crate::event::{Event, EventKind, Phase, Work};
 use crate::ids::{AttemptId, ClusterId, TargetId};
@@ -333,7 +333,12 @@ impl RunStatus {
                 // A queued run may end without ever starting.
                 self.queued = None;
             }
-            EventKind::Warning { message } => self.warnings.push(message.clone()),
+            EventKind::Warning { message } => {
+                if message.starts_with(CLUSTERS_WITH_WORKERS_PREFIX) {
+                    self.clear_clusters_with_workers();
+                }
+                self.warnings.push(message.clone());
+            }
             EventKind::TargetEnded { target, verdict, cause } => {
                 if let Some(target) = self.target_mut(*target) {
                     if *verdict <= Verdict::Failed && cause.is_some() {
@@ -392,6 +397,20 @@ impl RunStatus {
             *warning = missing.encode();
             is_still_missing
         });
+        if !self.waits_for_workers() {
+            self.clear_clusters_with_workers();
+        }
+    }
+
+    fn clear_clusters_with_workers(&mut self) {
+        self.warnings.retain(|warning| !warning.starts_with(CLUSTERS_WITH_WORKERS_PREFIX));
+    }
+
+    /// Whether the run has the warning that a cluster has no worker.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn waits_for_workers(&self) -> bool {
+        self.warnings.iter().any(|warning| MissingWorkers::decode(warning).is_some())
     }
 
     fn target_mut(&mut self, id: TargetId) -> Option<&mut TargetStatus> {
@@ -412,6 +431,14 @@ impl RunStatus {
 #[must_use]
 pub fn missing_workers_warning(clusters: &[&str]) -> String {
     MissingWorkers { clusters: clusters.to_vec() }.encode()
+}
+
+/// The warning that accompanies [`missing_workers_warning`]. It replaces an earlier one of its kind.
+#[doc(hidden)]
+#[must_use]
+pub fn clusters_with_workers_warning(clusters: &[String]) -> String {
+    let names = if clusters.is_empty() { "none".to_owned() } else { clusters.join(", ") };
+    format!("{CLUSTERS_WITH_WORKERS_PREFIX}{names}")
 }
 
 /// Older coordinators do not send a start time, so fall back to the time of the event.

@@ -14,6 +14,8 @@ pub mod export;
 pub mod fetch;
 pub mod files;
 pub mod find;
+#[doc(hidden)]
+pub mod last_runs;
 pub mod list;
 pub mod log;
 mod masked_failures;

@@ -173,6 +173,10 @@ fn slow_the_units_start_a_system_that_runs_suites() {
     let results = system.site.scratch.results();
     assert_all_passed_once(&system.site.scratch, &results);
 
+    wait_for("the metrics of the run", || {
+        let mut pages = system.coordinators.iter().map(|unit| unit.admin_get("/metrics").unwrap());
+        pages.any(|page| page.contains("multibeam_last_run_exit_status{")).then_some(())
+    });
     assert_metrics(&system);
 
     let more = [("nightly.yaml".to_owned(), path.clone())];
