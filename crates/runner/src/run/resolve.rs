@@ -227,7 +227,8 @@ impl Run {
         let RunSource::FileOrFlags(path, selection) = &self.source else {
             return Err(Error::input("expected a run file or a selection"));
         };
-        let run_file = self.read_run_file(path.as_deref(), selection, purpose, path_checks).await?;
+        let run_file =
+            self.read_run_file(path.as_deref(), selection, purpose, None, path_checks).await?;
         let options = self.options.with_defaults(&run_file.options)?;
         if let Some(rounds) = options.repeat {
             self.notices.note(format_args!("this is one of the {rounds} rounds of `repeat`"));
@@ -241,6 +242,7 @@ impl Run {
         path: Option<&Path>,
         selection_flags: &Selection,
         purpose: RunFilePurpose,
+        location: Option<&Location>,
         path_checks: PathChecks,
     ) -> Result<LoadedRunFile, Error> {
         let Some((path, target)) = path.zip(self.only_target.clone()) else {
@@ -249,6 +251,7 @@ impl Run {
                 selection_flags,
                 &self.options,
                 purpose,
+                location,
                 path_checks,
                 &self.notices,
             )
@@ -439,7 +442,7 @@ async fn load_run_file_and_suites(
     let checks_results_dir = location.results.is_none() && (is_local || !run.is_detached);
     let path_checks =
         PathChecks { suites: checks_suites, kubeconfigs: is_local, results: checks_results_dir };
-    let run_file = run.read_run_file(path, selection, purpose, path_checks).await;
+    let run_file = run.read_run_file(path, selection, purpose, Some(location), path_checks).await;
     if matches!(run.source, RunSource::FileOrFlags(..)) && !compat::asks_for_dry_run(selection) {
         // Create the run's directory before anything else that is slow or can fail, so that a failed start is recorded
         // with its targets. If loading failed, get the targets by reading the run file again without checking the paths

@@ -3,4 +3,5 @@
 mod evidence;
 mod options;
 mod private;
+mod shared;
 mod suites;

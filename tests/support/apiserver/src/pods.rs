@@ -68,21 +68,30 @@ impl FakeApiServer {
         self.state.lock().unwrap().kubelet.as_mut().unwrap().files.push(entry);
     }
 
+    /// Creates a pod in the collection at `path`, as another client would.
+    pub fn create(&self, path: &str, pod: Value) {
+        assert_eq!(self.ask_kubelet(Method::POST, path, pod), Some(201), "{path}");
+    }
+
     /// Deletes a pod or a namespace, as another client would.
     pub fn delete(&self, path: &str) {
+        assert_eq!(self.ask_kubelet(Method::DELETE, path, Value::Null), Some(200), "{path}");
+    }
+
+    /// Returns the status of the kubelet's reply.
+    fn ask_kubelet(&self, method: Method, path: &str, body: Value) -> Option<u16> {
         let request = ReceivedRequest {
-            method: Method::DELETE,
+            method,
             path: path.to_owned(),
             query: String::new(),
             authorization: None,
             user_agent: None,
             headers: http::HeaderMap::new(),
-            body: Value::Null,
+            body,
             text: String::new(),
         };
         let State { objects, kubelet, .. } = &mut *self.state.lock().unwrap();
-        let deleted = kubelet.as_mut().and_then(|kubelet| kubelet.answer(&request, objects));
-        assert!(deleted.is_some_and(|reply| reply.status == 200), "{path} cannot be deleted");
+        kubelet.as_mut()?.answer(&request, objects).map(|reply| reply.status)
     }
 
     /// Truncates the next `count` long command outputs to 1 MiB, as some container runtimes do.

@@ -21,6 +21,8 @@ use super::images::{query_suite_release, suite_source};
 use super::release_choice::{choose_suite_release, may_have_exact_suite};
 pub use crate::compat::suites_selection_names::*;
 use crate::run::options::RunOptions;
+use crate::services::clusters::count_workers;
+use crate::services::site;
 use crate::setup::run_file::clusters::{ChosenCluster, ClusterSelection, resolve_cluster_flags};
 use crate::setup::run_file::disk::PathChecks;
 use crate::setup::run_file::findings::require_valid_with_findings;
@@ -32,10 +34,14 @@ use crate::setup::run_file::load::{
 };
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::{read_limited, write_new};
+use crate::support::location::Location;
 use crate::support::notice::Notices;
 
 /// The name of the generated file in messages, unless it is saved.
 const GENERATED_FILE_NAME: &str = "flags";
+
+/// The name of the cluster entry of a suite that needs no cluster.
+const NO_CLUSTER: &str = "local";
 
 /// What the generated run file will be used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,24 +111,34 @@ pub async fn load(
 ) -> Result<LoadedRunFile, Error> {
     let mut options = RunOptions::default();
     options.mode = mode;
-    let run_file =
-        load_or_generate(file, selection, &options, RunFilePurpose::Run, path_checks, notices)
-            .await?;
+    let run_file = load_or_generate(
+        file,
+        selection,
+        &options,
+        RunFilePurpose::Run,
+        None,
+        path_checks,
+        notices,
+    )
+    .await?;
     run_file.warn_if_all_specs_selected("", notices);
     Ok(run_file)
 }
 
-/// Implements [`load`]. A file saved with `--save` also includes `options`.
+/// Implements [`load`]. A file saved with `--save` also includes `options`. `location` is where the run
+/// is about to start, if it is.
 pub(crate) async fn load_or_generate(
     file: Option<&Path>,
     selection: &Selection,
     options: &RunOptions,
     purpose: RunFilePurpose,
+    location: Option<&Location>,
     path_checks: PathChecks,
     notices: &Notices,
 ) -> Result<LoadedRunFile, Error> {
     let Some(file) = file else {
-        let run = interpret_flags(selection, options, purpose, path_checks, notices).await?;
+        let run =
+            interpret_flags(selection, options, purpose, location, path_checks, notices).await?;
         let name = selection.save.as_ref().map(|path| path.display().to_string());
         let (file, name) =
             (run.generate_run_file(), name.unwrap_or_else(|| GENERATED_FILE_NAME.to_owned()));
@@ -174,6 +190,7 @@ async fn interpret_flags(
     flags: &Selection,
     options: &RunOptions,
     purpose: RunFilePurpose,
+    location: Option<&Location>,
     path_checks: PathChecks,
     notices: &Notices,
 ) -> Result<RunFromFlags, Error> {
@@ -187,7 +204,9 @@ async fn interpret_flags(
     };
     let only_lists = purpose == RunFilePurpose::List && suite.is_some() && flags.save.is_none();
     let mut clusters = if (is_custom_suite || only_lists) && !flags.specifies_clusters() {
-        vec![ClusterEntry { name: "local".to_owned(), ..ClusterEntry::default() }]
+        vec![ClusterEntry { name: NO_CLUSTER.to_owned(), ..ClusterEntry::default() }]
+    } else if let Some(clusters) = clusters_of_site(flags, location, notices).await? {
+        clusters
     } else {
         identify_clusters(flags, resolve_cluster_flags(&flags.clusters)?, notices).await?
     };
@@ -253,6 +272,29 @@ async fn interpret_flags(
     }
     run.note_on_differing_builds().filter(|_| !has_only_plugins).inspect(|note| notices.note(note));
     Ok(run)
+}
+
+/// The clusters that have workers, if the run goes to a site, and neither names a cluster nor has a worker for
+/// kubectl's current context. That context is usually the cluster of the services.
+async fn clusters_of_site(
+    flags: &Selection,
+    location: Option<&Location>,
+    notices: &Notices,
+) -> Result<Option<Vec<ClusterEntry>>, Error> {
+    let Some(Location { endpoint: Some(endpoint), tls, .. }) = location else { return Ok(None) };
+    if flags.specifies_clusters() || site::directory_from_endpoint(endpoint).is_none() {
+        return Ok(None);
+    }
+    let workers = count_workers(endpoint, tls, notices).await?;
+    if workers.is_empty() {
+        return Err(Error::environment("the site has no worker yet")
+            .hint("`kubectl get pods` in its namespace shows whether they run"));
+    }
+    let current = resolve_cluster_flags(&flags.clusters).unwrap_or_default();
+    if current.iter().any(|cluster| workers.contains_key(&cluster.name)) {
+        return Ok(None);
+    }
+    Ok(Some(workers.into_keys().map(|name| ClusterEntry { name, ..Default::default() }).collect()))
 }
 
 /// For each cluster whose exact release has no published suite, selects the newest patch of the same minor release.
@@ -433,7 +475,7 @@ fn describe_target(run: &RunFromFlags, target: &str, clusters: &[&ClusterEntry])
     };
     let names: Vec<&str> = clusters.iter().map(|cluster| cluster.name.as_str()).collect();
     let cluster_list = match names.split_last() {
-        _ if clusters.iter().all(|cluster| cluster.kubeconfig.is_none()) => "no cluster".to_owned(),
+        _ if names == [NO_CLUSTER] && clusters[0].kubeconfig.is_none() => "no cluster".to_owned(),
         Some((last, [])) => (*last).to_owned(),
         Some((last, others)) => format!("{} and {last}", others.join(", ")),
         None => String::new(),
