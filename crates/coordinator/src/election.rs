@@ -231,10 +231,10 @@ impl Hub {
             Role::Standby(active_name) => {
                 let mut status = Status::unavailable(match self.ledger.outage() {
                     Some(outage) => format!(
-                        "{outage} (hint: a coordinator becomes active when a majority of the aggregators is up)"
+                        "{outage} (hint: a coordinator becomes active when a majority of the aggregators is up; on Kubernetes, `kubectl get pods,pvc` in their namespace shows whether they run and have volumes)"
                     ),
                     None => format!(
-                        "this coordinator is on standby; active coordinator: {active_name} (hint: give the addresses of all coordinators, and the active one is found)"
+                        "this coordinator is on standby; active coordinator: {active_name} (hint: try again; if --endpoint has URLs, list those of all coordinators)"
                     ),
                 });
                 let flag = tonic::metadata::MetadataValue::from_static("true");

@@ -289,15 +289,18 @@ fn a_kubeconfig_that_cannot_be_used_is_found_before_anything_starts() {
 }
 
 #[test]
-fn each_kubeconfig_entry_gets_one_warning_with_a_remote_coordinator() {
+fn each_kubeconfig_on_this_host_gets_one_warning_with_a_remote_coordinator() {
     let (home, path) = write_run_file(KUBECONFIGS);
+    for name in ["broken.kubeconfig", "nowhere.kubeconfig"] {
+        std::fs::write(home.path().join(name), "").unwrap();
+    }
     let port = ClosedPort::new();
     let closed_endpoint = format!("http://{}", port.address());
     let closed_endpoint = ["--endpoint", &closed_endpoint, "--plaintext"];
     let (code, _, stderr) =
         run(multibeam(home.path()).args(["run", "-f"]).arg(&path).args(closed_endpoint));
     assert_eq!(code, 4, "{stderr}");
-    assert_eq!(stderr.matches("warning: a kubeconfig has no effect").count(), 3, "{stderr}");
+    assert_eq!(stderr.matches("warning: a kubeconfig has no effect").count(), 2, "{stderr}");
     for part in ["run.yaml:7:27:", "run.yaml:11:", "multibeam worker --kubeconfig"] {
         assert!(stderr.contains(part), "{part} is not in {stderr}");
     }

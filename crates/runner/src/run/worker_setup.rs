@@ -13,7 +13,7 @@ use super::certifiable::certification_gaps;
 use multibeam_text::version::ClusterVersion;
 
 use crate::setup::run_file::spec::IMAGE_SUITE_PATH;
-use crate::setup::suites::images::{download_suite, suite_source};
+use crate::setup::suites::images::{fetch_suite, needs_network_hint, suite_source};
 use crate::setup::suites::release_choice::choose_suite_release;
 use crate::setup::suites::releases::set_suite_paths;
 use crate::setup::suites::required::required_test_lists;
@@ -62,11 +62,16 @@ impl TargetSetup for WorkerSetup {
         let release =
             choose_suite_release(&ClusterVersion::parse(version), &source, &self.notices).await;
         let release = release.ok_or_else(|| {
-            let hint = "give the worker a suite with --suite";
+            let hint = "put a suite into the worker's image or onto its host, and name it in `suite.binary`";
             format!("cannot tell the release of the cluster: it is {version:?} (hint: {hint})")
         })?;
-        let files = download_suite(&source, &release, &self.notices).await;
-        set_suite_paths(suite, files.map_err(|error| error.to_string())?);
+        let files = fetch_suite(&source, &release, &self.notices).await;
+        set_suite_paths(suite, files.map_err(|error| {
+            let hint = needs_network_hint(&error).then_some(
+                " (hint: on a site, set `images.mirror` in the run file, then deploy and apply; otherwise give the worker HTTPS_PROXY or --registry)",
+            );
+            format!("{}{}", Error::from(error), hint.unwrap_or_default())
+        })?);
         Ok(())
     }
 

@@ -128,13 +128,13 @@ const LIMITATIONS: [LimitationRow; 15] = [
         ServiceLimitation::SuiteRelease,
         "`suite.release` or `suite.registry`",
         "a worker gets the suite of its cluster's release",
-        "leave it out; `multibeam worker` has `--suite` and `--registry`",
+        "leave it out; deploy a site with `images.mirror` or `suite.binary`, or give `multibeam worker` its `--registry` or `--suite`",
     ),
     warned(
         ServiceLimitation::Processes,
         "`--processes`",
         "each worker has its own number",
-        "set it with `multibeam worker --processes`",
+        "deploy a site with `processes` in its run file, or use `multibeam worker --processes`",
     ),
     warned(
         ServiceLimitation::Registries,

@@ -27,9 +27,12 @@ pub(crate) fn check(spec: &RunSpec) -> Result<(), Error> {
 }
 
 /// Removes the kubeconfigs from a run for a coordinator service, and warns that they have no effect. This is
-/// not an error, because the same run file may also be used for runs on this host.
+/// not an error, because the same run file may also be used for runs on this host. A kubeconfig that this host does
+/// not have gets no warning: a site's nightly job has only a copy of the run file.
 pub(crate) fn remove_for_services(spec: &mut RunSpec, origin: RunOrigin<'_>, notices: &Notices) {
-    let unused = spec.clusters.iter().filter(|cluster| cluster.kubeconfig.is_some());
+    let exists = |path: &String| Path::new(path).exists();
+    let unused =
+        spec.clusters.iter().filter(|cluster| cluster.kubeconfig.as_ref().is_some_and(exists));
     let unused = unused.map(|cluster| {
         (origin.kubeconfig_position(&cluster.name), ServiceLimitation::Kubeconfig.into_warning())
     });

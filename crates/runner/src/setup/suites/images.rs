@@ -179,10 +179,15 @@ impl SuiteWithOrigin {
     }
 }
 
+/// Whether the registry is unreachable, and the error does not yet say what to do.
+pub(crate) fn needs_network_hint(error: &ImageError) -> bool {
+    matches!(error, ImageError::Unreachable { why, .. } if !why.contains("(hint: "))
+}
+
 /// Adds a hint to a download error.
 fn with_hint(error: ImageError) -> Error {
     let hint = match &error {
-        ImageError::Unreachable { why, .. } if !why.contains("(hint: ") => {
+        _ if needs_network_hint(&error) => {
             "set HTTPS_PROXY, or name a mirror or an image archive with --registry"
         }
         ImageError::Disk { source, .. } if source.kind() == io::ErrorKind::StorageFull => {
