@@ -48,6 +48,7 @@ use envelope::ReceivedMessage;
 use io::{
     Answer, FollowUpWork, Input, NodeResult, OutgoingMessage, SnapshotSendRequest, Ticket, Work,
 };
+use members::Member;
 use pending::{PendingProposals, PendingReads};
 use propose::ProposalBatch;
 use storage::LogStore;
@@ -126,7 +127,13 @@ pub struct Node<L: ReadLog> {
     snapshot_bytes: u64,
     /// Whether there is a [`Compaction`] that the disk has not stored yet.
     compacting: bool,
-    is_removed_from_group: bool,
+    /// The member that was removed last. The others need its address until the joint configuration has ended.
+    removed_member: Option<(NodeId, Member)>,
+    /// Whether the commit index has to be synced. A node that forgot a change of members would wait for the votes of
+    /// members that have left.
+    should_sync_commit: bool,
+    /// Once this node was removed: for how many more ticks it answers members that have not learned of that.
+    ticks_until_exit: Option<u32>,
 }
 
 impl<L: ReadLog> Node<L> {
@@ -170,7 +177,9 @@ impl<L: ReadLog> Node<L> {
             snapshot_index: recovered.base.index,
             snapshot_bytes: recovered.state.len() as u64,
             compacting: false,
-            is_removed_from_group: false,
+            removed_member: None,
+            should_sync_commit: false,
+            ticks_until_exit: None,
             config,
         })
     }
@@ -214,7 +223,7 @@ impl<L: ReadLog> Node<L> {
         }
         match input {
             Input::Tick => self.tick(),
-            Input::Message(received) => self.step(received.message),
+            Input::Message(received) => self.step(received),
             Input::Propose { ticket, commands } => self.propose(ticket, commands),
             Input::Read { ticket } => {
                 self.reads.add(ticket);
@@ -244,14 +253,13 @@ impl<L: ReadLog> Node<L> {
     pub fn work(&mut self) -> NodeResult<Option<Work>> {
         self.flush_batch();
         if !self.raw_node.has_ready() {
-            if self.answers.is_empty() && !self.should_discard_staged {
-                return Ok(None);
-            }
-            let answers = std::mem::take(&mut self.answers);
-            let unstage = std::mem::take(&mut self.should_discard_staged);
-            return Ok(Some(Work { answers, unstage, ..Work::default() }));
+            self.check_log_reads()?;
+            let work = self.complete_work(Work::default());
+            let is_empty = work.answers.is_empty() && !work.unstage && work.write.is_none();
+            return Ok((!is_empty || self.ticks_until_exit == Some(0)).then_some(work));
         }
         let mut ready = self.raw_node.ready();
+        self.check_log_reads()?;
         if ready.ss().is_some() {
             self.on_role_changed();
         }
@@ -271,10 +279,28 @@ impl<L: ReadLog> Node<L> {
         if hard_state.is_some() || !entries.is_empty() {
             work.write = Some(LogWrite { entries, hard: hard_state, sync: ready.must_sync() });
         }
+        self.pending_ready = Some(ready);
+        Ok(Some(self.complete_work(work)))
+    }
+
+    /// Adds the work that does not come from raft.
+    fn complete_work(&mut self, mut work: Work) -> Work {
         work.answers = std::mem::take(&mut self.answers);
         work.unstage = std::mem::take(&mut self.should_discard_staged);
-        self.pending_ready = Some(ready);
-        Ok(Some(work))
+        if std::mem::take(&mut self.should_sync_commit) {
+            let write = work.write.get_or_insert_default();
+            write.hard = Some(convert::hard_state(&self.raw_node.raft.hard_state()));
+            write.sync = true;
+        }
+        work
+    }
+
+    /// Fails if raft has read an entry that the disk could not deliver. This must precede any use of raft's output.
+    fn check_log_reads(&mut self) -> NodeResult<()> {
+        self.raw_node
+            .mut_store()
+            .take_read_error()
+            .map_or(Ok(()), |error| Err(NodeError::Disk(error)))
     }
 
     /// Reports that the last [`Node::work`] is done, and that its writes are durable.
@@ -282,7 +308,8 @@ impl<L: ReadLog> Node<L> {
     /// # Errors
     /// If the node cannot continue.
     pub fn written(&mut self) -> NodeResult<FollowUpWork> {
-        let mut output = FollowUpWork::default();
+        let removed = self.ticks_until_exit.take_if(|ticks| *ticks == 0).is_some();
+        let mut output = FollowUpWork { removed, ..FollowUpWork::default() };
         let Some(mut ready) = self.pending_ready.take() else { return Ok(output) };
         self.split_outgoing_messages(
             ready.take_persisted_messages(),
@@ -295,6 +322,7 @@ impl<L: ReadLog> Node<L> {
             store.set_hard_state(convert::hard_state(hard_state));
         }
         let mut light_ready = self.raw_node.advance_append(ready);
+        self.check_log_reads()?;
         self.split_outgoing_messages(
             light_ready.take_messages(),
             &mut output.send,
@@ -306,19 +334,46 @@ impl<L: ReadLog> Node<L> {
         output.answers = std::mem::take(&mut self.answers);
         output.forget = std::mem::take(&mut self.expired_payloads);
         output.compact = self.start_compaction_if_due();
-        output.removed = self.is_removed_from_group;
-        match self.raw_node.mut_store().take_read_error() {
-            Some(failure) => Err(NodeError::Disk(failure)),
-            None => Ok(output),
+        Ok(output)
+    }
+
+    /// Whether a message proves that this node's disk once had entries that it lacks now, as an older copy of it would.
+    /// Such a node has also forgotten votes, so it must stop.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn has_lost_entries(&self, received: &ReceivedMessage) -> bool {
+        let (raft, message) = (&self.raw_node.raft, &received.message);
+        let last = raft.raft_log.last_index();
+        match message.get_msg_type() {
+            // A heartbeat's commit index is at most what this node has acknowledged.
+            MessageType::MsgHeartbeat => message.term >= raft.term && message.commit > last,
+            // A leader has every committed entry.
+            MessageType::MsgAppendResponse => {
+                self.is_leader()
+                    && message.term == raft.term
+                    && !message.reject
+                    && message.index > last
+            }
+            _ => false,
         }
     }
 
-    fn step(&mut self, message: Message) {
-        if message.to != self.config.id.0 {
+    /// The state, and the position in the log that it stands for. Cloning the state is cheap.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn applied_state(&self) -> (disk::SnapshotBase, Ledger) {
+        (self.raw_node.store().snapshot_metadata(), self.ledger.clone())
+    }
+
+    fn step(&mut self, received: ReceivedMessage) {
+        if received.to() != self.config.id || self.has_lost_entries(&received) {
             return;
         }
+        if self.ticks_until_exit.is_some() {
+            self.postpone_exit();
+        }
         // This fails for messages from removed members, which may not know yet that they were removed.
-        let _ = self.raw_node.step(message);
+        let _ = self.raw_node.step(received.message);
     }
 
     /// Asks the leader to confirm a read. Every request has its own context, even a retry: raft takes a late answer to a
@@ -345,7 +400,7 @@ impl<L: ReadLog> Node<L> {
         match Ledger::from_snapshot(&state) {
             Ok(ledger) if ledger.applied_index() == received.snapshot_index() => {
                 self.staged_snapshot = Some((state, ledger));
-                self.step(received.message);
+                self.step(received);
                 // Raft ignored the snapshot, for example because this node has caught up in the meantime.
                 if self.raw_node.snap().is_none() {
                     self.staged_snapshot = None;

@@ -1,5 +1,7 @@
 //! Applies committed entries to the state machine, in the order of the log.
 
+use std::collections::BTreeMap;
+
 use multibeam_model::attachment::Attachment;
 use multibeam_model::command::{Command, Reply};
 use multibeam_model::reopen::ReopenEntry;
@@ -95,14 +97,30 @@ impl<L: ReadLog> Node<L> {
         let index = entry.index;
         let (change, member_change) = members::decode_change(&entry.data)
             .map_err(|source| NodeError::Entry { index, source })?;
+        let is_member = |node: &Self| node.raw_node.raft.prs().get(node.config.id.0).is_some();
+        let was_member = is_member(self);
         let state = self.raw_node.apply_conf_change(&change)?;
         self.raw_node.mut_store().set_membership(convert::membership(&state));
+        self.should_sync_commit = true;
         if let Some(MemberChange::Remove { id }) = &member_change {
             self.peer_formats.remove(id);
-            self.is_removed_from_group |= *id == self.config.id;
+            self.removed_member = self.ledger.members().get(id).map(|member| (*id, member.clone()));
         }
         self.ledger.apply_member_change(index, member_change.as_ref());
+        // A removed voter remains a member, and is needed, until the entry that ends the joint configuration.
+        if is_member(self) {
+            self.ticks_until_exit = None;
+        } else if was_member {
+            let raft = &mut self.raw_node.raft;
+            raft.become_follower(raft.term, raft::INVALID_ID);
+            self.postpone_exit();
+        }
         Ok(())
+    }
+
+    /// Keeps this removed node running for a few elections, in case a member that has missed the removal needs its vote.
+    pub(super) fn postpone_exit(&mut self) {
+        self.ticks_until_exit = Some(4 * self.config.election_ticks.end);
     }
 
     /// Records the hash of this node's state. The leader also proposes its hash in a `Witness` command, so that the
@@ -118,7 +136,18 @@ impl<L: ReadLog> Node<L> {
     /// The addresses of all other members.
     #[must_use]
     pub fn peers(&self) -> Vec<(NodeId, String)> {
-        let others = self.ledger.members().iter().filter(|(id, _)| **id != self.config.id);
-        others.map(|(id, member)| (*id, member.address.clone())).collect()
+        let members = self.members().into_iter();
+        members.filter(|(id, address)| *id != self.config.id && !address.is_empty()).collect()
+    }
+
+    /// All members and their addresses, including one whose removal is not complete. After a start from a snapshot,
+    /// the address of that one is empty, and the transport learns it from the member.
+    pub(super) fn members(&self) -> BTreeMap<NodeId, String> {
+        let outgoing = self.raw_node.store().snapshot_metadata().membership.outgoing;
+        let mut members = BTreeMap::from_iter(outgoing.iter().map(|id| (*id, String::new())));
+        let leaving = self.removed_member.iter().filter(|(id, _)| outgoing.contains(id));
+        let known = leaving.map(|(id, member)| (id, member)).chain(self.ledger.members());
+        members.extend(known.map(|(id, member)| (*id, member.address.clone())));
+        members
     }
 }

@@ -25,6 +25,7 @@ impl<L: ReadLog> Node<L> {
         if self.raw_node.raft.election_elapsed < elapsed {
             self.previously_active_members = active;
         }
+        self.ticks_until_exit = self.ticks_until_exit.map(|ticks| ticks.saturating_sub(1));
         let (timed_out, to_retry) = self.reads.tick(self.config.election_ticks.end);
         let leader = self.leader();
         for ticket in timed_out {

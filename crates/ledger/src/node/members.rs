@@ -6,6 +6,7 @@ use protobuf::Message as _;
 use raft::eraftpb::{ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2};
 use serde::{Deserialize, Serialize};
 
+use super::disk::{EntryKind, LogEntry};
 use super::envelope::validate_membership_change_bytes;
 use super::id::NodeId;
 
@@ -129,6 +130,18 @@ pub(super) fn decode_change(
 }
 
 impl crate::Ledger {
+    /// Applies a later entry of the log only if it changes the members, to learn who they will be.
+    ///
+    /// # Errors
+    /// If the change cannot be read.
+    #[doc(hidden)]
+    pub fn preview_members(&mut self, entry: &LogEntry) -> Result<(), DecodeError> {
+        if entry.kind == EntryKind::Members && entry.index > self.applied {
+            self.apply_member_change(entry.index, decode_change(&entry.data)?.1.as_ref());
+        }
+        Ok(())
+    }
+
     /// Applies a change of members, or an entry without effect, at `index` in the log.
     pub(super) fn apply_member_change(&mut self, index: u64, change: Option<&MemberChange>) {
         assert!(

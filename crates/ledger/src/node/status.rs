@@ -1,7 +1,7 @@
 //! The status of a Raft node, for display and metrics.
 
 use super::Node;
-use super::disk::{NodeId, ReadLog};
+use super::disk::{Membership, NodeId, ReadLog};
 
 /// The status of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,14 +58,16 @@ impl<L: ReadLog> Node<L> {
     pub fn status(&self) -> Status {
         let raft = &self.raw_node.raft;
         let store = self.raw_node.store();
-        let voters = store.snapshot_metadata().membership.voters;
+        // A change shows only when it is complete.
+        let Membership { voters, outgoing, .. } = store.snapshot_metadata().membership;
+        let voters = if outgoing.is_empty() { voters } else { outgoing };
         let progress = |id: NodeId| raft.prs().get(id.0).filter(|_| self.is_leader());
-        let members = self.ledger().members().iter().map(|(id, member)| MemberStatus {
-            id: *id,
-            address: member.address.clone(),
-            votes: voters.contains(id),
-            matched: progress(*id).map(|peer| peer.matched),
-            alive: progress(*id).map(|_| self.is_member_alive(*id)),
+        let members = self.members().into_iter().map(|(id, address)| MemberStatus {
+            id,
+            address,
+            votes: voters.contains(&id),
+            matched: progress(id).map(|peer| peer.matched),
+            alive: progress(id).map(|_| self.is_member_alive(id)),
         });
         Status {
             id: self.id(),

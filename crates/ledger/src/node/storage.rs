@@ -25,7 +25,7 @@ pub(super) struct LogStore<L> {
     cache: Cache,
     applied_index_and_term: (u64, u64),
     membership: Membership,
-    /// The first disk read error. The raft crate only gets a generic `Unavailable` error.
+    /// The first disk read error. The raft crate would panic on it, so it gets an empty entry instead.
     failure: OnceLock<Box<dyn Error + Send + Sync>>,
 }
 
@@ -144,18 +144,18 @@ impl<L: ReadLog> LogStore<L> {
         self.terms.iter().rev().find(|(from, _)| *from <= index).map(|(_, term)| *term)
     }
 
-    fn read(&self, index: u64) -> raft::Result<Entry> {
+    fn read(&self, index: u64) -> Entry {
         if let Some(entry) = self.cache.get(index) {
-            return Ok(convert::raft_entry(entry.clone()));
+            return convert::raft_entry(entry.clone());
         }
         let failure = match self.disk.entry(index) {
-            Ok(Some(entry)) => return Ok(convert::raft_entry(entry)),
+            Ok(Some(entry)) => return convert::raft_entry(entry),
             Ok(None) => format!("entry {index} is missing from the log").into(),
             Err(error) => error,
         };
-        // Keep the first failure, which will stop the node.
+        // The failure stops the node before it applies or sends the empty entry.
         let _ = self.failure.set(failure);
-        Err(raft::Error::Store(StorageError::Unavailable))
+        Entry { index, term: self.term_at(index).unwrap_or_default(), ..Entry::default() }
     }
 }
 
@@ -181,7 +181,7 @@ impl<L: ReadLog> Storage for LogStore<L> {
         let mut entries = Vec::new();
         let mut bytes = 0;
         for index in low..high {
-            let entry = self.read(index)?;
+            let entry = self.read(index);
             bytes += entry.data.len() as u64;
             if bytes > max_bytes && !entries.is_empty() {
                 break;

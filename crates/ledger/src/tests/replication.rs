@@ -389,6 +389,56 @@ fn members_join_as_learners_and_can_be_removed() {
     assert_eq!(group.nodes[&next].status().members.len(), 2);
 }
 
+/// Stops after each round of messages in turn: whoever leads then, and whatever was not synced, the survivor leads alone
+/// in the end, and the removed member exits only once it is not needed.
+#[test]
+fn the_removal_of_one_of_two_members_survives_a_crash_at_any_point() {
+    for (rounds, crashes) in (0..8)
+        .flat_map(|rounds| [(rounds, [true, false]), (rounds, [false, true]), (rounds, [true; 2])])
+    {
+        let mut group = RaftGroup::new(2, |_| {});
+        start_run(&mut group);
+        let survivor = group.leader();
+        let removed = if survivor == ONE { TWO } else { ONE };
+        let remove = |group: &mut RaftGroup, leader| {
+            let (ticket, change) = (group.ticket(), MemberChange::Remove { id: removed });
+            group.handle(leader, Input::Members { ticket, change, force: false });
+        };
+        remove(&mut group, survivor);
+        (0..rounds).for_each(|_| _ = group.deliver());
+        for (id, _) in [survivor, removed].into_iter().zip(crashes).filter(|(_, crashes)| *crashes)
+        {
+            group.crash(id);
+            group.start(id);
+        }
+        // The operator repeats a change that was lost.
+        for _ in 0..4 {
+            let leader = group.leader();
+            remove(&mut group, leader);
+            group.run(60);
+        }
+        assert_eq!(Vec::from_iter(group.nodes.keys().copied()), [survivor], "{rounds} {crashes:?}");
+        group.crash(survivor);
+        group.start(survivor);
+        assert_eq!(group.propose(vec![suite_node(0)]), [Reply::Done], "{rounds} {crashes:?}");
+    }
+}
+
+#[test]
+fn a_damaged_entry_stops_a_node_with_the_error_of_its_disk() {
+    let mut group = RaftGroup::new(3, |_| {});
+    start_run(&mut group);
+    group.run(4);
+    group.stop(THREE);
+    group.disks[&THREE].lose_entry(3);
+    group.start(THREE);
+    group.settle();
+    let NodeError::Disk(cause) = &group.fatal_errors[&THREE] else {
+        panic!("{:?}", group.fatal_errors)
+    };
+    assert_eq!(cause.to_string(), "entry 3 is missing from the log");
+}
+
 #[test]
 fn a_member_that_the_majority_needs_is_not_removed() {
     let mut group = RaftGroup::new(3, |_| {});

@@ -93,6 +93,12 @@ impl RaftGroup {
         self.nodes.remove(&id);
     }
 
+    /// Kills a node, and its disk loses what was not synced.
+    pub(crate) fn crash(&mut self, id: NodeId) {
+        self.stop(id);
+        self.disks[&id].lose_unsynced_writes();
+    }
+
     pub(crate) fn handle(&mut self, id: NodeId, input: Input) {
         let now = self.now;
         if let Some(node) = self.nodes.get_mut(&id) {
@@ -102,30 +108,32 @@ impl RaftGroup {
 
     /// Delivers messages until no node has any left to send.
     pub(crate) fn settle(&mut self) {
-        loop {
-            let mut messages = Vec::new();
-            let mut snapshots = Vec::new();
-            for id in self.nodes.keys().copied().collect::<Vec<_>>() {
-                if let Err(error) = self.perform(id, &mut messages, &mut snapshots) {
-                    self.nodes.remove(&id);
-                    self.fatal_errors.insert(id, error);
-                }
-            }
-            if messages.is_empty() && snapshots.is_empty() {
-                return;
-            }
-            self.messages += messages.len();
-            for (from, OutgoingMessage { to, message }) in messages {
-                let received = ReceivedMessage::decode(&message).unwrap();
-                assert_eq!((received.from(), received.to()), (from, to));
-                if !self.partitioned.contains(&from) && !self.partitioned.contains(&to) {
-                    self.handle(to, Input::Message(received));
-                }
-            }
-            for (from, request) in snapshots {
-                self.deliver_snapshot(from, request);
+        while self.deliver() {}
+    }
+
+    /// Lets each node do its work, and delivers what they send. Returns whether there was anything.
+    pub(crate) fn deliver(&mut self) -> bool {
+        let mut messages = Vec::new();
+        let mut snapshots = Vec::new();
+        for id in self.nodes.keys().copied().collect::<Vec<_>>() {
+            if let Err(error) = self.perform(id, &mut messages, &mut snapshots) {
+                self.nodes.remove(&id);
+                self.fatal_errors.insert(id, error);
             }
         }
+        let has_sent = !messages.is_empty() || !snapshots.is_empty();
+        self.messages += messages.len();
+        for (from, OutgoingMessage { to, message }) in messages {
+            let received = ReceivedMessage::decode(&message).unwrap();
+            assert_eq!((received.from(), received.to()), (from, to));
+            if !self.partitioned.contains(&from) && !self.partitioned.contains(&to) {
+                self.handle(to, Input::Message(received));
+            }
+        }
+        for (from, request) in snapshots {
+            self.deliver_snapshot(from, request);
+        }
+        has_sent
     }
 
     /// Returns a node's next message to `to`, for a later delivery. Its other messages are lost.
@@ -167,6 +175,10 @@ impl RaftGroup {
                     Some(held) => held.push((id, compaction)),
                     None => compact(node, &disk, compaction),
                 }
+            }
+            if done.removed {
+                self.nodes.remove(&id);
+                break;
             }
         }
         Ok(())

@@ -16,6 +16,8 @@ struct Content {
     log: BTreeMap<u64, LogEntry>,
     kept: BTreeMap<u64, LogEntry>,
     staged: BTreeMap<u64, LogEntry>,
+    /// The hard state before the writes that are not synced, which change nothing else.
+    synced_hard_state: Option<HardState>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -44,9 +46,22 @@ impl Disk {
             content.log.retain(|index, _| *index < first.index);
         }
         content.log.extend(write.entries.iter().map(|entry| (entry.index, entry.clone())));
+        let synced = content.synced_hard_state.unwrap_or(content.recovered.hard);
+        content.synced_hard_state = (!write.sync).then_some(synced);
         if let Some(hard) = write.hard {
             content.recovered.hard = hard;
         }
+    }
+
+    pub(crate) fn lose_unsynced_writes(&self) {
+        let mut content = self.0.borrow_mut();
+        if let Some(hard) = content.synced_hard_state.take() {
+            content.recovered.hard = hard;
+        }
+    }
+
+    pub(crate) fn lose_entry(&self, index: u64) {
+        self.0.borrow_mut().log.remove(&index);
     }
 
     pub(crate) fn compact(&self, compact: &CompactedSnapshot) {
