@@ -39,6 +39,14 @@ pub mod reports {
     include!("gen/multibeam.reports.v1.rs");
 }
 
+/// The service through which operators back up and restore the aggregators.
+#[doc(hidden)]
+#[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
+#[allow(clippy::pedantic, clippy::nursery, unreachable_pub)]
+pub mod backups {
+    include!("gen/multibeam.backups.v1.rs");
+}
+
 /// The service for progress reports of running specs.
 #[doc(hidden)]
 #[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]

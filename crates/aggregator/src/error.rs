@@ -93,10 +93,10 @@ pub enum LedgerError {
     /// This member was removed from its group.
     #[error("this aggregator was removed from its group (hint: its directory is no longer needed)")]
     Removed,
-    /// Another member rejects this member, because this member's data directory was replaced since they last met.
+    /// This member's data directory was replaced, or set back to an older copy, since it last met another member.
     #[error(
-        "member {by} knows this aggregator with another directory: what that one has acknowledged is \
-         missing in this one (hint: bring the old directory back, or `multibeam aggregator remove` this \
+        "member {by} knows this aggregator with another directory, or a newer copy of it: what that one has \
+         acknowledged is missing in this one (hint: bring it back, or `multibeam aggregator remove` this \
          member and add a new one with another number)"
     )]
     Disowned {

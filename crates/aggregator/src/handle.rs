@@ -20,10 +20,11 @@ use prometheus_client::metrics::histogram::Histogram;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 use tokio::time::Instant;
 
-use crate::actor::shared::SharedLedgerState;
+use crate::actor::shared::{LogReader, SharedLedgerState};
 use crate::actor::{NodeRequest, OwnerRequest, is_large_command};
 use crate::error::{Leader, LedgerError};
 use crate::histograms::{WriteMetrics, new_commit_time_histogram};
+use crate::store::LiveBackup;
 
 /// How the ledger ended, once it has.
 pub(crate) type ExitResult = Option<Result<(), Arc<LedgerError>>>;
@@ -363,6 +364,12 @@ impl LedgerHandle {
             payload.append(&mut self.bytes_at(index)?);
         }
         Ok(payload)
+    }
+
+    /// Takes the state for a backup, whose payloads are read later.
+    pub(crate) fn live_backup(&self) -> LiveBackup<LogReader> {
+        let (base, ledger) = self.shared.read_node().applied_state();
+        LiveBackup { base, ledger, log: self.shared.reader.clone() }
     }
 
     /// An entry of the log as it is stored. This reads the disk.

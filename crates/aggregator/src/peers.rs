@@ -113,6 +113,15 @@ impl Peers {
         }
     }
 
+    /// Waits until a member refuses this one because their ledgers differ. That repeats with each attempt to connect.
+    #[doc(hidden)]
+    pub async fn next_stranger(&self) -> NodeId {
+        let mut stranger = self.shared.stranger.subscribe();
+        // This cannot fail, because `self` holds the sender.
+        let _ = stranger.changed().await;
+        *stranger.borrow()
+    }
+
     /// Sends a message if possible; otherwise it is lost. Messages to the same node keep their order.
     pub fn send(&self, outgoing: OutgoingMessage) {
         let OutgoingMessage { to, message } = outgoing;
@@ -175,9 +184,12 @@ impl Raft for RaftService {
         request: Request<Streaming<wire::Envelope>>,
     ) -> Result<Response<wire::DeliverResponse>, Status> {
         let peer = request.extensions().get::<Peer>().cloned();
+        let origin = request.metadata().get(multibeam_proto::ORIGIN_KEY);
+        let origin = origin.and_then(|origin| origin.to_str().ok()?.parse().ok());
         let result = receive_messages::receive_message_stream(
             &self.shared,
             peer.as_ref(),
+            origin,
             request.into_inner(),
         )
         .await;

@@ -1,6 +1,7 @@
 //! The aggregator's gRPC services. They convert messages and check sizes. The layer in front of them authorizes calls,
 //! based on the caller's certificate.
 
+mod backups;
 mod clusters;
 mod forward;
 mod group;
@@ -23,6 +24,8 @@ use crate::handle::LedgerHandle;
 use crate::render::FileError;
 use crate::store::PeerIdentities;
 
+#[doc(hidden)]
+pub use backups::BackupService;
 pub use forward::{Connect, LEADER_METADATA_KEY, LeaderForwarder};
 pub use group::GroupService;
 pub use ledger::LedgerService;

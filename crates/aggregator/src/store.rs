@@ -12,17 +12,21 @@ mod entry_set;
 mod frame;
 mod garbage_collection;
 mod layout;
+mod member;
 #[cfg(feature = "fixtures")]
 mod memory_disk;
 mod metadata;
 mod peer_identities;
 mod reader;
+mod regroup;
+mod replacement;
 mod snapshot_slices;
 mod standalone;
 
 use std::io;
 use std::path::PathBuf;
 
+pub(crate) use self::backup::LiveBackup;
 pub use self::backup::{backup, restore};
 pub use self::check::{Report, Summary, check};
 pub use self::disk::{Disk, Identity, SharedReader};
@@ -30,9 +34,12 @@ pub use self::disk_space::DiskSpace;
 /// The earlier name of [`DiskSpace`].
 pub use self::disk_space::DiskSpace as Room;
 pub use self::durable::Store;
+#[doc(hidden)]
+pub use self::member::MemberDirectory;
 #[cfg(feature = "fixtures")]
 pub use self::memory_disk::{MemoryDisk, Writes};
 pub use self::peer_identities::PeerIdentities;
+pub(crate) use self::replacement::Replacement;
 pub use self::standalone::{SingleMemberGroup, recover_as_single_member};
 pub use crate::compat::store_names::*;
 

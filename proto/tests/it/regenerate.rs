@@ -3,9 +3,10 @@
 use std::fs;
 use std::path::Path;
 
-const PROTOS: [&str; 9] = [
+const PROTOS: [&str; 10] = [
     "multibeam/aggregator/v1/aggregator.proto",
     "multibeam/aggregator/v1/raft.proto",
+    "multibeam/backups/v1/backups.proto",
     "multibeam/control/v1/control.proto",
     "multibeam/coordinator/v1/coordinator.proto",
     "multibeam/coordinator/v1/files.proto",
@@ -38,6 +39,7 @@ fn generated_code_is_current() {
         names,
         [
             "multibeam.aggregator.v1.rs",
+            "multibeam.backups.v1.rs",
             "multibeam.control.v1.rs",
             "multibeam.coordinator.v1.rs",
             "multibeam.progress.v1.rs",

@@ -38,11 +38,14 @@ impl<D: Disk> OwnerThread<D> {
 
     /// Handles an event from the peer transport.
     ///
-    /// `Disowned` is fatal: a peer has detected that this member's data directory was replaced. `Reads` reports the
+    /// `Disowned` is fatal: a peer shows that this member's data directory was replaced or set back. `Reads` reports the
     /// newest command format that a peer can decode. A snapshot arrives in three steps: `SnapshotHas` asks for this
     /// node's commit index, `Stage` stores the payloads that this node lacks, and `Install` applies the snapshot.
     pub(super) fn handle_peer_event(&mut self, event: PeerEvent) -> Result<(), LedgerError> {
         match event {
+            PeerEvent::Message(received) if self.shared.read_node().has_lost_entries(&received) => {
+                Err(LedgerError::Disowned { by: received.from() })
+            }
             PeerEvent::Message(received) => self.feed_node(Input::Message(received)),
             PeerEvent::Unreachable(node) => self.feed_node(Input::Unreachable(node)),
             PeerEvent::Disowned { by } => Err(LedgerError::Disowned { by }),

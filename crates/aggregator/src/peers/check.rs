@@ -1,6 +1,8 @@
 //! Validates incoming Raft messages: they must come from another member of this aggregator's group, be addressed to
 //! this member, and be of a kind that members send.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use multibeam_ledger::node::disk::NodeId;
 use multibeam_ledger::node::envelope::{EnvelopeError, ReceivedMessage};
@@ -115,6 +117,16 @@ pub enum Refusal {
         /// The damaged part.
         what: &'static str,
     },
+    /// The sender's ledger did not begin like this member's.
+    #[error(
+        "members {from} and {own} have different ledgers (hint: founders need the same --member list, or all the same backup; a later member needs an empty directory, --join, and `multibeam aggregator add`)"
+    )]
+    Origin {
+        /// The sender.
+        from: NodeId,
+        /// This member.
+        own: NodeId,
+    },
 }
 
 // === impl Refusal ===
@@ -127,7 +139,8 @@ impl Refusal {
             Self::Group { .. }
             | Self::Receiver { .. }
             | Self::Sender { .. }
-            | Self::Directory { .. } => Code::FailedPrecondition,
+            | Self::Directory { .. }
+            | Self::Origin { .. } => Code::FailedPrecondition,
             Self::Unwritten(_) => Code::Unavailable,
             Self::Certificate { .. } | Self::Role => Code::PermissionDenied,
             Self::Damaged { .. } => Code::DataLoss,
@@ -139,10 +152,12 @@ impl Refusal {
 impl From<Refusal> for Status {
     fn from(refusal: Refusal) -> Self {
         let mut status = Self::new(refusal.code(), refusal.to_string());
-        if let Refusal::Directory { .. } = refusal {
-            let flag = tonic::metadata::MetadataValue::from_static("1");
-            status.metadata_mut().insert(multibeam_proto::DIRECTORY_MISMATCH_KEY, flag);
-        }
+        let key = match refusal {
+            Refusal::Directory { .. } => multibeam_proto::DIRECTORY_MISMATCH_KEY,
+            Refusal::Origin { .. } => multibeam_proto::ORIGIN_KEY,
+            _ => return status,
+        };
+        status.metadata_mut().insert(key, tonic::metadata::MetadataValue::from_static("1"));
         status
     }
 }
@@ -166,6 +181,20 @@ pub(super) fn validate_addressing(
         return Err(Refusal::Sender { from, own: local_node });
     }
     Ok(from)
+}
+
+/// Whether a sender's ledger is this member's, by their origins. If only one has none, the sender must be one of this
+/// member's `peers`, unless this member is joining: it has neither an origin nor peers.
+pub(super) fn is_same_ledger(
+    own: Option<u64>,
+    (from, theirs): (NodeId, Option<u64>),
+    peers: &BTreeMap<NodeId, String>,
+) -> bool {
+    match (own, theirs) {
+        (None, Some(_)) => peers.is_empty() || peers.contains_key(&from),
+        (Some(_), None) => peers.contains_key(&from),
+        _ => own == theirs,
+    }
 }
 
 /// Checks that the caller may act as member `from`. An aggregator certificate with a numeric name is valid only for the
@@ -236,6 +265,21 @@ mod tests {
         assert_eq!(authorize_caller(Some(&Peer::Local), NodeId(2)), Err(Refusal::Role));
         assert_eq!(authorize_caller(None, NodeId(2)), Err(Refusal::Role));
         assert_eq!(authorize_caller(Some(&Peer::Embedded), NodeId(2)), Ok(()));
+    }
+
+    #[test]
+    fn a_ledger_without_an_origin_is_shared_only_with_known_members() {
+        let (none, known) = (BTreeMap::new(), BTreeMap::from([(NodeId(2), String::new())]));
+        let accepts = |own, theirs, peers| {
+            [2, 3].map(|from| is_same_ledger(own, (NodeId(from), theirs), peers))
+        };
+        assert_eq!(accepts(Some(1), Some(1), &known), [true, true]);
+        assert_eq!(accepts(Some(1), Some(2), &known), [false, false]);
+        assert_eq!(accepts(None, None, &known), [true, true]);
+        assert_eq!(accepts(None, Some(1), &known), [true, false]);
+        assert_eq!(accepts(Some(1), None, &known), [true, false]);
+        assert_eq!(accepts(None, Some(1), &none), [true, true], "it is joining");
+        assert_eq!(accepts(Some(1), None, &none), [false, false], "it is the only member");
     }
 
     #[test]

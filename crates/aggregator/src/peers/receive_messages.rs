@@ -17,12 +17,14 @@ use super::check::{self, Refusal, ensure_within_limit};
 use super::config::{MAX_ENVELOPE_MESSAGES, MAX_NAME_BYTES};
 use super::event::PeerEvent;
 use super::shared::TransportState;
+use crate::store::StoreError;
 
 /// Validates the sender from a stream's first envelope, then forwards the messages as [`PeerEvent`]s. Returns when the
 /// stream ends, a newer stream from the same sender replaces it, or this member shuts down.
 pub(super) async fn receive_message_stream(
     shared: &Arc<TransportState>,
     peer: Option<&Peer>,
+    origin: Option<u64>,
     mut stream: Streaming<wire::Envelope>,
 ) -> Result<wire::DeliverResponse, Status> {
     let first = timeout(shared.config.timing.stalled, stream.message()).await;
@@ -31,6 +33,10 @@ pub(super) async fn receive_message_stream(
     let mut reader = EnvelopeReader { shared, peer, sender: None };
     let refused = |refusal: Refusal| log_and_convert_refusal(shared, NodeId(first.from), refusal);
     let from = reader.check(&first).map_err(refused)?;
+    if shared.events.is_closed() {
+        // The ledger has stopped, perhaps to be replaced by the sender's.
+        return Err(shutdown_error());
+    }
     let own_directory_id = shared.config.acquaintances.own_directory_id();
     if ![0, own_directory_id].contains(&first.receiver_directory) {
         // The sender remembers a different directory id for this member. This member has therefore lost its data, and
@@ -38,7 +44,9 @@ pub(super) async fn receive_message_stream(
         let _ = shared.events.send(PeerEvent::Disowned { by: from }).await;
         return Err(shutdown_error());
     }
-    let checked = check_directory_id(shared, from, first.directory).await;
+    let (state, directory) = (Arc::clone(shared), first.directory);
+    let checked = tokio::task::spawn_blocking(move || admit(&state, from, directory, origin)).await;
+    let checked = checked.unwrap_or_else(|error| Err(Refusal::Unwritten(error.to_string())));
     checked.map_err(|refusal| log_and_convert_refusal(shared, from, refusal))?;
     let mut registration = shared.register_stream(from).ok_or_else(|| {
         Status::resource_exhausted(
@@ -53,24 +61,29 @@ pub(super) async fn receive_message_stream(
     }
 }
 
-/// Refuses a sender whose directory id has changed. On first contact, the id is saved before any message is accepted.
-/// Older versions have no directory id, and send 0.
-async fn check_directory_id(
-    shared: &Arc<TransportState>,
+/// Refuses a sender whose directory id has changed, or whose ledger has another origin. On first contact, both are saved
+/// before any message is accepted, so this blocks. Older versions have no directory id, and send 0.
+fn admit(
+    shared: &TransportState,
     from: NodeId,
-    id: u64,
+    directory: u64,
+    origin: Option<u64>,
 ) -> Result<(), Refusal> {
-    if id == 0 {
-        return Ok(());
+    let known = &shared.config.acquaintances;
+    let unwritten = |error: StoreError| Refusal::Unwritten(error.to_string());
+    let is_same_ledger =
+        check::is_same_ledger(known.origin(), (from, origin), &shared.lock_peer_table().members);
+    // A stranger's id is not recorded, so that it can still join with an empty directory.
+    if directory != 0
+        && (is_same_ledger || known.directory_id_of(from).is_some())
+        && !known.check_directory_id(from, directory).map_err(unwritten)?
+    {
+        return Err(Refusal::Directory { from });
     }
-    let known_ids = Arc::clone(&shared.config.acquaintances);
-    let is_same = tokio::task::spawn_blocking(move || known_ids.check_directory_id(from, id)).await;
-    match is_same {
-        Ok(Ok(true)) => Ok(()),
-        Ok(Ok(false)) => Err(Refusal::Directory { from }),
-        Ok(Err(error)) => Err(Refusal::Unwritten(error.to_string())),
-        Err(error) => Err(Refusal::Unwritten(error.to_string())),
+    if !is_same_ledger {
+        return Err(Refusal::Origin { from, own: shared.config.node });
     }
+    known.set_origin(known.origin().or(origin)).map_err(unwritten)
 }
 
 pub(super) fn shutdown_error() -> Status {

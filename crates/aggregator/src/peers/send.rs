@@ -81,7 +81,9 @@ impl PeerSender {
                 ConnectionEnd::Closed => return,
                 ConnectionEnd::Failed(error) => error,
             };
-            if is_directory_mismatch(&*error) {
+            if has_flag(&*error, multibeam_proto::ORIGIN_KEY) {
+                self.shared.stranger.send_replace(self.to);
+            } else if has_flag(&*error, multibeam_proto::DIRECTORY_MISMATCH_KEY) {
                 let by = self.to;
                 if self.shared.events.send(PeerEvent::Disowned { by }).await.is_err() {
                     return;
@@ -127,7 +129,11 @@ impl PeerSender {
         let mut client: RaftClient<Channel> =
             RaftClient::new(channel).max_encoding_message_size(MAX_WIRE_BYTES);
         let (envelopes, outgoing) = mpsc::channel(1);
-        let mut call = pin!(client.deliver(ReceiverStream::new(outgoing)));
+        let mut request = tonic::Request::new(ReceiverStream::new(outgoing));
+        if let Some(origin) = self.shared.config.acquaintances.origin() {
+            request.metadata_mut().insert(multibeam_proto::ORIGIN_KEY, origin.into());
+        }
+        let mut call = pin!(client.deliver(request));
         // The first envelope identifies this member, even if there is nothing else to send.
         let mut next = Some(Vec::new());
         while let Some(messages) = next {
@@ -174,10 +180,7 @@ fn stream_failure(
     })
 }
 
-/// Whether the peer reports that this member's data directory was replaced.
-fn is_directory_mismatch(error: &(dyn Error + Send + Sync + 'static)) -> bool {
-    let status = error.downcast_ref::<tonic::Status>();
-    status.is_some_and(|status| {
-        status.metadata().contains_key(multibeam_proto::DIRECTORY_MISMATCH_KEY)
-    })
+/// Whether the error is a peer's refusal with this metadata key.
+fn has_flag(error: &(dyn Error + Send + Sync + 'static), key: &str) -> bool {
+    error.downcast_ref::<tonic::Status>().is_some_and(|status| status.metadata().contains_key(key))
 }

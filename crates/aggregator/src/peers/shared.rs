@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use multibeam_ledger::node::disk::NodeId;
 use multibeam_rt::tasks::{Spawner, Task};
 use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::timeout;
 use tonic::transport::Channel;
 
@@ -29,6 +29,8 @@ pub(super) struct TransportState {
     /// Held while a snapshot is being encoded, so that only one encoding runs at a time. Cancelling a transfer does not
     /// stop its encoding.
     pub(super) snapshot_encode_slot: Arc<Semaphore>,
+    /// Gets the number of a member whenever that one refuses this member's ledger as not its own.
+    pub(super) stranger: watch::Sender<NodeId>,
     connect: Arc<dyn Connect>,
     runtime: Handle,
     table: Mutex<PeerTable>,
@@ -81,6 +83,7 @@ impl TransportState {
             spawner,
             snapshot_receive_slot: Arc::new(Semaphore::new(1)),
             snapshot_encode_slot: Arc::new(Semaphore::new(1)),
+            stranger: watch::Sender::default(),
             connect,
             runtime: Handle::current(),
             table: Mutex::default(),

@@ -1,11 +1,12 @@
-//! Backs up an aggregator's data directory as one stream, and restores it.
+//! Backs up an aggregator's data directory or its running ledger as one stream, and restores it.
 
 use std::fs;
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::path::Path;
 use std::sync::Arc;
 
-use multibeam_ledger::node::disk::{LogEntry, NodeId};
+use multibeam_ledger::Ledger;
+use multibeam_ledger::node::disk::{HardState, LogEntry, LogStart, NodeId, ReadLog, SnapshotBase};
 
 use super::StoreError;
 use super::backup_format::{self, Frame, Header, Trailer, bad_backup};
@@ -16,9 +17,6 @@ use super::engine::{self, Batch};
 use super::entry_set::EntrySet;
 use super::layout::FIRST_GENERATION;
 use super::metadata::StoreMetadata;
-
-/// The snapshot is written in chunks of this size.
-const STATE_CHUNK_BYTES: usize = 1 << 20;
 
 /// Writes everything in `dir` to `out`: the member's identity, the snapshot, terms and votes, the log, and older
 /// entries that are kept for their payloads. The node must not be running. Damaged data causes an error.
@@ -40,9 +38,7 @@ pub fn backup(dir: &Path, out: impl Write) -> Result<Summary, StoreError> {
     out.write_header(&header)?;
     let mut summary = store.summary();
     let state = store.recovered()?.state;
-    for piece in state.chunks(STATE_CHUNK_BYTES) {
-        out.write_state_chunk(piece)?;
-    }
+    out.write_state(&state)?;
     summary.state_bytes = state.len() as u64;
     drop(state);
     for (generation, index) in store.metadata.kept_entries.iter() {
@@ -62,6 +58,42 @@ pub fn backup(dir: &Path, out: impl Write) -> Result<Summary, StoreError> {
         log_entries: summary.entries,
     })?;
     Ok(summary)
+}
+
+/// The state of a running ledger at one entry of its log.
+pub(crate) struct LiveBackup<L> {
+    pub(crate) base: SnapshotBase,
+    pub(crate) ledger: Ledger,
+    pub(crate) log: L,
+}
+
+impl<L: ReadLog> LiveBackup<L> {
+    /// Writes the backup of a member that has just compacted its whole log. This blocks, but not the ledger. It fails
+    /// if the ledger deletes a payload before it is written.
+    pub(crate) fn write(self, identity: Identity, out: impl Write) -> Result<(), StoreError> {
+        let SnapshotBase { index: last, term, .. } = self.base;
+        let mut out = backup_format::Writer::new(out)?;
+        out.write_header(&Header {
+            identity,
+            base: self.base,
+            hard: HardState { term, vote: 0, commit: last },
+            start: LogStart { first: last + 1, before: term },
+            last,
+        })?;
+        let payloads = self.ledger.payload_log_indexes(..);
+        // The newest come first, because the runs that are under way keep replacing some of theirs.
+        for index in payloads.iter().rev() {
+            let expired = || format!("entry {index} was deleted meanwhile").into();
+            let entry = self.log.entry(*index).and_then(|entry| entry.ok_or_else(expired));
+            out.write_kept_entry(
+                &entry.map_err(|error| backup_format::write_error(io::Error::other(error)))?,
+            )?;
+        }
+        let state = self.ledger.snapshot();
+        out.write_state(&state)?;
+        let (state_bytes, kept_entries) = (state.len() as u64, payloads.len() as u64);
+        out.write_trailer(&Trailer { state_bytes, kept_entries, log_entries: 0 })
+    }
 }
 
 /// Restores a backup into `dir`, which must be empty or not exist. `as_node` overrides the backed-up node id. The

@@ -6,7 +6,8 @@
 //! frame: kind u8, length u32, body, first 8 bytes of the SHA-256 so far
 //! ```
 //!
-//! A reader notices a changed byte at the frame that contains it, and a truncated stream by its missing end.
+//! The state and the kept entries may come in any order. A reader notices a changed byte at the frame that contains it,
+//! and a truncated stream by its missing end.
 
 use std::io::{self, Read, Write};
 
@@ -22,6 +23,9 @@ const MAGIC: &str = "multibeam-backup";
 /// The format of the backups this build writes.
 const FORMAT: u32 = 1;
 const CHECKSUM_BYTES: usize = 8;
+
+/// The snapshot is written in chunks of this size.
+const STATE_CHUNK_BYTES: usize = 1 << 20;
 
 /// A frame length above this limit indicates corruption: log entries are far smaller, and the snapshot is split into
 /// chunks.
@@ -89,9 +93,8 @@ impl<W: Write> Writer<W> {
         self.write_frame(HEADER, &encode(header))
     }
 
-    /// Writes one chunk of the state.
-    pub(super) fn write_state_chunk(&mut self, piece: &[u8]) -> Result<(), StoreError> {
-        self.write_frame(STATE, piece)
+    pub(super) fn write_state(&mut self, state: &[u8]) -> Result<(), StoreError> {
+        state.chunks(STATE_CHUNK_BYTES).try_for_each(|chunk| self.write_frame(STATE, chunk))
     }
 
     /// Writes an entry that precedes the log's start and is kept for its payload.
@@ -192,7 +195,7 @@ pub(super) fn bad_backup(problem: impl Into<String>) -> StoreError {
     StoreError::BadBackup { what: problem.into() }
 }
 
-fn write_error(source: io::Error) -> StoreError {
+pub(super) fn write_error(source: io::Error) -> StoreError {
     StoreError::Backup { action: "write", source }
 }
 

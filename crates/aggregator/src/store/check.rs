@@ -8,7 +8,7 @@ use multibeam_ledger::Ledger;
 use multibeam_ledger::node::disk::{LogEntry, NodeId};
 
 use super::StoreError;
-use super::dir::{DataDirectory, io_error};
+use super::dir::{DataDirectory, io_error, remove_directory};
 use super::disk::Disk;
 use super::durable::Store;
 use super::engine::ObjectLookup;
@@ -178,7 +178,7 @@ impl TempCopy {
     fn new(dir: &Path) -> Result<Self, StoreError> {
         let path = dir.join("CHECK");
         // Remove any copy left by an earlier check that was killed.
-        remove(&path)?;
+        remove_directory(&path)?;
         multibeam_files::create_private_dir(&path).map_err(|e| io_error("create", &path, e))?;
         let copy = Self(path);
         for part in ["FORMAT", "MARK", "log"] {
@@ -191,14 +191,7 @@ impl TempCopy {
 impl Drop for TempCopy {
     fn drop(&mut self) {
         // If removal fails, the next check removes the copy.
-        let _ = remove(&self.0);
-    }
-}
-
-fn remove(path: &Path) -> Result<(), StoreError> {
-    match fs::remove_dir_all(path) {
-        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(io_error("remove", path, e)),
-        _ => Ok(()),
+        let _ = remove_directory(&self.0);
     }
 }
 

@@ -3,12 +3,13 @@
 //! | file | holds |
 //! |---|---|
 //! | `FORMAT` | the data format's number, as text; readable before any engine is opened |
-//! | `MEMBERS` | the ids of this directory and of the other members' directories |
+//! | `MEMBERS` | the ids of this directory and of the other members' directories, and the ledger's origin |
 //! | `LOCK` | nothing; locked while the store is open |
 //! | `MARK` | the number of the last acknowledged write; shows if the log has lost its end |
 //! | `log/` | the engine's own files |
 //! | `RESTORING` | nothing; there until a restore is complete |
 //! | `CHECK/` | a copy of the rest, while it is being checked |
+//! | `NEXT.new/`, `NEXT/` | a backup that is about to replace this ledger |
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
@@ -26,6 +27,8 @@ use super::disk_space::DiskSpace;
 /// The format of the data this build writes.
 pub(super) const FORMAT: u32 = 4;
 const RESTORING: &str = "RESTORING";
+/// The subdirectory with a ledger that the next start puts in place of this one.
+pub(super) const REPLACEMENT: &str = "NEXT";
 const FORMAT_MAGIC: &str = "multibeam-ledger";
 
 /// How long to wait for the lock. The lock can briefly outlive a closed store, because a child process inherits the
@@ -69,7 +72,7 @@ impl DataDirectory {
     }
 
     fn ensure_not_restoring(self) -> Result<Self, StoreError> {
-        if self.path.join(RESTORING).exists() {
+        if [RESTORING, REPLACEMENT].iter().any(|name| self.path.join(name).exists()) {
             return Err(StoreError::Unfinished { dir: self.path });
         }
         Ok(self)
@@ -209,6 +212,21 @@ pub(super) fn write_atomically(path: &Path, bytes: &[u8]) -> Result<(), StoreErr
     let written = AtomicFile::new(path, path.with_extension("new")).synced().write(bytes);
     let synced = written.and_then(|()| File::open(path.parent().unwrap_or(path))?.sync_all());
     synced.map_err(|e| io_error("write", path, e))
+}
+
+/// Renames a file or directory durably.
+pub(super) fn rename(from: &Path, to: &Path) -> Result<(), StoreError> {
+    let synced =
+        fs::rename(from, to).and_then(|()| File::open(to.parent().unwrap_or(to))?.sync_all());
+    synced.map_err(|e| io_error("write", to, e))
+}
+
+/// Removes a directory with its contents, if it exists.
+pub(super) fn remove_directory(path: &Path) -> Result<(), StoreError> {
+    match fs::remove_dir_all(path) {
+        Err(e) if e.kind() != io::ErrorKind::NotFound => Err(io_error("remove", path, e)),
+        _ => Ok(()),
+    }
 }
 
 fn open_file(path: &Path) -> Result<File, StoreError> {

@@ -8,6 +8,10 @@
 //! Recorded ids are not deleted when a member is removed, so a node id can never be reused. Deleting them would be
 //! unsafe: a node with an outdated member list could mistake a new member for a removed one, and delete an id that is
 //! still needed.
+//!
+//! The *origin* tells ledgers apart. Raft takes two entries with the same index and term for equal, so members whose
+//! ledgers began differently must never talk. Founders derive the origin from their list, and those that join adopt it.
+//! A group that an earlier release founded has none.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -22,7 +26,7 @@ use super::StoreError;
 use super::dir::{io_error, write_atomically};
 
 /// The file in a member's directory that holds the ids.
-const IDS_FILE_NAME: &str = "MEMBERS";
+pub(super) const IDS_FILE_NAME: &str = "MEMBERS";
 
 /// The ids of this member's data directory and of its peers' directories.
 #[derive(Debug)]
@@ -38,6 +42,8 @@ struct DirectoryIds {
     own: u64,
     /// The ids of the other members' directories at first contact.
     others: BTreeMap<NodeId, u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    origin: Option<u64>,
 }
 
 // === impl PeerIdentities ===
@@ -101,6 +107,34 @@ impl PeerIdentities {
         updated.others.insert(node, directory_id);
         self.save(&mut ids, updated)?;
         Ok(true)
+    }
+
+    /// Whether a member has ever started in this directory. A backup does not have the ids.
+    pub(super) fn exist_in(dir: &Path) -> bool {
+        dir.join(IDS_FILE_NAME).exists()
+    }
+
+    /// The origin of this member's ledger.
+    pub(crate) fn origin(&self) -> Option<u64> {
+        self.lock().origin
+    }
+
+    /// Records the origin durably.
+    pub(crate) fn set_origin(&self, origin: Option<u64>) -> Result<(), StoreError> {
+        let mut ids = self.lock();
+        if ids.origin == origin {
+            return Ok(());
+        }
+        let updated = DirectoryIds { origin, ..ids.clone() };
+        self.save(&mut ids, updated)
+    }
+
+    /// Writes these ids into another directory, for a ledger of that origin.
+    pub(super) fn copy_with_origin(&self, dir: &Path, origin: u64) -> Result<(), StoreError> {
+        write(
+            &dir.join(IDS_FILE_NAME),
+            &DirectoryIds { origin: Some(origin), ..self.lock().clone() },
+        )
     }
 
     /// Forgets all other members. This member continues alone in a new group, where their node ids may be reused.

@@ -3,16 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use bytes::Bytes;
-use multibeam_ledger::Ledger;
-use multibeam_ledger::node::disk::{EntryKind, LogEntry, Membership, NodeId};
+use multibeam_ledger::node::disk::NodeId;
 use multibeam_ledger::node::members::Member;
-use multibeam_model::command::Command;
 
 use super::disk::{Disk, Identity};
 use super::durable::Store;
-use super::engine::{Batch, ObjectLookup, Writer};
-use super::layout;
 use super::{PeerIdentities, StoreError};
 
 /// The result of [`recover_as_single_member`].
@@ -50,78 +45,18 @@ pub fn recover_as_single_member(
     if old_identity.group == group {
         return Err(refusal(format!("its group is already called {group:?}")));
     }
-    let recovered = store.recovered()?;
-    if recovered.base.index == 0 {
+    let Some(mut members) = store.members()? else {
         return Err(refusal("it never got a state from its group".to_owned()));
-    }
-    let ledger = Ledger::from_snapshot(&recovered.state)
-        .map_err(|e| store.writer.engine.corruption_error(e.to_string()))?;
-    let stored_address =
-        ledger.members().get(&old_identity.node).map(|member| member.address.clone());
+    };
+    let stored_address = members.remove(&old_identity.node).map(|member| member.address);
     let address = address.map(str::to_owned).or(stored_address).ok_or_else(|| {
         refusal(format!("its state does not know the address of node {}", old_identity.node))
     })?;
-    let members = BTreeMap::from([(old_identity.node, Member { address })]);
-    let state = ledger.with_members(members).snapshot();
-
-    let mut metadata = store.metadata.clone();
-    let record = &mut metadata.root_record;
-    record.write_number += 1;
-    record.identity = Some(Identity { node: old_identity.node, group: group.to_owned() });
-    record.base.membership =
-        Membership { voters: vec![old_identity.node], ..Membership::default() };
+    let record = &store.metadata.root_record;
     let (committed, last) = (record.hard.commit.max(record.base.index), record.last);
-    let batch = store.blank_membership_entries()?;
-    metadata.root_record.snapshot_part = Some(store.write_part(&state)?);
+    let node = old_identity.node;
     PeerIdentities::open(dir)?.forget_other_members()?;
-    store.commit(metadata, batch, true)?;
-    Ok(SingleMemberGroup { node: old_identity.node, group: group.to_owned(), committed, last })
-}
-
-impl Store {
-    /// Returns a batch that blanks the log entries that involve other members: membership changes, and state hashes,
-    /// which cover the member list.
-    fn blank_membership_entries(&self) -> Result<Batch, StoreError> {
-        let record = &self.metadata.root_record;
-        let mut batch = Batch::default();
-        let mut remaining_indexes = record.start.first..=record.last;
-        while let Some(index) = remaining_indexes.next() {
-            let frame = match self.writer.engine.read_frame(record.generation, index)? {
-                ObjectLookup::Intact(frame) if frame.entry(index).is_some() => frame,
-                _ => {
-                    return Err(self
-                        .writer
-                        .engine
-                        .corruption_error(format!("entry {index} is missing")));
-                }
-            };
-            remaining_indexes = frame.last_index() + 1..=record.last;
-            if frame.entries().iter().any(depends_on_membership) {
-                let keys =
-                    layout::key_range(record.generation, frame.first_index(), frame.first_index());
-                self.writer.engine.remove_range(&mut batch, keys)?;
-                let entries: Vec<LogEntry> =
-                    frame.entries().iter().map(blank_if_membership).collect();
-                Writer::add_entries_to_batch(&mut batch, record.generation, &entries);
-            }
-        }
-        Ok(batch)
-    }
-}
-
-fn blank_if_membership(entry: &LogEntry) -> LogEntry {
-    if depends_on_membership(entry) {
-        LogEntry { kind: EntryKind::Command, data: Bytes::new(), ..*entry }
-    } else {
-        entry.clone()
-    }
-}
-
-fn depends_on_membership(entry: &LogEntry) -> bool {
-    match entry.kind {
-        EntryKind::Members => true,
-        // `Witness` commands carry the state hashes. An undecodable command is left unchanged, so it will still stop
-        // the node when applied.
-        EntryKind::Command => matches!(Command::decode(&entry.data), Ok(Command::Witness { .. })),
-    }
+    let members = BTreeMap::from([(node, Member { address })]);
+    store.regroup(Identity { node, group: group.to_owned() }, members)?;
+    Ok(SingleMemberGroup { node, group: group.to_owned(), committed, last })
 }

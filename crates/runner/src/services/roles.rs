@@ -13,6 +13,7 @@ const LEDGER: &str = "/multibeam.aggregator.v1.Ledger";
 const RESULTS: &str = "/multibeam.aggregator.v1.Results";
 const REPORTS: &str = "/multibeam.reports.v1.Reports";
 const GROUP: &str = "/multibeam.aggregator.v1.Group";
+const BACKUPS: &str = "/multibeam.backups.v1.Backups";
 const RAFT: &str = "/multibeam.aggregator.v1.Raft";
 
 /// The authorization rules of the coordinator's server. Workers may get work, upload spec lists and files, and send
@@ -60,6 +61,7 @@ pub fn deadlines() -> Deadlines {
         .without_deadline("/multibeam.coordinator.v1.Coordinator/Work")
         .without_deadline("/multibeam.aggregator.v1.Raft/Deliver")
         .without_deadline("/multibeam.aggregator.v1.Raft/Install")
+        .without_deadline("/multibeam.backups.v1.Backups/Restore")
         .set(PUT_FILE, limits::UPLOAD_DEADLINE)
         .set("/multibeam.coordinator.v1.Coordinator/UploadCatalog", limits::UPLOAD_DEADLINE)
 }
@@ -72,6 +74,9 @@ pub fn aggregator() -> RequireRole {
         .allow(RAFT, &[Role::Aggregator])
         .allow(GROUP, &[Role::Aggregator])
         .allow(format!("{GROUP}/ListMembers"), &[Role::Aggregator, Role::User])
+        // A backup has secrets.
+        .allow(BACKUPS, &[Role::Aggregator])
+        .allow(format!("{BACKUPS}/Describe"), &[Role::Aggregator, Role::User])
         // Coordinators write to the ledger (`Propose`) and send heartbeats (`Attend`), and workers report results.
         // Aggregators may also make these calls, because Raft followers forward them to the leader.
         .allow(format!("{LEDGER}/Propose"), &[Role::Coordinator, Role::Aggregator])
@@ -87,13 +92,14 @@ pub fn aggregator() -> RequireRole {
 mod tests {
     #[test]
     fn client_streaming_calls_have_their_own_deadline_or_none() {
-        let (coordinator, aggregator, raft) = (
+        let files = [
             include_str!("../../../../proto/proto/multibeam/coordinator/v1/coordinator.proto"),
             include_str!("../../../../proto/proto/multibeam/aggregator/v1/aggregator.proto"),
             include_str!("../../../../proto/proto/multibeam/aggregator/v1/raft.proto"),
-        );
+            include_str!("../../../../proto/proto/multibeam/backups/v1/backups.proto"),
+        ];
         let (mut package, mut service, mut streams) = ("", "", 0);
-        for line in [coordinator, aggregator, raft].iter().flat_map(|file| file.lines()) {
+        for line in files.iter().flat_map(|file| file.lines()) {
             let words: Vec<&str> =
                 line.split([' ', '(', ';']).filter(|word| !word.is_empty()).collect();
             match words[..] {

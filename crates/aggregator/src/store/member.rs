@@ -1,0 +1,74 @@
+//! Opens the directory of a group's member, and decides what the members that the operator names mean for it.
+
+use std::path::Path;
+
+use sha2::{Digest as _, Sha256};
+
+use super::disk::{Disk as _, Identity};
+use super::durable::Store;
+use super::regroup::Members;
+use super::{PeerIdentities, StoreError, replacement};
+
+/// The open directory of a member.
+#[derive(Debug)]
+pub struct MemberDirectory {
+    /// The ledger.
+    pub store: Store,
+    /// The ids of the members' directories, and the origin of the ledger.
+    pub identities: PeerIdentities,
+    /// The stored members. `None` if the directory has no state yet.
+    pub members: Option<Members>,
+}
+
+impl MemberDirectory {
+    /// Opens or creates a directory. A new one is going to found a group with `founders`, or else to join one.
+    ///
+    /// `named` gives the stored members new addresses if it has the same numbers, and if no running member can still
+    /// have the old ones. That is so for a sole member, and at the first start after a restore.
+    ///
+    /// # Errors
+    /// If the directory is in use, has another format, or is damaged.
+    pub fn open(
+        dir: &Path,
+        identity: &Identity,
+        founders: Option<&Members>,
+        named: Option<&Members>,
+    ) -> Result<Self, StoreError> {
+        replacement::finish(dir)?;
+        let mut store = Store::open(dir)?;
+        // Another member's directory is not changed, and fails to start.
+        let mut members =
+            if store.identity().as_ref() == Some(identity) { store.members()? } else { None };
+        let has_started = PeerIdentities::exist_in(dir);
+        let mut origin = None;
+        if let Some(members) =
+            members.as_mut().filter(|members| members.contains_key(&identity.node))
+            && (!has_started || members.len() == 1)
+        {
+            if let Some(named) =
+                named.filter(|named| *named != members && named.keys().eq(members.keys()))
+            {
+                store.regroup(identity.clone(), named.clone())?;
+                members.clone_from(named);
+            }
+            origin = Some(derive_origin("continued", members));
+        }
+        let identities = PeerIdentities::open(dir)?;
+        if store.identity().is_none() {
+            identities.set_origin(founders.map(|founders| derive_origin("founded", founders)))?;
+        } else if identities.origin().is_none() {
+            identities.set_origin(origin)?;
+        }
+        Ok(Self { store, identities, members })
+    }
+}
+
+/// An origin on which members agree without having met. `how` keeps a ledger that has entries apart from an empty one
+/// with the same members.
+fn derive_origin(how: &str, members: &Members) -> u64 {
+    let bytes = postcard::to_extend(&(how, members), Vec::new());
+    let digest = Sha256::digest(
+        bytes.expect("writing to memory cannot fail and every type has a known shape"),
+    );
+    u64::from_le_bytes(*digest.first_chunk().expect("a SHA-256 has 32 bytes"))
+}
