@@ -87,8 +87,8 @@ def schemas(this):
                 yield f"{what}: {path}: {error.message} (Kubernetes {version})"
         if document["kind"] != "Namespace" and "multibeam" != document["metadata"].get("namespace"):
             yield f"{what}: expected the namespace multibeam"
-    if sorted([*this.kustomization["resources"], OPTIONAL]) != this.files:
-        yield "kustomization.yaml: its resources are not the files next to it"
+    if sorted([*this.kustomization["resources"], OPTIONAL, "namespace.yaml"]) != this.files:
+        yield "kustomization.yaml: its resources are not the files next to it, without the namespace"
 
 
 def images(this):

@@ -60,7 +60,7 @@ spec:
       partition: 0
   # During an update, the next member is replaced only when this one has been ready for a while.
   minReadySeconds: 10
-  # Volumes are never deleted automatically, because they contain the ledger.
+  # The volumes contain the ledger, so they are deleted only with the namespace.
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
     whenScaled: Retain

@@ -1,11 +1,10 @@
 # `multibeam deploy` makes a kustomization of these manifests, with Secrets and a worker for each
-# cluster. To use this one instead, create the Secrets in ../README.md first, and use an overlay for
-# the images.
+# cluster. To use this one instead, apply namespace.yaml and create the Secrets in ../README.md first,
+# and use an overlay for the images.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: multibeam
 resources:
-  - namespace.yaml
   - aggregator.yaml
   - coordinator.yaml
   - worker.yaml

@@ -1,3 +1,4 @@
+# Deleting the namespace deletes the ledger. It is in no kustomization, so that `kubectl delete -k` keeps both.
 apiVersion: v1
 kind: Namespace
 metadata:

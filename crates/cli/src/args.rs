@@ -37,6 +37,7 @@ mod worker;
 pub use aggregator::{
     AggregatorArgs, AggregatorCommand, AggregatorServeArgs, GroupLocation, MemberArg,
 };
+pub(crate) use aggregator::{BackupTransfer, GroupBackupArgs};
 pub use bundle::BundleArgs;
 use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
@@ -253,6 +254,8 @@ pub enum ParsedCommandLine {
     Command(Box<Cli>, added_flags::AddedFlags),
     /// `multibeam deploy`, with the values of `--color` and `--log`.
     Deploy(deploy::DeployArgs, ColorChoice, Option<String>),
+    /// `multibeam aggregator backup` or `restore` for a running group, with the same two values.
+    GroupBackup(GroupBackupArgs, ColorChoice, Option<String>),
 }
 
 /// Parses a command line, including the commands and flags that [`Cli`] cannot represent.
@@ -265,15 +268,16 @@ pub fn parse_command_line(args: Vec<std::ffi::OsString>) -> Result<ParsedCommand
         return Ok(ParsedCommandLine::Command(cli.into(), added_flags::AddedFlags::default()));
     }
     let matches = Cli::command().try_get_matches_from(without_empty_filters(args))?;
-    let Some(flags) = matches.subcommand_matches("deploy") else {
-        return Ok(ParsedCommandLine::Command(
-            CommandLine::parse_cli(&matches)?.into(),
-            added_flags::AddedFlags::from_matches(&matches)?,
-        ));
-    };
     let color = matches.get_one("color").copied().unwrap_or(ColorChoice::Auto);
     let log = matches.get_one("log").cloned();
-    Ok(ParsedCommandLine::Deploy(deploy::DeployArgs::from_arg_matches(flags)?, color, log))
+    Ok(if let Some(flags) = matches.subcommand_matches("deploy") {
+        ParsedCommandLine::Deploy(deploy::DeployArgs::from_arg_matches(flags)?, color, log)
+    } else if let Some(args) = GroupBackupArgs::from_matches(&matches)? {
+        ParsedCommandLine::GroupBackup(args, color, log)
+    } else {
+        let cli = CommandLine::parse_cli(&matches)?;
+        ParsedCommandLine::Command(cli.into(), added_flags::AddedFlags::from_matches(&matches)?)
+    })
 }
 
 /// Like [`parse_command_line`], but accepts only the subcommands in [`Command`].

@@ -54,14 +54,17 @@ use crate::terminal::set_stderr_color;
 
 /// Runs a command line.
 pub(crate) fn dispatch_command_line(line: ParsedCommandLine) -> Result<Exit, CliError> {
+    let start = |color, filter| {
+        set_stderr_color(color);
+        LogSettings { filter, default_level: "error", service: "multibeam" }
+    };
     match line {
         ParsedCommandLine::Command(cli, added_flags) => dispatch(*cli, added_flags),
         ParsedCommandLine::Deploy(args, color, filter) => {
-            set_stderr_color(color);
-            runtime::run(
-                LogSettings { filter, default_level: "error", service: "multibeam" },
-                deploy::run(args),
-            )
+            runtime::run(start(color, filter), deploy::run(args))
+        }
+        ParsedCommandLine::GroupBackup(args, color, filter) => {
+            runtime::run(start(color, filter), aggregator::backups::run(args))
         }
     }
 }

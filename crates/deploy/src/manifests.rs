@@ -3,6 +3,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use multibeam_runner::services::site::CLUSTER_LABEL;
 use serde_json::{Map, Value, json};
 
 use crate::plan::{CronJobSettings, Worker};
@@ -16,8 +17,7 @@ macro_rules! manifest {
 /// The namespace in the manifests.
 pub(crate) const NAMESPACE: &str = "multibeam";
 
-/// The label with a worker's cluster.
-pub(crate) const CLUSTER_LABEL: &str = "multibeam.dev/cluster";
+pub(crate) const NAMESPACE_MANIFEST: &str = manifest!("namespace.yaml");
 
 /// The workers' image: Debian with CA certificates, glibc, and diff, which suites need. The conformance image is
 /// unsuitable: a worker would use that image's suite regardless of its cluster's release.
@@ -33,9 +33,8 @@ pub(crate) fn aggregator_hosts() -> [String; 3] {
 }
 
 /// The manifests that do not depend on any setting, as file names and contents.
-pub(crate) fn common() -> [(&'static str, &'static str); 5] {
+pub(crate) fn common() -> [(&'static str, &'static str); 4] {
     [
-        ("namespace.yaml", manifest!("namespace.yaml")),
         ("network.yaml", manifest!("network.yaml")),
         ("aggregator.yaml", manifest!("aggregator.yaml")),
         ("coordinator.yaml", manifest!("coordinator.yaml")),
@@ -93,7 +92,9 @@ pub(crate) fn cluster_of_deployment(deployment: &str) -> &str {
 }
 
 /// The CronJob that submits scheduled runs, with its service account and network policy.
-pub(crate) fn cron_job(CronJobSettings { schedule, known_failures }: &CronJobSettings) -> String {
+pub(crate) fn cron_job(
+    CronJobSettings { schedule, known_failures, .. }: &CronJobSettings,
+) -> String {
     let mut changes = vec![("\"0 2 * * *\"", json!(schedule).to_string())];
     if known_failures.is_some() {
         changes

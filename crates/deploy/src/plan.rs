@@ -47,7 +47,7 @@ pub(crate) struct Plan {
     pub(crate) run_file: PathBuf,
     /// The content of the run file.
     pub(crate) run_file_content: Vec<u8>,
-    /// The `name` in the run file.
+    /// The name of scheduled runs.
     pub(crate) run_name: String,
     pub(crate) workers: Vec<Worker>,
     /// The registry from which workers pull their suites.
@@ -68,6 +68,7 @@ pub(crate) struct Worker {
 /// The settings of the CronJob that submits the run on a schedule.
 pub(crate) struct CronJobSettings {
     pub(crate) schedule: String,
+    pub(crate) run_file_content: Vec<u8>,
     /// The content of the file with known failures.
     pub(crate) known_failures: Option<String>,
 }
@@ -82,7 +83,7 @@ impl Plan {
                     .hint("each run reads it again"));
             }
             Some(file) => SourceFile::read(file)?,
-            None => generate_run_file(options, &run_file)?,
+            None => generate_run_file(&options.clusters, &run_file)?,
         };
         let run_file_content = source.bytes.clone();
         if let Some(file) = &options.file {
@@ -92,7 +93,13 @@ impl Plan {
         let parsed_file = load_source(source, None, PathChecks::NOTHING, &Notices::default())?;
         let (workers, registry) = (plan_workers(&parsed_file, notices)?, registry(&parsed_file)?);
         warn_of_custom_suites(&parsed_file, notices);
-        if options.schedule.is_some() && parsed_file.run.name == DEFAULT_RUN_NAME {
+        let (mut scheduled_file, mut run_name) = (run_file_content.clone(), parsed_file.run.name);
+        if options.file.is_none() {
+            // Only the job's copy has the name, so that manual runs of the generated file do not count as nights.
+            run_name = "nightly".to_owned();
+            scheduled_file.extend(format!("name: {run_name}\n").as_bytes());
+        }
+        if options.schedule.is_some() && run_name == DEFAULT_RUN_NAME {
             notices.warn(format_args!(
                 "the scheduled runs are named `{DEFAULT_RUN_NAME}`, like every run without a name, so `grid --name` and the metrics cannot tell them apart (hint: add `name: nightly` to {})",
                 run_file.display()
@@ -104,13 +111,17 @@ impl Plan {
             check_secret_size("the run file with its notes", bytes).map_err(|error| {
                 error.hint("shorten them, or leave out --schedule and submit the run from CI")
             })?;
-            Ok::<_, Error>(CronJobSettings { schedule, known_failures })
+            Ok::<_, Error>(CronJobSettings {
+                schedule,
+                run_file_content: scheduled_file,
+                known_failures,
+            })
         });
         Ok(Self {
             cron_job: cron_job.transpose()?,
             run_file,
             run_file_content,
-            run_name: parsed_file.run.name,
+            run_name,
             workers,
             registry,
             has_mirror: parsed_file.mirror.is_some(),
@@ -137,20 +148,17 @@ fn check_image_and_schedule(
 
 /// Generates a run file that certifies each cluster. Each cluster gets its own target, because the clusters may run
 /// different Kubernetes releases.
-fn generate_run_file(options: &DeployOptions, path: &Path) -> Result<SourceFile, Error> {
+fn generate_run_file(clusters: &ClusterSelection, path: &Path) -> Result<SourceFile, Error> {
     if path.exists() && !read_text(path)?.starts_with(RUN_FILE_MARK) {
         return Err(Error::input(format!("{} is yours, and is not replaced", path.display()))
             .hint("deploy it with -f, or move it away"));
     }
     let focus = json!(Mode::CertifiedConformance.focus());
-    let name = if options.schedule.is_some() { "name: nightly\n" } else { "" };
     let mut text = format!(
-        "{RUN_FILE_MARK}apiVersion: multibeam.dev/v1\nkind: Run\n{name}certified: true\n\
+        "{RUN_FILE_MARK}apiVersion: multibeam.dev/v1\nkind: Run\ncertified: true\n\
          suite:\n  focus: {focus}\ndefaults: {{processes: 8}}\ntargets:\n"
     );
-    for ClusterAccess { cluster, kubeconfig, context } in
-        connection_settings(None, &options.clusters)?
-    {
+    for ClusterAccess { cluster, kubeconfig, context } in connection_settings(None, clusters)? {
         let kubeconfig = kubeconfig.ok_or_else(|| {
             Error::input(format!("the context of {cluster} is spread over several files"))
                 .hint("merge them with `kubectl config view --flatten`")

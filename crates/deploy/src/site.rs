@@ -9,11 +9,14 @@ use std::path::{Path, PathBuf};
 use multibeam_files::AtomicFile;
 use multibeam_rt::identity::Role;
 use multibeam_runner::files::{read_text, write_error, write_file};
-use multibeam_runner::services::site::{COORDINATOR_HOST, DEFAULT_USER, ENDPOINT_FILE, PKI_DIR};
+use multibeam_runner::services::site::{
+    CLUSTER_LABEL, COORDINATOR_HOST, DEFAULT_USER, ENDPOINT_FILE, NAMESPACE_FILE, PKI_DIR,
+    SERVER_CERT_NAME,
+};
 use multibeam_runner::{Error, Notices};
 
 use crate::certificates::{DeploymentCa, remove_if_exists};
-use crate::manifests::{self, CLUSTER_LABEL, NAMESPACE, WORKER_IMAGE, WORKER_TAG, secret};
+use crate::manifests::{self, NAMESPACE, WORKER_IMAGE, WORKER_TAG, secret};
 use crate::plan::{DeployOptions, Plan};
 
 const GENERATED: &str = "generated";
@@ -24,12 +27,8 @@ const CRON_JOB_FILE: &str = "nightly.yaml";
 /// up in one.
 const SECRETS: &str = "secrets.yaml";
 
-/// The name in the coordinator's and aggregator's certificates. It differs from the default of `multibeam pki issue`,
-/// so that a certificate that the user issued for another host is not reused here.
-const SERVER_CERT_NAME: &str = "kubernetes";
-
 /// Files that are written once, and then belong to the user. The first marks the directory as a site.
-const USER_FILES: [(&str, &str); 2] = [
+const USER_FILES: [(&str, &str); 3] = [
     (
         ENDPOINT_FILE,
         "# Where `--endpoint DIRECTORY` finds the services. This file is never replaced.\n\
@@ -44,6 +43,7 @@ const USER_FILES: [(&str, &str); 2] = [
          apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\n\
          resources:\n  - generated\n",
     ),
+    (NAMESPACE_FILE, manifests::NAMESPACE_MANIFEST),
 ];
 
 /// A summary of the generated site.
@@ -53,7 +53,7 @@ pub struct GeneratedSite {
     pub clusters: Vec<String>,
     /// The run file for these clusters.
     pub run_file: PathBuf,
-    /// The name of its runs.
+    /// The name of scheduled runs.
     pub run_name: String,
     /// Commands that delete obsolete resources, which `kubectl apply` leaves in the cluster.
     pub delete_commands: Vec<String>,
@@ -105,6 +105,12 @@ pub async fn write_site(
     let delete_commands = remove_obsolete(&generated, &plan, &ca)?;
     for (name, text) in &files {
         write_file(&generated.join(name), text.as_bytes())?;
+    }
+    if remove_if_exists(&generated.join(NAMESPACE_FILE))? {
+        notices.warn(format_args!(
+            "the namespace has moved from the kustomization to {}, so that `kubectl delete -k` keeps the ledger (hint: move your patches of it there, and do not let any tool prune it)",
+            site_dir.join(NAMESPACE_FILE).display()
+        ));
     }
     if options.file.is_none() {
         write_file(&plan.run_file, &plan.run_file_content)?;
@@ -166,7 +172,7 @@ fn secrets(plan: &Plan, authority: &DeploymentCa<'_>) -> Result<String, Error> {
     if let Some(cron_job) = &plan.cron_job {
         yaml += &tls_secret("nightly", Role::User, "nightly", &[])?;
         // Store the run file in a Secret, because the suite's variables and arguments may be sensitive.
-        let mut data = vec![("run.yaml", &plan.run_file_content[..])];
+        let mut data = vec![("run.yaml", &cron_job.run_file_content[..])];
         data.extend(cron_job.known_failures.iter().map(|notes| ("notes", notes.as_bytes())));
         yaml += &secret("nightly-file", None, &data);
     }

@@ -168,6 +168,10 @@ impl<'a> MissingWorkers<'a> {
 /// The start of the warning that accompanies [`MissingWorkers`], whose text cannot grow.
 pub(crate) const CLUSTERS_WITH_WORKERS_PREFIX: &str = "clusters with a worker: ";
 
+pub(crate) fn names_clusters_with_workers(warning: &str) -> bool {
+    warning.starts_with(CLUSTERS_WITH_WORKERS_PREFIX)
+}
+
 // Released names of renamed items, grouped by the module that exports them.
 
 pub(crate) mod command_names {

@@ -9,14 +9,16 @@ use std::time::Duration;
 
 use multibeam_aggregator::peers::{PeerConfig, Peers};
 use multibeam_aggregator::services::{
-    LeaderForwarder, group_server, ledger_server, reports_server, results_server,
+    BackupService, LeaderForwarder, group_server, ledger_server, reports_server, results_server,
 };
-use multibeam_aggregator::store::{Identity, PeerIdentities};
+use multibeam_aggregator::store::{Identity, MemberDirectory, PeerIdentities};
 use multibeam_aggregator::{
-    Aggregator, BootstrapMode, LedgerError, LedgerHandle, Limits, Member, NodeId, Setup, Store,
+    Aggregator, BootstrapMode, LedgerError, LedgerHandle, Limits, Member, NodeId, Setup,
     WatchdogSchedule, retention,
 };
 use multibeam_rt::admin::{Readiness, ReadinessLatch};
+use multibeam_rt::drain::Signals;
+use multibeam_rt::limits::DRAIN_GRACE;
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::metrics::calls::CallMetrics;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
@@ -74,8 +76,26 @@ pub struct Settings {
 ///
 /// # Errors
 /// When the aggregator cannot start, or fails while running.
-pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> Result<(), Error> {
-    let mut signals = install_signal_handlers()?;
+pub async fn serve(
+    mut settings: Settings,
+    notices: &Notices,
+    abort: fn() -> !,
+) -> Result<(), Error> {
+    let mut next_start = Some(install_signal_handlers()?);
+    while let Some(signals) = next_start {
+        next_start = serve_until_stopped(&mut settings, signals, notices, abort).await?;
+    }
+    Ok(())
+}
+
+/// Opens the ledger, and serves it. If a restore stops it, this returns `signals` for the next start, and `settings`
+/// has the port that the system picked.
+async fn serve_until_stopped(
+    settings: &mut Settings,
+    mut signals: Signals,
+    notices: &Notices,
+    abort: fn() -> !,
+) -> Result<Option<Signals>, Error> {
     let readiness = Readiness::new();
     let (serving, has_leader) = (readiness.latch("serving"), readiness.latch("leader"));
     let metrics = Metrics::new("aggregator", env!("CARGO_PKG_VERSION"));
@@ -83,8 +103,9 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
     let security = connect::load_security(&settings.tls)?;
     let (mut incoming, bound_address) =
         listen(with_ipv4_fallback(settings.addresses.listen), &security).await?;
-    let node = resolve_node_id(&settings)?;
-    let (membership, address) = initial_membership(&settings, node, bound_address, &security)?;
+    settings.addresses.listen = bound_address;
+    let node = resolve_node_id(settings)?;
+    let (membership, address) = initial_membership(settings, node, bound_address, &security)?;
     let tasks = TaskGroup::new();
     let spawner = tasks.spawner();
     let open = {
@@ -116,6 +137,13 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
     }
     let plaintext = matches!(security, Security::Plaintext);
     let call_metrics = metrics.register(CallMetrics::register);
+    let backups = BackupService::new(
+        ledger.clone(),
+        settings.data.clone(),
+        Identity { node, group: settings.group.clone() },
+        Arc::clone(&peer_identities),
+        spawner.clone(),
+    );
     let router = security
         .server()
         .layer(call_metrics)
@@ -126,6 +154,7 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
         .add_service(group_server(ledger.clone(), Some(forwarder), peer_identities))
         .add_service(results_server(ledger.clone()))
         .add_service(reports_server(ledger.clone()))
+        .add_service(backups.server())
         .add_service(peers.server());
     watch_certificates(&security, &spawner, &metrics, &readiness);
     let connection_closer = incoming.take_closer();
@@ -134,11 +163,27 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
     write_address_file(bound_address, settings.addresses.file.as_deref())?;
     tracing::info!(address = %bound_address, %node, data = %settings.data.display(), "aggregator ready");
     serving.set_ready();
+    let stopped = async {
+        ledger.stopped().await?;
+        backups.restore_ended().await;
+        Ok::<_, Arc<LedgerError>>(())
+    };
     let shutdown_reason = tokio::select! {
         Some(signal) = std::future::ready(early_signal) => ShutdownReason::Signal(signal),
         signal = signals.recv() => ShutdownReason::Signal(signal),
-        stopped = ledger.stopped() => match stopped {
-            Ok(()) => ShutdownReason::Finished(Ok(())),
+        error = wait_for_wrong_founding(&ledger, &peers) => {
+            ShutdownReason::Finished(Err(notices.announce_error(error)))
+        }
+        stopped = stopped => match stopped {
+            // Only a restore stops the ledger without an error.
+            Ok(()) => {
+                serving.set_unready("starting again after a restore");
+                tasks.shutdown(DRAIN_GRACE).await.or_fail(ErrorKind::Environment)?;
+                if let Some(admin) = admin {
+                    admin.shutdown();
+                }
+                return Ok(Some(signals));
+            }
             Err(error) => {
                 let shutdown_reason = ShutdownReason::failed(&*error, notices);
                 if matches!(*error, LedgerError::Standstill { .. }) {
@@ -164,7 +209,25 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
     if let Some(admin) = admin {
         admin.shutdown();
     }
-    result
+    result.map(|()| None)
+}
+
+/// Waits until it turns out that this member has founded a second ledger, by mistake: a voter of its group has another
+/// one. Clients would see two ledgers, so the one without runs gives way.
+async fn wait_for_wrong_founding(ledger: &LedgerHandle, peers: &Peers) -> Error {
+    loop {
+        let stranger = peers.next_stranger().await;
+        let votes =
+            ledger.status().members.iter().any(|member| member.id == stranger && member.votes);
+        // A ledger that a restore has stopped is about to be replaced.
+        let is_running = ledger.progress_counter().is_some();
+        if votes && is_running && ledger.read(|ledger| ledger.runs().next().is_none()) {
+            return Error::input(format!("member {stranger} has another ledger than this aggregator, whose ledger has no runs"))
+                .hint("to extend the group of that member, empty --data here, start with --join instead of --member, and run `multibeam aggregator add`")
+                .hint("for a new group, give all members the same --member list, and either empty directories or the same backup")
+                .hint("after an interrupted restore, empty the volumes or directories of all members, and restore again");
+        }
+    }
 }
 
 /// Opens the ledger of the member with this number and address, and replays its log. This blocks.
@@ -175,15 +238,37 @@ fn open_ledger(
     security: Security,
     spawner: Spawner,
 ) -> Result<(LedgerHandle, Peers, Arc<PeerIdentities>), Error> {
-    let store = Store::open(&settings.data).or_fail(ErrorKind::Environment)?;
+    let identity = Identity { node, group: settings.group.clone() };
+    let founders = match &membership {
+        BootstrapMode::Founding(members) => Some(members),
+        BootstrapMode::Joining => None,
+    };
+    let named = founders.filter(|_| !settings.members.is_empty() || settings.address.is_some());
+    let MemberDirectory { store, identities, members } =
+        MemberDirectory::open(&settings.data, &identity, founders, named)
+            .or_fail(ErrorKind::Environment)?;
+    if let Some(members) = &members
+        && !settings.members.is_empty()
+        && named != Some(members)
+    {
+        let members =
+            Vec::from_iter(members.iter().map(|(id, member)| format!("{id}={}", member.address)));
+        tracing::warn!(
+            "--member is ignored, because the members in --data are {} (hint: `multibeam aggregator add` and `remove` change them; to move all of them, restore a backup)",
+            members.join(" ")
+        );
+    }
+    // A new member answers at this address until it has the stored ones. If they differed, it could get a vote and
+    // then lose contact.
+    let stored = members.and_then(|mut members| members.remove(&node));
+    let address = stored.map_or(address, |member| member.address);
     let (events_tx, events) = mpsc::channel(PEER_EVENT_CAPACITY);
-    let peer_identities = PeerIdentities::open(&settings.data).or_fail(ErrorKind::Environment)?;
-    let config = PeerConfig::new(node, settings.group.clone(), address, peer_identities);
+    let config = PeerConfig::new(node, settings.group, address, identities);
     let peer_identities = Arc::clone(&config.acquaintances);
     let peers = Peers::new(config, Arc::new(security), events_tx, spawner);
     let setup = Setup {
         disk: store,
-        identity: Identity { node, group: settings.group },
+        identity,
         membership,
         peers: Some((peers.clone(), events)),
         config: Aggregator::config(node),

@@ -1,5 +1,7 @@
 //! A client for the Raft group of aggregators (the services that store results): lists, adds, and removes members.
 
+mod backups;
+
 use std::time::Duration;
 
 use multibeam_proto::aggregator::v1::group_client::GroupClient;
@@ -7,11 +9,14 @@ use multibeam_proto::aggregator::v1::{
     AddMemberRequest, ListMembersRequest, ListMembersResponse, RemoveMemberRequest,
 };
 use multibeam_rt::endpoints::Endpoints;
+use multibeam_rt::identity::Role;
 use multibeam_rt::replicas::Replicas;
-use multibeam_runner::services::connect;
+use multibeam_runner::services::{connect, site};
 use multibeam_runner::{Error, Notices, Tls};
 use tonic::{Response, Status};
 
+#[doc(hidden)]
+pub use self::backups::SavedBackup;
 pub use crate::compat::group_names::*;
 
 /// How long to wait for a leader before a change fails.
@@ -19,6 +24,9 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long to wait for a leader when members are only listed.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// For how long the leader may still count a member as alive after it has died: two election timeouts, and a margin.
+const LIVENESS_LAG: Duration = Duration::from_millis(1500);
 
 /// How often to check a new member.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -28,7 +36,10 @@ const POLLS_BEFORE_HINT: u32 = 20;
 
 /// A group of aggregators.
 #[derive(Debug)]
-pub struct AggregatorGroup(Replicas);
+pub struct AggregatorGroup {
+    replicas: Replicas,
+    endpoints: Endpoints,
+}
 
 // === impl AggregatorGroup ===
 
@@ -38,7 +49,23 @@ impl AggregatorGroup {
     /// # Errors
     /// When a URL or the certificates cannot be used.
     pub fn at(urls: &[String], tls: &Tls) -> Result<Self, Error> {
-        Ok(Self(Replicas::new("aggregator", connect::endpoints(urls, tls)?)))
+        connect::endpoints(urls, tls).map(Self::with_endpoints)
+    }
+
+    /// Like [`Self::at`], but `urls` may also name a site. That has a default certificate for `caller`.
+    ///
+    /// # Errors
+    /// As for [`Self::at`], and when the site has no aggregators.
+    #[doc(hidden)]
+    pub async fn open(urls: &[String], tls: &Tls, caller: Role) -> Result<Self, Error> {
+        match site::directory_from_endpoint(urls) {
+            Some(site) => site::aggregators(site, tls, caller).await.map(Self::with_endpoints),
+            None => Self::at(urls, tls),
+        }
+    }
+
+    fn with_endpoints(endpoints: Endpoints) -> Self {
+        Self { replicas: Replicas::new("aggregator", endpoints.clone()), endpoints }
     }
 
     /// The members, as the leader knows them; `None` without a leader.
@@ -46,7 +73,7 @@ impl AggregatorGroup {
     /// # Errors
     /// When the group rejects the request.
     pub async fn members(&self) -> Result<Option<ListMembersResponse>, Error> {
-        let response = self.0.call(|server| list_members(server, false));
+        let response = self.replicas.call(|server| list_members(server, false));
         let response = tokio::time::timeout(STATUS_TIMEOUT, response).await.ok();
         Ok(response.transpose()?.map(Response::into_inner))
     }
@@ -57,7 +84,7 @@ impl AggregatorGroup {
     /// When no member answers.
     #[doc(hidden)]
     pub async fn possibly_stale_members(&self) -> Result<ListMembersResponse, Error> {
-        Ok(self.0.try_call(|server| list_members(server, true)).await?.into_inner())
+        Ok(self.replicas.try_call(|server| list_members(server, true)).await?.into_inner())
     }
 
     /// Adds a member. It starts as a learner, and becomes a voter once it has caught up.
@@ -69,17 +96,55 @@ impl AggregatorGroup {
             let request = AddMemberRequest { node, address: address.to_owned() };
             GroupClient::new(server).add_member(request).await
         };
-        self.call_leader(add).await.map(drop)
+        let is_added = |list: &ListMembersResponse| {
+            list.members.iter().any(|member| member.node == node && member.address == address)
+        };
+        self.change(add, is_added).await
     }
 
-    /// Removes a member permanently. `force` allows it when fewer than a majority of the others are alive.
+    /// Removes a member permanently, and waits until the group no longer needs it. `force` allows it when fewer than a majority of the others are alive.
     ///
     /// # Errors
     /// As for [`AggregatorGroup::add`].
     pub async fn remove(&self, node: u64, force: bool) -> Result<(), Error> {
         let request = RemoveMemberRequest { node, force };
         let remove = |server| async move { GroupClient::new(server).remove_member(request).await };
-        self.call_leader(remove).await.map(drop)
+        // The leader must know of a member that has died just now.
+        tokio::time::sleep(LIVENESS_LAG).await;
+        self.change(remove, |list| list.members.iter().all(|member| member.node != node)).await
+    }
+
+    /// Repeats a change until the leader's list shows it. An answer alone proves nothing: a change that has begun can
+    /// be lost in an election, and one that is refused may have been made by an earlier attempt.
+    async fn change<T, F>(
+        &self,
+        mut request: impl FnMut(Endpoints) -> F,
+        is_done: impl Fn(&ListMembersResponse) -> bool,
+    ) -> Result<(), Error>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        let current = async || self.call_leader(|server| list_members(server, false)).await;
+        if is_done(&current().await?) {
+            // There is nothing to change, and the leader says why.
+            return self.call_leader(request).await.map(drop);
+        }
+        let mut has_begun = false;
+        loop {
+            let answer = self.call_leader(&mut request).await;
+            has_begun |= answer.is_ok();
+            match current()
+                .await
+                .and_then(|list| if is_done(&list) { Ok(true) } else { answer.map(|_| false) })
+            {
+                Ok(true) => return Ok(()),
+                Ok(false) => {}
+                Err(error) if has_begun => {
+                    return Err(error.hint("the change has begun; keep all members, and it ends when a majority of both the old and the new ones runs release 0.8 or later"));
+                }
+                Err(error) => return Err(error),
+            }
+        }
     }
 
     /// Waits until a new member becomes a voter, and reports its progress.
@@ -112,8 +177,8 @@ impl AggregatorGroup {
                     "no answer from member {node} for {waited} s; still waiting"
                 ));
                 notices.info(format_args!(
-                    "  (hint: it must be running with --join, be reachable at {}, and have a new number: \
-                     the number of a removed member cannot be used again)",
+                    "  (hint: it must run with --join on an empty directory, be reachable at {}, and reach the others \
+                     at the addresses in `multibeam aggregator list`; the number of a removed member cannot be used again)",
                     member.address
                 ));
             }
@@ -128,10 +193,10 @@ impl AggregatorGroup {
         F: Future<Output = Result<Response<T>, Status>>,
     {
         // The outage ends with its call, so the call must outlive the timeout.
-        let mut response = std::pin::pin!(self.0.call(call));
+        let mut response = std::pin::pin!(self.replicas.call(call));
         match tokio::time::timeout(CHANGE_TIMEOUT, &mut response).await {
             Ok(response) => Ok(response?.into_inner()),
-            Err(_) => Err(timeout_error(CHANGE_TIMEOUT, self.0.outage())),
+            Err(_) => Err(timeout_error(CHANGE_TIMEOUT, self.replicas.outage())),
         }
     }
 }
@@ -153,6 +218,6 @@ fn timeout_error(timeout: Duration, outage: Option<Status>) -> Error {
     let reasons = outage.map(|outage| format!(": {}", outage.message())).unwrap_or_default();
     Error::environment(format!("no leader answered in {} s{reasons}", timeout.as_secs())).hint(
         "a majority of the aggregators must be running and reach each other; name all of them with \
-         --aggregator",
+         --aggregator, or see `kubectl get pods` for a site",
     )
 }

@@ -4,13 +4,17 @@
 use std::path::PathBuf;
 use std::str::FromStr;
 
-use clap::{Args, Subcommand};
+use clap::{ArgMatches, Args, Command, FromArgMatches as _, Subcommand};
 
 use super::location::TlsArgs;
 
 /// `multibeam aggregator`
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+#[command(mut_subcommand("backup", |backup| with_running_group(backup).allow_missing_positional(true)))]
+#[command(mut_subcommand("restore", |restore| {
+    with_running_group(restore).mut_arg("aggregator", |urls| urls.conflicts_with_all(["node", "alone"]))
+}))]
 pub struct AggregatorArgs {
     /// A maintenance command. Without one, the aggregator starts.
     #[command(subcommand)]
@@ -28,7 +32,8 @@ Example of a group of three, each member on its own host:
   multibeam aggregator --node 1 $members ...        # on host a
   multibeam aggregator --node 2 $members ...        # on host b
   multibeam aggregator --node 3 $members ...        # on host c
-The list of members is only used to create the group. Later starts read it from --data.")]
+The list of members creates the group, and later starts read it from --data. Only a sole member, and
+members that were just restored, take new addresses from it.")]
 pub struct AggregatorServeArgs {
     /// Address to serve on. With port 0, the system picks a port; see --address-file.
     #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:7401")]
@@ -97,6 +102,8 @@ impl FromStr for MemberArg {
 pub enum AggregatorCommand {
     /// List the members of a group and their state.
     ///
+    /// For a site, this also shows the active coordinator, and the clusters that have workers.
+    ///
     /// The answer comes from the leader. Without a leader, it is the last state that another member knows,
     /// marked as possibly outdated, and the exit status is 4.
     List {
@@ -131,11 +138,13 @@ pub enum AggregatorCommand {
         location: GroupLocation,
     },
     /// Remove a member permanently. This needs the certificate of an aggregator.
+    ///
+    /// The command ends when the group no longer needs the member, which then exits by itself.
     Remove {
         /// Number of the member.
         #[arg(value_name = "N")]
         node: u64,
-        /// Remove it even if fewer than a majority of the others are alive.
+        /// Begin even if fewer than a majority of the others are alive. The group then stops until they are.
         #[arg(long)]
         force: bool,
         /// Settings for connecting to the aggregator group.
@@ -151,7 +160,10 @@ pub enum AggregatorCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Back up a directory to a file.
+    /// Back up a running group, or the directory of a stopped member, to a file.
+    ///
+    /// With --endpoint or --aggregator, runs continue meanwhile. That needs the certificate of an aggregator,
+    /// because a backup has secrets. Without a leader, the backup may be outdated, and the exit status is 4.
     Backup {
         /// Directory of an aggregator that is not running.
         #[arg(value_name = "DIR")]
@@ -161,6 +173,9 @@ pub enum AggregatorCommand {
         file: PathBuf,
     },
     /// Restore a backup, or continue with one survivor when the majority is lost.
+    ///
+    /// With --endpoint or --aggregator, the backup replaces the ledger of a running group that has no runs.
+    /// That needs all of its members, and the certificate of an aggregator.
     ///
     /// Restore a backup only to start the whole group again from it. A backup lacks everything that the
     /// member has acknowledged since it was made. To replace a single member, remove it and add a new one.
@@ -188,10 +203,65 @@ pub enum AggregatorCommand {
 /// Settings for connecting to the aggregator group.
 #[derive(Args, Clone, Debug)]
 pub struct GroupLocation {
-    /// URL of any member. Can be repeated: the URLs are tried in turn.
-    #[arg(long, value_name = "URL", default_value = "https://localhost:7401")]
+    /// URL of a member, or a site directory. Can be repeated: the URLs are tried in turn.
+    #[arg(
+        long,
+        visible_alias = "endpoint",
+        value_name = "URL",
+        default_value = "https://localhost:7401"
+    )]
     pub aggregator: Vec<String>,
     /// TLS settings. Changing the group requires an aggregator certificate; listing it requires a user certificate.
     #[command(flatten)]
     pub tls: TlsArgs,
+}
+
+/// `backup` or `restore` for a running group, which [`AggregatorCommand`] cannot express.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct GroupBackupArgs {
+    pub(crate) location: GroupLocation,
+    pub(crate) transfer: BackupTransfer,
+}
+
+/// Where a backup goes to, or comes from.
+#[derive(Debug)]
+pub(crate) enum BackupTransfer {
+    Save(PathBuf),
+    Restore(PathBuf),
+}
+
+impl GroupBackupArgs {
+    /// Reads the arguments from the whole command line. `None` for any other command.
+    pub(super) fn from_matches(matches: &ArgMatches) -> Result<Option<Self>, clap::Error> {
+        let (flags, transfer) =
+            match matches.subcommand_matches("aggregator").and_then(ArgMatches::subcommand) {
+                Some(("backup", flags)) => {
+                    (flags, flags.get_one("file").cloned().map(BackupTransfer::Save))
+                }
+                Some(("restore", flags)) => {
+                    (flags, flags.get_one("from").cloned().map(BackupTransfer::Restore))
+                }
+                _ => return Ok(None),
+            };
+        let Some(transfer) = transfer.filter(|_| flags.contains_id("aggregator")) else {
+            return Ok(None);
+        };
+        Ok(Some(Self { location: GroupLocation::from_arg_matches(flags)?, transfer }))
+    }
+}
+
+/// Lets a command take a running group in place of its directory.
+fn with_running_group(command: Command) -> Command {
+    let flags = GroupLocation::augment_args(Command::new(""));
+    command
+        .args(flags.get_arguments().cloned())
+        .mut_arg("aggregator", |urls| urls.default_value(None))
+        .mut_args(|argument| match argument.get_id().as_str() {
+            "dir" => argument
+                .required(false)
+                .required_unless_present("aggregator")
+                .conflicts_with("aggregator"),
+            _ => argument,
+        })
 }

@@ -19,6 +19,7 @@ use super::clusters::ClusterArgs;
     after_help = "\
 Example:
   multibeam deploy --kubeconfig east.yaml --kubeconfig west.yaml --image IMAGE --to site
+  kubectl apply -f site/namespace.yaml
   kubectl apply -k site
   multibeam run -f site/run.yaml --endpoint site"
 )]

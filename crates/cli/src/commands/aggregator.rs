@@ -1,6 +1,7 @@
 //! `multibeam aggregator`: serves the ledger (the replicated record of all runs), manages its Raft group, or maintains
 //! a data directory.
 
+pub(super) mod backups;
 mod directory;
 mod members;
 
@@ -24,7 +25,7 @@ pub(super) async fn run(args: AggregatorArgs) -> Result<Exit, CliError> {
             members::remove(&location, node, force).await
         }
         Some(AggregatorCommand::Check { dir, json }) => directory::check(&dir, json),
-        Some(AggregatorCommand::Backup { dir, file }) => directory::backup(&dir, &file),
+        Some(AggregatorCommand::Backup { dir, file }) => directory::backup(&dir, &file).await,
         Some(AggregatorCommand::Restore { dir, from, node, alone, address }) => {
             match (from, alone) {
                 (Some(from), _) => directory::restore(&from, &dir, node),

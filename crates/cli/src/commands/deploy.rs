@@ -1,6 +1,7 @@
 //! `multibeam deploy`: generates Kubernetes manifests and certificates for the services.
 
 use multibeam_deploy::{DeployOptions, GeneratedSite};
+use multibeam_runner::services::site::apply_commands;
 use multibeam_text::join_with_and;
 use multibeam_text::shell::flag_with_value;
 
@@ -30,7 +31,11 @@ pub(super) async fn run(args: DeployArgs) -> Result<Exit, CliError> {
         }
     };
     add_step("Delete obsolete resources", &delete_commands);
-    add_step("Start or update the services", &[flag_with_value("kubectl apply -k", &output_dir)]);
+    add_step("Start or update the services", &apply_commands(&options.output_dir));
+    add_step(
+        "Wait until they run",
+        &["kubectl --namespace multibeam rollout status statefulset,deployment".to_owned()],
+    );
     let run_command = flag_with_value("multibeam run -f", &run_file.to_string_lossy());
     add_step("Submit a run", &[format!("{run_command} {endpoint}")]);
     if options.schedule.is_some() {

@@ -1,5 +1,7 @@
 //! `multibeam aggregator list`: the members of the aggregators' Raft group, as a table and as JSON.
 
+use std::collections::BTreeMap;
+
 use multibeam_proto::aggregator::v1::ListMembersResponse;
 use multibeam_text::{Column, Table};
 use serde_json::json;
@@ -31,8 +33,25 @@ pub(crate) fn members_table(list: &ListMembersResponse) -> String {
     format!("{}{}\n", if list.stale { &stale } else { "" }, table.lines().join("\n"))
 }
 
-/// The members as JSON.
-pub(crate) fn members_json(list: &ListMembersResponse) -> String {
+/// The services of a site besides the aggregators.
+#[derive(Debug)]
+pub(crate) struct SiteServices {
+    /// The name of the active coordinator.
+    pub(crate) coordinator: String,
+    /// The number of workers, by cluster.
+    pub(crate) workers: BTreeMap<String, u32>,
+}
+
+/// The lines below the table of members.
+pub(crate) fn services_text(SiteServices { coordinator, workers }: &SiteServices) -> String {
+    let workers =
+        Vec::from_iter(workers.iter().map(|(cluster, count)| format!("{count} for {cluster}")));
+    let workers = if workers.is_empty() { "none".to_owned() } else { workers.join(", ") };
+    format!("\nactive coordinator: {coordinator}\nworkers: {workers}\n")
+}
+
+/// The members as JSON, with the other services if they are known.
+pub(crate) fn members_json(list: &ListMembersResponse, services: Option<&SiteServices>) -> String {
     let members = list.members.iter().map(|member| {
         json!({
             "node": member.node,
@@ -43,7 +62,7 @@ pub(crate) fn members_json(list: &ListMembersResponse) -> String {
             "matched": member.matched,
         })
     });
-    let list = json!({
+    let mut list = json!({
         "format": JSON_FORMAT_VERSION,
         "stale": list.stale,
         "by": list.by,
@@ -51,5 +70,9 @@ pub(crate) fn members_json(list: &ListMembersResponse) -> String {
         "commit": list.commit,
         "members": Vec::from_iter(members),
     });
+    if let Some(SiteServices { coordinator, workers }) = services {
+        list["coordinator"] = json!(coordinator);
+        list["workers"] = json!(workers);
+    }
     format!("{list:#}\n")
 }

@@ -37,6 +37,28 @@ impl ReplicaForwarder {
         Ok(!self.list().await?.is_empty())
     }
 
+    /// A forwarder for each pod that matches now, with the pod's name.
+    ///
+    /// # Errors
+    /// If the pods cannot be listed.
+    #[doc(hidden)]
+    pub async fn each_pod(&self) -> Result<Vec<(String, Self)>, ClusterError> {
+        let only = |name: String| {
+            let labels = self.labels.clone().fields(&format!("metadata.name={name}"));
+            (name, Self { labels, ..self.clone() })
+        };
+        Ok(self.list().await?.iter().map(Pod::name_any).map(only).collect())
+    }
+
+    /// The values that the matching pods have for a label.
+    ///
+    /// # Errors
+    /// If the pods cannot be listed.
+    #[doc(hidden)]
+    pub async fn label_values(&self, key: &str) -> Result<Vec<String>, ClusterError> {
+        Ok(self.list().await?.iter().filter_map(|pod| pod.labels().get(key).cloned()).collect())
+    }
+
     /// Connects to a port of one of the pods. `None` if none is running.
     ///
     /// # Errors

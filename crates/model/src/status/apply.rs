@@ -7,7 +7,7 @@ use super::{
     ClusterStatus, Failure, QueueReason, RefusedWorker, RemainingTimeEstimate, RunStatus,
     RunningSpec, SessionStatus, TargetStatus, UnresponsivePeriod, UnsealedAttempt,
 };
-use crate::compat::{CLUSTERS_WITH_WORKERS_PREFIX, MissingWorkers};
+use crate::compat::{CLUSTERS_WITH_WORKERS_PREFIX, MissingWorkers, names_clusters_with_workers};
 use crate::counted::LedgerCounts;
 use crate::event::{Event, EventKind, Phase, Work};
 use crate::ids::{AttemptId, ClusterId, TargetId};
@@ -334,7 +334,7 @@ impl RunStatus {
                 self.queued = None;
             }
             EventKind::Warning { message } => {
-                if message.starts_with(CLUSTERS_WITH_WORKERS_PREFIX) {
+                if names_clusters_with_workers(message) {
                     self.clear_clusters_with_workers();
                 }
                 self.warnings.push(message.clone());
@@ -403,7 +403,7 @@ impl RunStatus {
     }
 
     fn clear_clusters_with_workers(&mut self) {
-        self.warnings.retain(|warning| !warning.starts_with(CLUSTERS_WITH_WORKERS_PREFIX));
+        self.warnings.retain(|warning| !names_clusters_with_workers(warning));
     }
 
     /// Whether the run has the warning that a cluster has no worker.

@@ -1,13 +1,14 @@
-//! Connects to deployed coordinators when `--endpoint` names a site: the directory of manifests and certificates that
-//! `multibeam deploy` writes. The coordinators are reached through their cluster's API server.
+//! Connects to deployed services when `--endpoint` names a site: the directory of manifests and certificates that
+//! `multibeam deploy` writes. The services are reached through their cluster's API server.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use multibeam_kubernetes::pods::forward::ReplicaForwarder;
 use multibeam_kubernetes::{Cluster, ClusterAccess, Timeouts};
-use multibeam_rt::endpoints::Endpoints;
-use multibeam_rt::pki::AUTHORITY_CERTIFICATE;
+use multibeam_rt::endpoints::{Dial, Endpoints};
+use multibeam_rt::identity::{Identity, Role};
+use multibeam_rt::pki;
 use multibeam_rt::tls::{Credentials, PemFiles};
 use serde::Deserialize;
 
@@ -18,6 +19,10 @@ use crate::support::location::Tls;
 /// The file that marks a site directory, and says where its services run.
 pub const ENDPOINT_FILE: &str = "endpoint.yaml";
 
+/// The manifest of the namespace. It is in no kustomization, because `kubectl delete -k` would delete the ledger with it.
+#[doc(hidden)]
+pub const NAMESPACE_FILE: &str = "namespace.yaml";
+
 /// The subdirectory with the certificates.
 pub const PKI_DIR: &str = "pki";
 
@@ -27,10 +32,28 @@ pub const DEFAULT_USER: &str = "default";
 /// The name in the coordinators' certificate.
 pub const COORDINATOR_HOST: &str = "coordinator";
 
-/// The labels and the port of the pods in `deploy/kubernetes/coordinator.yaml`.
-const COORDINATOR_LABELS: &str =
-    "app.kubernetes.io/name=coordinator,app.kubernetes.io/part-of=multibeam";
-const COORDINATOR_PORT: u16 = 7400;
+/// The name in the coordinator's and aggregator's certificates. It differs from the default of `multibeam pki issue`,
+/// so that a certificate that the user issued for another host is not reused here.
+#[doc(hidden)]
+pub const SERVER_CERT_NAME: &str = "kubernetes";
+
+/// The label with a worker's cluster.
+#[doc(hidden)]
+pub const CLUSTER_LABEL: &str = "multibeam.dev/cluster";
+
+/// A service in `deploy/kubernetes`.
+#[derive(Clone, Copy, Debug)]
+struct Service {
+    /// Its label `app.kubernetes.io/name`.
+    name: &'static str,
+    /// A name in the certificate that all of its pods share.
+    host: &'static str,
+    port: u16,
+}
+
+const COORDINATOR: Service = Service { name: "coordinator", host: COORDINATOR_HOST, port: 7400 };
+const AGGREGATOR: Service =
+    Service { name: "aggregator", host: "aggregator-0.aggregator", port: 7401 };
 
 /// The hint for coordinator pods that exist but do not respond.
 pub(super) const UNRESPONSIVE_HINT: &str =
@@ -46,13 +69,59 @@ struct EndpointFile {
 }
 
 /// The site directory that `--endpoint` names; `None` if it names URLs.
-pub(crate) fn directory_from_endpoint(urls: &[String]) -> Option<&Path> {
+#[doc(hidden)]
+#[must_use]
+pub fn directory_from_endpoint(urls: &[String]) -> Option<&Path> {
     let [endpoint] = urls else { return None };
     Some(Path::new(endpoint)).filter(|path| !endpoint.contains("://") && path.is_dir())
 }
 
+/// The commands that start or update the services of a site.
+#[doc(hidden)]
+#[must_use]
+pub fn apply_commands(site_dir: &Path) -> [String; 2] {
+    [("kubectl apply -f", &*site_dir.join(NAMESPACE_FILE)), ("kubectl apply -k", site_dir)].map(
+        |(command, path)| multibeam_text::shell::flag_with_value(command, &path.to_string_lossy()),
+    )
+}
+
 /// A client for the coordinators. Each new connection looks for the active coordinator.
 pub(super) async fn endpoints(site_dir: &Path, tls: &Tls) -> Result<Endpoints, Error> {
+    let (pods, credentials) = open(site_dir, tls, COORDINATOR, Role::User).await?;
+    // Name the endpoint by the site's absolute path, because the name is also used as the key for cached run results.
+    let name = std::path::absolute(site_dir).or_fail(ErrorKind::Environment)?;
+    Ok(Endpoints::from_dialers([(
+        name.display().to_string(),
+        dialer(pods, credentials, COORDINATOR),
+    )]))
+}
+
+/// A client for the aggregators, with a server for each pod. Unless `tls` names another, it has the site's certificate
+/// for `caller`.
+///
+/// # Errors
+/// When the site or its certificates cannot be read, or it has no aggregator pods.
+#[doc(hidden)]
+pub async fn aggregators(site_dir: &Path, tls: &Tls, caller: Role) -> Result<Endpoints, Error> {
+    let (pods, credentials) = open(site_dir, tls, AGGREGATOR, caller).await?;
+    let pods = pods.each_pod().await.or_fail(ErrorKind::Environment)?;
+    if pods.is_empty() {
+        return Err(Error::environment("the aggregators' pods have just been deleted"));
+    }
+    let dialers =
+        pods.into_iter().map(|(name, pod)| (name, dialer(pod, credentials.clone(), AGGREGATOR)));
+    Ok(Endpoints::from_dialers(dialers))
+}
+
+/// The clusters for which the site has a worker pod, even if that is not connected at the moment.
+pub(crate) async fn deployed_clusters(site_dir: &Path) -> Result<Vec<String>, Error> {
+    let (cluster, namespace) = locate(site_dir).await?;
+    let workers = ReplicaForwarder::new(cluster, namespace, CLUSTER_LABEL);
+    workers.label_values(CLUSTER_LABEL).await.or_fail(ErrorKind::Environment)
+}
+
+/// The cluster and the namespace of the services.
+async fn locate(site_dir: &Path) -> Result<(Cluster, String), Error> {
     let file = site_dir.join(ENDPOINT_FILE);
     let text = read_text(&file).map_err(|error| {
         error.hint("--endpoint takes URLs, or a directory that `multibeam deploy` has written")
@@ -62,48 +131,72 @@ pub(super) async fn endpoints(site_dir: &Path, tls: &Tls) -> Result<Endpoints, E
             let keys = "`namespace`, and at most `kubeconfig` and `context`";
             Error::input(format!("expected {keys} in {}", file.display()))
         })?;
-    let credentials = credentials(site_dir, tls)?;
     let kubeconfig = kubeconfig.map(|path| site_dir.join(path));
     let access = ClusterAccess { cluster: "services".to_owned(), kubeconfig, context };
-    let other_cluster_hint =
-        format!("if the services run in another cluster, name it in {}", file.display());
     let cluster = Cluster::open(&access, Timeouts::default()).await.or_fail(ErrorKind::Input);
-    let cluster = cluster.map_err(|error| error.hint(&other_cluster_hint))?;
-    let missing_message =
-        format!("no coordinator in the namespace {namespace} at {}", cluster.server());
-    let pods = ReplicaForwarder::new(cluster, namespace, COORDINATOR_LABELS);
-    let pods_exist = pods.has_pods().await.or_fail(ErrorKind::Environment);
-    if !pods_exist.map_err(|error| error.hint(&other_cluster_hint))? {
-        let apply =
-            multibeam_text::shell::flag_with_value("kubectl apply -k", &site_dir.to_string_lossy());
-        return Err(Error::environment(missing_message)
-            .hint(format!("`{apply}` starts them; {other_cluster_hint}")));
-    }
-    let dial = credentials.dial_through(COORDINATOR_HOST, move || {
-        let pods = pods.clone();
-        async move {
-            let stream = pods.connect(COORDINATOR_PORT).await;
-            let stream = stream.map_err(|error| io::Error::other(error.to_string()))?;
-            stream.ok_or_else(|| io::Error::other("no coordinator pod is running"))
-        }
-    });
-    // Name the endpoint by the site's absolute path, because the name is also used as the key for cached run results.
-    let name = std::path::absolute(site_dir).or_fail(ErrorKind::Environment)?;
-    Ok(Endpoints::from_dialers([(name.display().to_string(), dial)]))
+    Ok((cluster.map_err(|error| error.hint(other_cluster_hint(site_dir)))?, namespace))
 }
 
-fn credentials(site_dir: &Path, tls: &Tls) -> Result<Credentials, Error> {
+fn other_cluster_hint(site_dir: &Path) -> String {
+    format!(
+        "if the services run in another cluster, name it in {}",
+        site_dir.join(ENDPOINT_FILE).display()
+    )
+}
+
+/// Finds the pods of a service, and reads the caller's certificates.
+async fn open(
+    site_dir: &Path,
+    tls: &Tls,
+    service: Service,
+    caller: Role,
+) -> Result<(ReplicaForwarder, Credentials), Error> {
+    let (cluster, namespace) = locate(site_dir).await?;
+    let credentials = credentials(site_dir, tls, caller)?;
+    let Service { name, .. } = service;
+    let missing_message = format!("no {name} in the namespace {namespace} at {}", cluster.server());
+    let labels = format!("app.kubernetes.io/name={name},app.kubernetes.io/part-of=multibeam");
+    let pods = ReplicaForwarder::new(cluster, namespace, &labels);
+    let pods_exist = pods.has_pods().await.or_fail(ErrorKind::Environment);
+    if !pods_exist.map_err(|error| error.hint(other_cluster_hint(site_dir)))? {
+        let apply = apply_commands(site_dir).join(" && ");
+        return Err(Error::environment(missing_message)
+            .hint(format!("`{apply}` starts them; {}", other_cluster_hint(site_dir))));
+    }
+    Ok((pods, credentials))
+}
+
+fn dialer(pods: ReplicaForwarder, credentials: Credentials, service: Service) -> Dial {
+    credentials.dial_through(service.host, move || {
+        let pods = pods.clone();
+        async move {
+            let stream = pods.connect(service.port).await;
+            let stream = stream.map_err(|error| io::Error::other(error.to_string()))?;
+            stream.ok_or_else(|| io::Error::other(format!("no {} pod is running", service.name)))
+        }
+    })
+}
+
+fn credentials(site_dir: &Path, tls: &Tls, caller: Role) -> Result<Credentials, Error> {
     if tls.plaintext {
         return Err(Error::input("the services of `multibeam deploy` need TLS")
             .hint("leave out --plaintext"));
     }
-    let path_or_default = |given: &Option<PathBuf>, default_name: &str| {
-        given.clone().unwrap_or_else(|| site_dir.join(PKI_DIR).join(default_name))
+    let (name, hint) = match caller {
+        Role::User => (DEFAULT_USER, "name your own certificate with --cert and --key"),
+        _ => (
+            SERVER_CERT_NAME,
+            "only the site's operator may do this, with the files that `multibeam deploy` has written",
+        ),
     };
+    let identity = Identity { role: caller, name: name.to_owned() };
+    let default = pki::pem_files_for(&site_dir.join(PKI_DIR), &identity);
+    let is_missing = tls.cert.is_none() && !default.certificate.exists();
     let files = PemFiles {
-        authority: path_or_default(&tls.ca, AUTHORITY_CERTIFICATE),
-        certificate: path_or_default(&tls.cert, &format!("user-{DEFAULT_USER}.pem")),
-        key: path_or_default(&tls.key, &format!("user-{DEFAULT_USER}.key")),
+        authority: tls.ca.clone().unwrap_or(default.authority),
+        certificate: tls.cert.clone().unwrap_or(default.certificate),
+        key: tls.key.clone().unwrap_or(default.key),
     };
-    Credentials::read(&files).or_fail(ErrorKind::Input)
+    let credentials = Credentials::read(&files).or_fail(ErrorKind::Input);
+    credentials.map_err(|error| if is_missing { error.hint(hint) } else { error })
 }

@@ -107,7 +107,11 @@ fn has_arg(container: &Value, arg: &str) -> bool {
 fn a_site_has_a_worker_for_each_cluster() {
     let scratch = scratch_with_kubeconfigs();
     let printed = deploy(&scratch, "--kubeconfig west.yaml --kubeconfig North_1.36.yaml").expect(0);
-    for command in ["kubectl apply -k site", "multibeam run -f site/run.yaml --endpoint site"] {
+    for command in [
+        "kubectl apply -f site/namespace.yaml",
+        "kubectl apply -k site",
+        "multibeam run -f site/run.yaml --endpoint site",
+    ] {
         assert!(printed.stdout.contains(&format!("\n  {command}\n")), "{}", printed.stdout);
     }
     let _ = scratch.run(["check", "--file-only", "-f", "site/run.yaml"]).expect(0);
@@ -126,6 +130,20 @@ fn a_site_has_a_worker_for_each_cluster() {
         assert_eq!(certificate, read(&scratch, &format!("site/pki/worker-{cluster}.pem")));
     }
     assert!(!objects.contains_key("CronJob/nightly"));
+}
+
+#[test]
+fn deleting_the_kustomization_keeps_the_ledger_also_of_an_earlier_site() {
+    let scratch = scratch_with_kubeconfigs();
+    let _ = deploy(&scratch, "--kubeconfig east.yaml").expect(0);
+    let site = scratch.path().join("site");
+    fs::rename(site.join("namespace.yaml"), site.join("generated/namespace.yaml")).unwrap();
+    for should_warn in [true, false] {
+        let printed = deploy(&scratch, "--kubeconfig east.yaml").expect(0);
+        assert_eq!(printed.stderr.contains("the namespace has moved"), should_warn);
+    }
+    assert!(read(&scratch, "site/namespace.yaml").contains("kind: Namespace"));
+    assert!(!objects(&scratch).contains_key("Namespace/multibeam"));
 }
 
 #[test]
@@ -289,6 +307,8 @@ fn scheduled_runs_need_a_name_of_their_own() {
     let generated = deploy(&scratch, "--kubeconfig east.yaml --schedule @daily").expect(0);
     assert!(generated.stdout.contains(" --name nightly --gate\n"), "{}", generated.stdout);
     assert!(!generated.stderr.contains("warning"), "{}", generated.stderr);
+    let scheduled = decoded(&objects(&scratch)["Secret/nightly-file"]["data"]["run.yaml"]);
+    assert_eq!(scheduled, read(&scratch, "site/run.yaml") + "name: nightly\n");
     run_file(&scratch, "", "{name: east, kubeconfig: east.yaml}");
     let stderr = deploy(&scratch, "-f run.yaml --schedule @daily").expect(0).stderr;
     assert!(stderr.contains("add `name: nightly` to run.yaml"), "{stderr}");
@@ -366,7 +386,7 @@ fn an_endpoint_says_when_its_site_was_not_applied() {
     scratch.write("site/endpoint.yaml", &endpoint);
     let stderr = scratch.run(["runs", "--endpoint", "site"]).expect(4).stderr;
     assert!(stderr.contains("no coordinator in the namespace mine at https://127."), "{stderr}");
-    assert!(stderr.contains("`kubectl apply -k site` starts them"), "{stderr}");
+    assert!(stderr.contains("kubectl apply -k site` starts them"), "{stderr}");
     let stderr = scratch.run(["runs", "--endpoint", "site/pki"]).expect(3).stderr;
     assert!(stderr.contains("a directory that `multibeam deploy` has written"), "{stderr}");
 }

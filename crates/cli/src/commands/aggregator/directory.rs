@@ -1,14 +1,14 @@
 //! `multibeam aggregator check`, `backup`, and `restore`: maintain the data directory of a stopped aggregator. The
 //! directory holds one Raft member's copy of the ledger, the record of all runs.
 
-use std::fs::File;
-use std::io::{BufReader, BufWriter, Write as _};
+use std::io::{BufReader, BufWriter};
 use std::path::Path;
 
 use multibeam_aggregator::NodeId;
 use multibeam_aggregator::store::{self, StoreError, Summary};
 use serde_json::json;
 
+use super::backups::{open_file, write_file};
 use crate::error::{CliError, Exit, OrExitStatus as _};
 use crate::terminal::{OutputError, print_line};
 
@@ -45,19 +45,10 @@ pub(super) fn check(dir: &Path, as_json: bool) -> Result<Exit, CliError> {
 }
 
 /// Backs up a directory to a file.
-pub(super) fn backup(dir: &Path, file: &Path) -> Result<Exit, CliError> {
-    let write_error = |error: std::io::Error| {
-        CliError::environment(format!("cannot write {}: {error}", file.display()))
-    };
-    // Only the owner may read the backup, because it contains the suites' arguments and environment variables.
-    let out = multibeam_files::create_private_file(file).map_err(write_error)?;
-    let mut out = BufWriter::new(out);
-    let summary = store::backup(dir, &mut out).map_err(store_error).and_then(|summary| {
-        out.flush().and_then(|()| out.get_ref().sync_all()).map_err(write_error)?;
-        Ok(summary)
-    });
-    // An incomplete backup is useless.
-    let summary = summary.inspect_err(|_| drop(std::fs::remove_file(file)))?;
+pub(super) async fn backup(dir: &Path, file: &Path) -> Result<Exit, CliError> {
+    let summary =
+        write_file(file, async |out| store::backup(dir, BufWriter::new(out)).map_err(store_error))
+            .await?;
     print_summary(&summary)?;
     print_line(format_args!("written to {}", file.display()))?;
     Ok(Exit::SUCCESS)
@@ -65,9 +56,7 @@ pub(super) fn backup(dir: &Path, file: &Path) -> Result<Exit, CliError> {
 
 /// Restores a backup to a directory.
 pub(super) fn restore(file: &Path, dir: &Path, node: Option<u64>) -> Result<Exit, CliError> {
-    let input = File::open(file)
-        .map_err(|error| CliError::input(format!("cannot read {}: {error}", file.display())))?;
-    let restored = store::restore(BufReader::new(input), dir, node.map(NodeId));
+    let restored = store::restore(BufReader::new(open_file(file)?), dir, node.map(NodeId));
     let summary = restored.or_exit_status(Exit::ENVIRONMENT)?;
     print_summary(&summary)?;
     print_line(format_args!("restored to {}", dir.display()))?;

@@ -36,10 +36,9 @@ pub async fn export_last_runs(
 ) {
     let mut endings = Endings::new();
     loop {
-        match read_last_runs(client, &mut endings).await {
-            Ok(by_name) => metrics.set(by_name),
-            // The old values stay. `/ready` and the log already report an outage of the ledger.
-            Err(error) => tracing::debug!(%error, "cannot list the runs for the metrics"),
+        // After an error the old values stay. `/ready` and the log already report an outage of the ledger.
+        if let Err(error) = publish_last_runs(client, &mut endings, metrics).await {
+            tracing::debug!(%error, "cannot list the runs for the metrics");
         }
         match tokio::time::timeout(REFRESH_INTERVAL, ended_runs.recv()).await {
             // A resumed run ends a second time.
@@ -51,14 +50,16 @@ pub async fn export_last_runs(
     }
 }
 
-/// The ending of the newest ended run of each name. A name whose run cannot be read is left out, because an older run
+/// Publishes how the newest ended run of each name has ended. A name whose run cannot be read is left out, because an older run
 /// must not stand in for it.
-async fn read_last_runs(
+async fn publish_last_runs(
     client: &RunClient,
     endings: &mut Endings,
-) -> Result<BTreeMap<String, RunEnding>, Error> {
+    metrics: &LastRunMetrics,
+) -> Result<(), Error> {
     let rows = client.coordinator.clone().list_runs(ListRunsRequest {}).await?.into_inner().runs;
     let mut earlier = std::mem::take(endings);
+    let is_first_reading = earlier.is_empty();
     let (mut names, mut by_name) = (BTreeSet::new(), BTreeMap::new());
     // The name of a run of retries is not a valid one.
     let rows = rows.iter().rev().filter(|row| is_run_or_cluster_name(&row.name));
@@ -78,8 +79,13 @@ async fn read_last_runs(
             }
         }
         names.insert(&row.name);
+        // Reading all names can take so long that the missing ones would raise an alert.
+        if is_first_reading {
+            metrics.set(by_name.clone());
+        }
     }
-    Ok(by_name)
+    metrics.set(by_name);
+    Ok(())
 }
 
 async fn read_ending(client: &RunClient) -> Result<Option<RunEnding>, Error> {

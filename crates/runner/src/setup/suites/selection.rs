@@ -282,19 +282,21 @@ async fn clusters_of_site(
     notices: &Notices,
 ) -> Result<Option<Vec<ClusterEntry>>, Error> {
     let Some(Location { endpoint: Some(endpoint), tls, .. }) = location else { return Ok(None) };
-    if flags.specifies_clusters() || site::directory_from_endpoint(endpoint).is_none() {
-        return Ok(None);
-    }
-    let workers = count_workers(endpoint, tls, notices).await?;
-    if workers.is_empty() {
+    let site = site::directory_from_endpoint(endpoint).filter(|_| !flags.specifies_clusters());
+    let Some(site) = site else { return Ok(None) };
+    // A worker that is restarting counts too. Otherwise the run could go to other clusters than usual.
+    let mut clusters =
+        BTreeSet::from_iter(count_workers(endpoint, tls, notices).await?.into_keys());
+    clusters.extend(site::deployed_clusters(site).await?);
+    if clusters.is_empty() {
         return Err(Error::environment("the site has no worker yet")
             .hint("`kubectl get pods` in its namespace shows whether they run"));
     }
     let current = resolve_cluster_flags(&flags.clusters).unwrap_or_default();
-    if current.iter().any(|cluster| workers.contains_key(&cluster.name)) {
+    if current.iter().any(|cluster| clusters.contains(&cluster.name)) {
         return Ok(None);
     }
-    Ok(Some(workers.into_keys().map(|name| ClusterEntry { name, ..Default::default() }).collect()))
+    Ok(Some(clusters.into_iter().map(|name| ClusterEntry { name, ..Default::default() }).collect()))
 }
 
 /// For each cluster whose exact release has no published suite, selects the newest patch of the same minor release.

@@ -106,4 +106,12 @@ fn a_run_without_clusters_uses_those_of_the_site() {
     );
     let current = submit("b").expect(0).stderr;
     assert!(current.contains("mode quick, on b\n") && !current.contains("on a"), "{current}");
+    // The worker of this cluster is deployed, but not connected.
+    let labels = json!({"multibeam.dev/cluster": "c"});
+    let container = json!({"name": "worker", "image": "any", "command": ["/bin/sleep", "3600"]});
+    let pod =
+        json!({"metadata": {"name": "two", "labels": labels}, "spec": {"containers": [container]}});
+    hub.server.create("/api/v1/namespaces/default/pods", pod);
+    let starting = submit("c").expect(0).stderr;
+    assert!(!starting.contains("on a"), "{starting}");
 }

@@ -1,0 +1,70 @@
+//! `multibeam aggregator backup` and `restore` for a running group, and the files of all backups.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::Path;
+
+use multibeam_rt::identity::Role;
+use multibeam_services::group::no_leader_error;
+use multibeam_text::{count, format_byte_size};
+
+use super::members::group_at;
+use crate::args::{BackupTransfer, GroupBackupArgs};
+use crate::error::{CliError, Exit};
+use crate::notices::stderr_notices;
+use crate::terminal::print_line;
+
+pub(crate) async fn run(
+    GroupBackupArgs { location, transfer }: GroupBackupArgs,
+) -> Result<Exit, CliError> {
+    let (group, notices) = (group_at(&location, Role::Aggregator).await?, stderr_notices());
+    match transfer {
+        BackupTransfer::Save(file) => {
+            let saved =
+                write_file(&file, async |out| Ok(group.back_up(out, &notices).await?)).await?;
+            let (runs, size) = (count(saved.runs as usize, "run"), format_byte_size(saved.bytes));
+            print_line(format_args!("{runs}, {size}, written to {}", file.display()))?;
+            if saved.is_stale {
+                let hint = "the backup is what one member has, and may lack the newest results";
+                return Err(no_leader_error().hint(hint).into());
+            }
+        }
+        BackupTransfer::Restore(file) => {
+            let ledger = group.restore(&mut open_file(&file)?, &notices).await?;
+            print_line(format_args!("{} restored", count(ledger.runs as usize, "run")))?;
+            for run in ledger.unfinished {
+                print_line(format_args!(
+                    "{run} had not ended, and continues unless you cancel it"
+                ))?;
+            }
+        }
+    }
+    Ok(Exit::SUCCESS)
+}
+
+/// Creates the file of a backup. It gets its name only when it is complete.
+pub(super) async fn write_file<T>(
+    path: &Path,
+    fill: impl AsyncFnOnce(&mut File) -> Result<T, CliError>,
+) -> Result<T, CliError> {
+    let write_error =
+        |error| CliError::environment(format!("cannot write {}: {error}", path.display()));
+    if path.symlink_metadata().is_ok() {
+        return Err(write_error(io::Error::other("the file exists")));
+    }
+    let partial = path.with_added_extension("partial");
+    // A command that was killed has left this behind.
+    let _ = fs::remove_file(&partial);
+    // Only the owner may read the backup, because it contains the suites' arguments and environment variables.
+    let mut file = multibeam_files::create_private_file(&partial).map_err(write_error)?;
+    let written = fill(&mut file).await.and_then(|result| {
+        file.sync_all().and_then(|()| fs::rename(&partial, path)).map_err(write_error)?;
+        Ok(result)
+    });
+    written.inspect_err(|_| drop(fs::remove_file(&partial)))
+}
+
+pub(super) fn open_file(path: &Path) -> Result<File, CliError> {
+    File::open(path)
+        .map_err(|error| CliError::input(format!("cannot read {}: {error}", path.display())))
+}
