@@ -125,6 +125,29 @@ fn slow_a_backup_restores_the_whole_group_elsewhere() {
 }
 
 #[test]
+fn slow_a_running_system_is_backed_up_by_its_operator_and_restored_into_a_new_one() {
+    let old = System::start();
+    let results = run_to_end(&old);
+    let backup = old.scratch.path().join("ledger.backup");
+    let path = backup.to_str().unwrap();
+    let mut args = strings(&["aggregator", "backup", path]);
+    args.extend(old.aggregator_flags());
+    args.extend(certificate_args("user-me"));
+    let refused = old.scratch.run(args).expect(3);
+    assert!(refused.stderr.contains("role may not call") && !backup.exists(), "{}", refused.stderr);
+    let _ = old.operate(&["aggregator", "backup", path], 0);
+    assert_eq!(crate::support::lab::mode(&backup), 0o600);
+
+    // Its coordinator is active, and its workers have seen an epoch, before they get the backup.
+    let new = System::start();
+    let are_ready = || new.workers.iter().all(|worker| worker.stderr().contains("worker ready"));
+    wait_for("the workers", || are_ready().then_some(()));
+    assert!(new.operate(&["aggregator", "restore", "--from", path], 0).contains("1 run restored"));
+    assert_same(&results, &fetch(&new, &results.run(), "fetched"));
+    let _ = new.start_run(file()).wait().expect(1);
+}
+
+#[test]
 fn slow_a_single_survivor_continues_and_says_what_may_be_missing() {
     let mut system = System::start();
     let results = run_to_end(&system);

@@ -3,6 +3,7 @@
 mod group;
 mod host;
 mod large_reports;
+mod membership;
 mod network;
 mod search;
 mod services;

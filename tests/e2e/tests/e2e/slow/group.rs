@@ -144,17 +144,17 @@ fn a_member_is_replaced_in_the_middle_of_a_run() {
     let refused = system.scratch.run(args).expect(3);
     assert!(refused.stderr.contains("role may not call"), "{}", refused.stderr);
 
-    let output = system.change_membership(&["aggregator", "remove", &number], 0);
+    let output = system.operate(&["aggregator", "remove", &number], 0);
     assert!(output.contains(&format!("member {number} was removed")), "{output}");
     let url = system.urls[3].clone();
-    let used = system.change_membership(&["aggregator", "add", &number, &url], 3);
+    let used = system.operate(&["aggregator", "add", &number, &url], 3);
     assert!(used.contains("is the number of a removed member"), "{used}");
     let mut args = system.aggregator_args(4);
     args.extend(strings(&["--join", "--address", &url]));
     let _new = system.scratch.start(args);
-    let output = system.change_membership(&["aggregator", "add", "4", &url], 0);
+    let output = system.operate(&["aggregator", "add", "4", &url], 0);
     assert!(output.contains("member 4 has caught up and votes"), "{output}");
-    let again = system.change_membership(&["aggregator", "add", "4", &url], 3);
+    let again = system.operate(&["aggregator", "add", "4", &url], 3);
     assert!(again.contains("member 4 already exists"), "{again}");
     // With the new member, the old leader is no longer needed.
     system.kill(leader);
@@ -172,7 +172,7 @@ fn adding_a_member_that_does_not_start_explains_possible_reasons() {
     let adding = system.scratch.start(args);
     let hint = "the number of a removed member cannot be used again";
     wait_for("the hint", || adding.stderr().contains(hint).then_some(()));
-    let _ = system.change_membership(&["aggregator", "remove", "4"], 0);
+    let _ = system.operate(&["aggregator", "remove", "4"], 0);
     let output = adding.wait().expect(4);
     assert!(output.stderr.contains("member 4 was removed meanwhile"), "{}", output.stderr);
 }

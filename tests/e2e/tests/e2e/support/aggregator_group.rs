@@ -134,8 +134,8 @@ impl System {
         })
     }
 
-    /// Runs a command that changes the membership, expects the exit status `code`, and returns the output.
-    pub(crate) fn change_membership(&self, args: &[&str], code: i32) -> String {
+    /// Runs a command with an aggregator's certificate, expects the exit status `code`, and returns the output.
+    pub(crate) fn operate(&self, args: &[&str], code: i32) -> String {
         let mut args = strings(args);
         args.extend(self.aggregator_flags());
         args.extend(certificate_args("aggregator-one"));

@@ -10,6 +10,7 @@ mod system;
 pub(crate) use fault::Fault;
 pub(crate) use fault_free::Suite;
 pub(crate) use hosts::{
-    AGGREGATORS, BECAME_ACTIVE, COORDINATORS, Hosts, REMOTE_USER, USER, WORKERS,
+    AGGREGATORS, BECAME_ACTIVE, COORDINATORS, Hosts, REMOTE_USER, SPARE_AGGREGATOR, USER, WORKERS,
+    member_number,
 };
 pub(crate) use system::{ON_STANDBY, System};

@@ -6,6 +6,7 @@
 
 mod clients;
 mod clock;
+mod operator;
 mod oracle;
 mod plan;
 mod pods;
@@ -19,6 +20,7 @@ use serde_json::Value;
 
 use self::clients::{Clients, Finished};
 use self::clock::Clock;
+use self::operator::Operator;
 use self::oracle::Standstill;
 use self::plan::{Fault, Plan, Request};
 use self::pods::Pods;
@@ -43,14 +45,21 @@ fn services_survive_random_faults() {
 
 fn check(rng: &mut Rng) {
     let seed = rng.get_seed();
-    let plan = Plan::new(rng);
+    let mut plan = Plan::new(rng);
     let hosts = Hosts::new().unwrap();
     let suite = Suite::new(rng, &plan, &hosts.scratch);
+    plan.add_tasks(rng);
     hosts.scratch.write("plan.txt", &format!("seed {seed}: {plan}"));
     let mut trial = Trial::start(&hosts, &plan, &suite);
     let began = jiff::Timestamp::now();
     let ending = trial.play().and_then(|()| trial.check_results());
     let mut findings = std::mem::take(&mut trial.findings);
+    let ending = ending.and_then(|results| {
+        let Some(restore) = plan.restore else { return Ok(()) };
+        drop(trial.clients);
+        trial.pods.uninstall();
+        operator::check_restore(&hosts, (&plan, &suite), restore, &results)
+    });
     findings.extend(ending.err());
     findings.extend(oracle::panics(&hosts.scratch));
     let findings = findings.join("\n- ");
@@ -63,6 +72,7 @@ struct Trial<'a> {
     suite: &'a Suite<'a>,
     hosts: &'a Hosts,
     clients: Clients<'a>,
+    operator: Operator<'a>,
     pods: Pods<'a>,
     began: Instant,
     clock: Clock,
@@ -79,7 +89,7 @@ struct Trial<'a> {
 impl<'a> Trial<'a> {
     /// Starts the services and the run.
     fn start(hosts: &'a Hosts, plan: &'a Plan, suite: &'a Suite<'a>) -> Self {
-        let pods = Pods::start(hosts, &plan.workers());
+        let pods = Pods::start(hosts, plan.aggregators(), &plan.workers());
         let clients = Clients::start(hosts, plan.reads_large_log());
         if plan.awaits_first_spec {
             wait_for("a spec", || (suite.begun_specs() > 0).then_some(()));
@@ -89,6 +99,7 @@ impl<'a> Trial<'a> {
             suite,
             hosts,
             clients,
+            operator: Operator::new(hosts, plan),
             pods,
             began: Instant::now(),
             clock: Clock::start(),
@@ -116,17 +127,21 @@ impl<'a> Trial<'a> {
                 continue;
             }
             self.pods.supervise()?;
+            self.operator.work(self.began.elapsed(), &mut self.pods)?;
             for client in self.clients.take_finished() {
                 self.judge(client)?;
             }
-            let is_quiet = changes.peek().is_none() && self.clients.awaited().is_empty();
+            let is_quiet = changes.peek().is_none()
+                && self.operator.pending().is_none()
+                && self.clients.awaited().is_empty();
             if self.runs.as_ref().is_some_and(|runs| runs.iter().all(|run| run["state"] == "ended"))
             {
                 return Ok(());
             }
             if self.clock.tick() - last_change > END_TIMEOUT {
                 return Err(format!(
-                    "no end {END_TIMEOUT:?} after the last fault\n  clients: {:?}\n  runs: {}{}",
+                    "no end {END_TIMEOUT:?} after the last fault\n  operator: {:?}\n  clients: {:?}\n  runs: {}{}",
+                    self.operator.pending(),
                     self.clients.awaited(),
                     Value::from(self.runs.clone()),
                     oracle::summary(&self.status)
@@ -166,7 +181,7 @@ impl<'a> Trial<'a> {
     }
 
     /// Compares the files of the run with the journal, and with what the watchers saw.
-    fn check_results(&mut self) -> Result<(), String> {
+    fn check_results(&mut self) -> Result<Results, String> {
         self.clients.poll(Request::Results);
         let fetch = wait_for("the results", || self.clients.take_finished().pop());
         oracle::check_answer(&fetch, self.suite)?;
@@ -175,6 +190,6 @@ impl<'a> Trial<'a> {
         for watcher in &self.watchers {
             self.findings.extend(oracle::check_watcher(watcher, &results));
         }
-        Ok(())
+        Ok(results)
     }
 }

@@ -8,6 +8,8 @@ use super::lab::Lab;
 
 /// The hosts of the aggregators.
 pub(crate) const AGGREGATORS: [&str; 3] = ["keep1", "keep2", "keep3"];
+/// The host of an aggregator that waits to be added, as member 4.
+pub(crate) const SPARE_AGGREGATOR: &str = "keep4";
 /// The hosts of the coordinators. At first, the first one is active.
 pub(crate) const COORDINATORS: [&str; 2] = ["serve1", "serve2"];
 /// The hosts of the workers: two for each cluster. Their names start with that of the cluster.
@@ -29,7 +31,9 @@ pub(crate) struct Hosts {
 impl Hosts {
     /// Creates the network and the certificates; `None` if networks cannot be created here.
     pub(crate) fn new() -> Option<Self> {
-        let all = [&AGGREGATORS[..], &COORDINATORS, &WORKERS, &[USER, REMOTE_USER]].concat();
+        let all =
+            [&AGGREGATORS[..], &COORDINATORS, &WORKERS, &[USER, REMOTE_USER, SPARE_AGGREGATOR]]
+                .concat();
         let this = Self { lab: Lab::new(&all)?, scratch: Scratch::new() };
         let _ = this.scratch.run(["pki", "ca"]).expect(0);
         for host in AGGREGATORS.into_iter().chain(COORDINATORS).chain(["a1", "b1", USER]) {
@@ -52,12 +56,13 @@ impl Hosts {
         let _ = self.scratch.run(args).expect(0);
     }
 
-    fn url(&self, host: &str) -> String {
+    /// The URL of the service on a host.
+    pub(crate) fn url(&self, host: &str) -> String {
         format!("https://{}:7400", self.lab.address(host))
     }
 
     /// `--FLAG URL` for each of the hosts.
-    pub(super) fn flags(&self, flag: &str, hosts: &[&str]) -> Vec<String> {
+    pub(crate) fn flags(&self, flag: &str, hosts: &[&str]) -> Vec<String> {
         hosts.iter().flat_map(|host| [flag.to_owned(), self.url(host)]).collect()
     }
 
@@ -71,9 +76,13 @@ impl Hosts {
         let (role, name) = holder(host);
         let listen = format!("{}:7400", self.lab.address(host));
         let mut command = self.command(host, &[role]);
-        if let Some(index) = AGGREGATORS.iter().position(|name| *name == host) {
-            command.args(["--node", &(index + 1).to_string(), "--listen", &listen]);
+        if role == "aggregator" {
+            command.args(["--node", member_number(host), "--listen", &listen]);
             command.arg("--data").arg(self.data_dir(host));
+            if host == SPARE_AGGREGATOR {
+                command.args(["--join", "--address", &self.url(host)]);
+                return command;
+            }
             for (index, member) in (1..).zip(AGGREGATORS) {
                 command.args(["--member", &format!("{index}={}", self.url(member))]);
             }
@@ -96,6 +105,12 @@ impl Hosts {
         self.lab.on_host(host, command.args(self.flags("--endpoint", &COORDINATORS)))
     }
 
+    /// An operator's command that talks to these aggregators, with the certificate of one of them.
+    pub(crate) fn operator(&self, aggregators: &[&str], args: &[&str]) -> Command {
+        let mut command = self.command(SPARE_AGGREGATOR, args);
+        self.lab.on_host(USER, command.args(self.flags("--aggregator", aggregators)))
+    }
+
     /// A command with the certificate of a host.
     pub(super) fn command(&self, host: &str, args: &[&str]) -> Command {
         let [cert, key] = certificate_files(host);
@@ -105,10 +120,15 @@ impl Hosts {
     }
 }
 
+/// The number of the aggregator on a host.
+pub(crate) fn member_number(host: &str) -> &str {
+    &host[host.len() - 1..]
+}
+
 /// The role and the name in the certificate of a host. The workers of a cluster share one.
 fn holder(host: &str) -> (&'static str, &str) {
     match host {
-        _ if AGGREGATORS.contains(&host) => ("aggregator", host),
+        _ if AGGREGATORS.contains(&host) || host == SPARE_AGGREGATOR => ("aggregator", host),
         _ if COORDINATORS.contains(&host) => ("coordinator", host),
         _ if WORKERS.contains(&host) => ("worker", &host[..1]),
         _ => ("user", host),

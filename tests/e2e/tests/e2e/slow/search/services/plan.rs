@@ -6,7 +6,7 @@ use std::time::Duration;
 use fastrand::Rng;
 use nix::sys::signal::Signal;
 
-use crate::support::netns::{AGGREGATORS, COORDINATORS, WORKERS};
+use crate::support::netns::{AGGREGATORS, COORDINATORS, SPARE_AGGREGATOR, WORKERS};
 
 pub(super) type Host = &'static str;
 
@@ -27,6 +27,30 @@ pub(super) struct Plan {
     /// Whether its time counts from the first spec. Otherwise faults also hit the preparation of the run.
     pub(super) awaits_first_spec: bool,
     pub(super) steps: Vec<Step>,
+    /// The aggregator whose faults may stay.
+    weak_aggregator: Host,
+    /// What the operator does, in order, and when at the earliest.
+    pub(super) tasks: Vec<(Duration, Task)>,
+    /// Whether all services are installed again in the end, and restored from the backup.
+    pub(super) restore: Option<Restore>,
+}
+
+/// Something that the operator does while the faults happen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Task {
+    Backup,
+    /// Restores the backup over the running ledger, which has to refuse.
+    RestoreByMistake,
+    /// Adds the spare aggregator.
+    Add,
+    Remove(Host),
+}
+
+/// How the first attempt to restore the backup goes.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Restore {
+    /// This aggregator is killed, this long after the command has begun.
+    pub(super) kill: (Host, Duration),
 }
 
 pub(super) struct Step {
@@ -118,7 +142,14 @@ pub(super) enum Treatment {
 impl Plan {
     pub(super) fn new(rng: &mut Rng) -> Self {
         let clusters: &[&str] = if rng.bool() { &["a"] } else { &["a", "b"] };
-        let mut plan = Self { clusters, awaits_first_spec: rng.u8(..4) > 0, steps: Vec::new() };
+        let mut plan = Self {
+            clusters,
+            awaits_first_spec: rng.u8(..4) > 0,
+            steps: Vec::new(),
+            weak_aggregator: AGGREGATORS[0],
+            tasks: Vec::new(),
+            restore: None,
+        };
         plan.add_service_faults(rng);
         plan.add_clients(rng);
         plan.steps.sort_by_key(|step| step.start);
@@ -136,6 +167,7 @@ impl Plan {
         // Clients try the first server first.
         let victims =
             roles.each_ref().map(|role| if rng.bool() { role[0] } else { pick(rng, role) });
+        self.weak_aggregator = victims[0];
         for index in 0..rng.usize(2..=MAX_SERVICE_FAULTS) {
             let role = rng.usize(..roles.len());
             let host = if rng.u8(..3) > 0 { victims[role] } else { pick(rng, &roles[role]) };
@@ -183,6 +215,30 @@ impl Plan {
             }
             _ => {}
         }
+    }
+
+    /// Draws the operator's work. Only the weak aggregator leaves before its successor votes, so that a majority is sound
+    /// in the end.
+    pub(super) fn add_tasks(&mut self, rng: &mut Rng) {
+        let mut tasks = match rng.u8(..4) {
+            0 => vec![Task::Remove(self.weak_aggregator), Task::Add],
+            1 => vec![Task::Add, Task::Remove(pick(rng, &AGGREGATORS))],
+            _ => Vec::new(),
+        };
+        let backup = rng.usize(..=tasks.len());
+        tasks.insert(backup, Task::Backup);
+        tasks.insert(rng.usize(backup + 1..=tasks.len()), Task::RestoreByMistake);
+        let mut times = Vec::from_iter(tasks.iter().map(|_| up_to(rng, FAULT_WINDOW)));
+        times.sort();
+        self.tasks = times.into_iter().zip(tasks).collect();
+        let kill = (pick(rng, &AGGREGATORS), up_to(rng, Duration::from_secs(1)));
+        self.restore = (rng.u8(..3) == 0).then_some(Restore { kill });
+    }
+
+    /// The hosts of all aggregators that may run.
+    pub(super) fn aggregators(&self) -> Vec<Host> {
+        let has_spare = self.tasks.iter().any(|(_, task)| *task == Task::Add);
+        AGGREGATORS.into_iter().chain(has_spare.then_some(SPARE_AGGREGATOR)).collect()
     }
 
     /// Adds a step at any moment, or soon after a service fault has begun, when the system is least settled.
@@ -248,7 +304,10 @@ impl fmt::Display for Plan {
                 }
             }
         }
-        Ok(())
+        for (start, task) in &self.tasks {
+            writeln!(f, "{:6.2} s or later  the operator: {task:?}", start.as_secs_f64())?;
+        }
+        self.restore.iter().try_for_each(|restore| writeln!(f, "in the end: {restore:.2?}"))
     }
 }
 

@@ -14,7 +14,9 @@ use nix::unistd::Pid;
 
 use super::plan::{Direction, Harm, Host, ServiceFault};
 use super::suite::{self, PROCESSES_PER_WORKER};
-use crate::support::netns::{AGGREGATORS, BECAME_ACTIVE, COORDINATORS, Fault, Hosts, WORKERS};
+use crate::support::netns::{
+    AGGREGATORS, BECAME_ACTIVE, COORDINATORS, Fault, Hosts, SPARE_AGGREGATOR, WORKERS,
+};
 use crate::support::processes::tree;
 
 /// The size of an aggregator's disk. Its reserve is a twentieth of that.
@@ -36,6 +38,12 @@ pub(super) struct Pods<'a> {
     /// When each host last had a fault.
     last_harmed: BTreeMap<Host, Instant>,
     last_excuse: Option<Instant>,
+    /// The aggregators that the other services know.
+    aggregators: Vec<Host>,
+    /// The aggregator that the operator removes or has removed. It may exit.
+    pub(super) leaving: Option<Host>,
+    /// Whether the group may have only two voters.
+    pub(super) is_short_of_voters: bool,
     _disks: Vec<SmallDisk>,
 }
 
@@ -53,7 +61,8 @@ impl<'a> Pods<'a> {
     }
 
     /// Starts all services, and waits until the workers have found the active coordinator, which is the first one.
-    pub(super) fn start(hosts: &'a Hosts, workers: &[Host]) -> Self {
+    pub(super) fn start(hosts: &'a Hosts, aggregators: Vec<Host>, workers: &[Host]) -> Self {
+        hosts.issue_certificate(SPARE_AGGREGATOR, &hosts.lab.address(SPARE_AGGREGATOR));
         fs::create_dir_all(hosts.scratch.path().join("logs")).unwrap();
         let mut this = Self {
             hosts,
@@ -61,13 +70,29 @@ impl<'a> Pods<'a> {
             faults: BTreeMap::new(),
             last_harmed: BTreeMap::new(),
             last_excuse: None,
+            aggregators: aggregators.clone(),
+            leaving: None,
+            is_short_of_voters: false,
             _disks: AGGREGATORS.map(|host| mount_disk(hosts, host).unwrap()).into(),
         };
-        this.start_and_wait(&AGGREGATORS, "aggregator ready");
+        this.start_and_wait(&aggregators, "aggregator ready");
         this.start_and_wait(&COORDINATORS[..1], BECAME_ACTIVE);
         this.start_and_wait(&COORDINATORS[1..], "coordinator ready");
         this.start_and_wait(workers, "worker ready");
         this
+    }
+
+    /// Ends all services and faults, and deletes their data, as an uninstallation does. Their logs get other names.
+    pub(super) fn uninstall(mut self) {
+        while let Some((&step, _)) = self.faults.first_key_value() {
+            self.end(step);
+        }
+        let (hosts, services) = (self.hosts, Vec::from_iter(self.pods.keys().copied()));
+        drop(self);
+        for host in services {
+            let _ = fs::remove_dir_all(hosts.data_dir(host));
+            fs::rename(log(hosts, host), log(hosts, host).with_extension("before.log")).unwrap();
+        }
     }
 
     fn start_and_wait(&mut self, hosts: &[Host], text: &str) {
@@ -119,8 +144,8 @@ impl<'a> Pods<'a> {
             }
             let is_down = faults.clone().any(|fault| matches!(fault.harm, Harm::Kill | Harm::Stop));
             match pod.as_mut().map(|pod| pod.parent.try_wait().unwrap()) {
-                None if !is_down => *pod = Some(Pod::start(self.hosts, host)),
-                Some(Some(_)) if is_down => *pod = None,
+                None if !is_down => *pod = Some(Pod::start(self.hosts, host, &self.aggregators)),
+                Some(Some(_)) if is_down || self.leaving == Some(host) => *pod = None,
                 Some(Some(status)) => return Err(format!("{host} has ended by itself: {status}")),
                 _ => {}
             }
@@ -128,8 +153,10 @@ impl<'a> Pods<'a> {
         let is_unsound = |host: &&Host| {
             self.last_harmed.get(*host).is_some_and(|time| time.elapsed() < RECOVERY_TIME)
         };
-        let roles = [&AGGREGATORS[..], &COORDINATORS];
-        if roles.iter().any(|role| role.iter().filter(is_unsound).count() > 1) {
+        let unsound = |role: &[Host]| role.iter().filter(is_unsound).count();
+        let is_needed = |host: &&Host| self.is_short_of_voters && self.leaving != Some(**host);
+        let lacks_voter = AGGREGATORS.iter().filter(is_needed).any(|host| is_unsound(&host));
+        if unsound(&AGGREGATORS) > 1 || lacks_voter || unsound(&COORDINATORS) > 1 {
             self.last_excuse = Some(Instant::now());
         }
         Ok(())
@@ -138,6 +165,13 @@ impl<'a> Pods<'a> {
     /// When a command last had a reason to fail: no majority or no coordinator was sound.
     pub(super) fn last_excuse(&self) -> Option<Instant> {
         self.last_excuse
+    }
+
+    /// Whether an aggregator has had a fault, or was removed.
+    pub(super) fn has_harmed_an_aggregator(&self) -> bool {
+        let faulty =
+            self.faults.values().flat_map(|fault| &fault.hosts).chain(self.last_harmed.keys());
+        faulty.chain(&self.leaving).any(|host| AGGREGATORS.contains(host))
     }
 
     fn kill(&mut self, host: Host) {
@@ -179,8 +213,11 @@ impl<'a> Pods<'a> {
 }
 
 impl Pod {
-    fn start(hosts: &Hosts, host: Host) -> Self {
+    fn start(hosts: &Hosts, host: Host, aggregators: &[Host]) -> Self {
         let mut service = hosts.service(host, PROCESSES_PER_WORKER);
+        if !aggregators.contains(&host) {
+            service.args(hosts.flags("--aggregator", &aggregators[AGGREGATORS.len()..]));
+        }
         if WORKERS.contains(&host) {
             // It starts faster if it need not prepare for downloads.
             service.arg("--suite").arg(suite::binary());
