@@ -326,12 +326,13 @@ async fn a_run_warns_of_clusters_without_a_worker() {
     assert_eq!(remaining, ["waiting for a worker of cluster c"]);
 }
 
-#[tokio::test(start_paused = true)]
+#[tokio::test]
 async fn a_run_that_waits_for_a_worker_names_the_clusters_that_have_one() {
     let mut hub = hub();
     start_run(&mut hub, "r", &["a"]);
-    tokio::time::advance(Duration::from_secs(6)).await;
-    hub.tick();
+    let later = hub.clock.now() + Duration::from_secs(6);
+    hub.with_run(&RunId("r".into()), |run| run.tick(later));
+    hub.report_waits();
     let waiting = "waiting for a worker of cluster a";
     assert_eq!(watch(&mut hub, "r").status.warnings, [waiting, "clusters with a worker: none"]);
     for (worker, cluster) in [("c-1", "c"), ("b-1", "b"), ("b-2", "b")] {
