@@ -77,7 +77,7 @@ pub enum NodeError {
     Disk(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// This node's state differs from that of the leader.
     #[error(
-        "after entry {index} this node's state differs from the leader's (hint: keep its directory for a report, remove the member, and add it again with an empty one)"
+        "after entry {index} this node's state differs from the leader's (hint: keep its directory, which has the newest runs if the others were started from older copies; then replace the member)"
     )]
     Diverged {
         /// The entry after which the states were compared.
@@ -103,8 +103,9 @@ pub struct Node<L: ReadLog> {
     active_coordinator: ActiveCoordinator,
     /// Coordinator heartbeats, which are answered once a majority has confirmed that this node is the leader.
     pending_heartbeats: BTreeMap<Ticket, Epoch>,
-    /// The members that were active before raft last reset its `recent_active` flags.
-    previously_active_members: BTreeSet<NodeId>,
+    /// The members that were active before raft last reset its `recent_active` flags. `None` until a new leader's
+    /// first reset.
+    previously_active_members: Option<BTreeSet<NodeId>>,
     /// The newest command format version that each peer has reported it can decode.
     peer_formats: BTreeMap<NodeId, u8>,
     /// The newest command format that this leader has proposed to enable.
@@ -164,7 +165,7 @@ impl<L: ReadLog> Node<L> {
             read_requests: 0,
             active_coordinator: ActiveCoordinator::new(config.office_silence),
             pending_heartbeats: BTreeMap::new(),
-            previously_active_members: BTreeSet::new(),
+            previously_active_members: None,
             peer_formats: BTreeMap::new(),
             proposed_format: 0,
             last_state_hash: None,
@@ -240,6 +241,7 @@ impl<L: ReadLog> Node<L> {
             Input::Snapshot { message, state } => self.receive_snapshot(message, state),
             Input::Reads { node, format } => {
                 self.peer_formats.insert(node, format);
+                self.compare_states_soon();
             }
             Input::Abdicate => self.transfer_leadership(),
         }
@@ -460,7 +462,7 @@ impl<L: ReadLog> Node<L> {
     /// Handles a change of leader, or of this node's role.
     fn on_role_changed(&mut self) {
         self.proposed_format = 0;
-        self.previously_active_members.clear();
+        self.previously_active_members = None;
         if self.is_leader() {
             self.active_coordinator.reset(self.now);
             return;

@@ -13,8 +13,8 @@ use super::members::{self, MemberChange};
 use super::{Node, NodeError, convert};
 
 impl<L: ReadLog> Node<L> {
-    /// Applies committed entries, and answers the reads that waited for them. Every `witness_every` entries, the state
-    /// is hashed so that diverging replicas are detected. An empty entry only advances the applied index.
+    /// Applies committed entries, and answers the reads that waited for them. Every `witness_every` entries, and
+    /// at each empty one, the state is hashed so that diverging replicas are detected.
     pub(super) fn apply_committed_entries(&mut self, entries: Vec<Entry>) -> NodeResult<()> {
         for entry in entries {
             let (index, term) = (entry.index, entry.term);
@@ -34,7 +34,8 @@ impl<L: ReadLog> Node<L> {
                 }
             }
             self.raw_node.mut_store().set_applied(index, term);
-            if index.is_multiple_of(self.config.witness_every) {
+            let asks_to_compare = entry.data.is_empty() && self.ledger.members().len() > 1;
+            if asks_to_compare || index.is_multiple_of(self.config.witness_every) {
                 self.record_state_hash(index);
             }
         }

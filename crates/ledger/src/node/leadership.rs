@@ -23,7 +23,7 @@ impl<L: ReadLog> Node<L> {
         let (elapsed, active) = (self.raw_node.raft.election_elapsed, self.active_members());
         self.raw_node.tick();
         if self.raw_node.raft.election_elapsed < elapsed {
-            self.previously_active_members = active;
+            self.previously_active_members = Some(active);
         }
         self.ticks_until_exit = self.ticks_until_exit.map(|ticks| ticks.saturating_sub(1));
         let (timed_out, to_retry) = self.reads.tick(self.config.election_ticks.end);
@@ -126,6 +126,15 @@ impl<L: ReadLog> Node<L> {
         }
     }
 
+    /// Appends an empty entry, at which all members compare their states. A member that connects may have another
+    /// history under the same indexes and terms, if a majority was started from older copies of their disks.
+    pub(super) fn compare_states_soon(&mut self) {
+        if self.is_leader() {
+            // If this is dropped, the regular comparison follows.
+            let _ = self.append_entries(vec![Entry::default()]);
+        }
+    }
+
     /// Proposes the leader's own commands.
     pub(super) fn propose_leader_commands(&mut self) {
         for command in std::mem::take(&mut self.pending_leader_commands) {
@@ -187,6 +196,8 @@ impl<L: ReadLog> Node<L> {
                 }
                 let alive = others.iter().filter(|other| self.is_member_alive(**other)).count();
                 if alive * 2 <= others.len() && !force {
+                    // A new leader has not heard from all members yet.
+                    self.previously_active_members.as_ref().ok_or(MemberRefusal::UnderWay)?;
                     let voters = others.len();
                     return Err(MemberRefusal::Quorum { id: *id, alive, voters });
                 }
@@ -203,7 +214,9 @@ impl<L: ReadLog> Node<L> {
     /// check the quorum, so the previous period counts too.
     pub(super) fn is_member_alive(&self, node: NodeId) -> bool {
         let active = || self.raw_node.raft.prs().get(node.0).is_some_and(|peer| peer.recent_active);
-        node == self.config.id || active() || self.previously_active_members.contains(&node)
+        node == self.config.id
+            || active()
+            || self.previously_active_members.iter().flatten().any(|id| *id == node)
     }
 
     /// The members that raft has heard from since its last quorum check.

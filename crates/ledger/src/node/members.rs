@@ -46,7 +46,9 @@ pub enum MemberRefusal {
     #[error("another change of members is in progress (hint: try again in a few seconds)")]
     UnderWay,
     /// A member with this id already exists.
-    #[error("member {0} already exists")]
+    #[error(
+        "member {0} already exists (hint: to correct its address, remove it, and add it again)"
+    )]
     Exists(NodeId),
     /// This id belonged to a member that was removed.
     #[error(

@@ -425,6 +425,25 @@ fn the_removal_of_one_of_two_members_survives_a_crash_at_any_point() {
 }
 
 #[test]
+fn a_member_with_another_history_under_the_same_terms_stops_when_it_connects() {
+    let [mut group, mut other] = [1, 2].map(|at| {
+        let mut group = RaftGroup::new(3, |_| {});
+        group.propose(vec![claim("a", at)]);
+        group.run(4);
+        group
+    });
+    let leader = group.leader();
+    assert_eq!(other.leader(), leader);
+    group.disks.insert(THREE, other.disks[&THREE].clone());
+    group.start(THREE);
+    group.run(4);
+    assert!(group.fatal_errors.is_empty(), "raft itself sees no difference");
+    group.handle(leader, Input::Reads { node: THREE, format: 1 });
+    group.run(4);
+    assert!(matches!(group.fatal_errors[&THREE], NodeError::Diverged { .. }));
+}
+
+#[test]
 fn a_damaged_entry_stops_a_node_with_the_error_of_its_disk() {
     let mut group = RaftGroup::new(3, |_| {});
     start_run(&mut group);
