@@ -97,7 +97,7 @@ pub enum LedgerError {
     #[error(
         "member {by} knows this aggregator with another directory, or a newer copy of it: what that one has \
          acknowledged is missing in this one (hint: bring it back, or `multibeam aggregator remove` this \
-         member and add a new one with another number)"
+         member and add a new one with another number; if most members have lost theirs, restore a backup)"
     )]
     Disowned {
         /// The member that detected the mismatch.

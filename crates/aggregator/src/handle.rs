@@ -366,10 +366,13 @@ impl LedgerHandle {
         Ok(payload)
     }
 
-    /// Takes the state for a backup, whose payloads are read later.
-    pub(crate) fn live_backup(&self) -> LiveBackup<LogReader> {
-        let (base, ledger) = self.shared.read_node().applied_state();
-        LiveBackup { base, ledger, log: self.shared.reader.clone() }
+    /// Takes the state for a backup, whose entries are read later. `with_tail` adds the entries that are not applied:
+    /// without a leader, a member does not learn that they are committed.
+    pub(crate) fn live_backup(&self, with_tail: bool) -> LiveBackup<LogReader> {
+        let node = self.shared.read_node();
+        let ((base, ledger), status) = (node.applied_state(), node.status());
+        let last = if with_tail { status.last.max(base.index) } else { base.index };
+        LiveBackup { base, ledger, last, term: status.term, log: self.shared.reader.clone() }
     }
 
     /// An entry of the log as it is stored. This reads the disk.

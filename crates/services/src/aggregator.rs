@@ -254,7 +254,7 @@ fn open_ledger(
         let members =
             Vec::from_iter(members.iter().map(|(id, member)| format!("{id}={}", member.address)));
         tracing::warn!(
-            "--member is ignored, because the members in --data are {} (hint: `multibeam aggregator add` and `remove` change them; to move all of them, restore a backup)",
+            "--member is ignored, because the members in --data are {} (hint: `multibeam aggregator add` and `remove` change them; to move them, restore a backup into a new, running group)",
             members.join(" ")
         );
     }

@@ -92,6 +92,11 @@ impl AggregatorGroup {
     /// # Errors
     /// When the group rejects the member, or has no leader.
     pub async fn add(&self, node: u64, address: &str) -> Result<(), Error> {
+        if !["https://", "http://"].iter().any(|scheme| address.starts_with(scheme)) {
+            return Err(Error::input(format!(
+                "expected a URL such as https://host:7401, got {address:?}"
+            )));
+        }
         let add = |server| async move {
             let request = AddMemberRequest { node, address: address.to_owned() };
             GroupClient::new(server).add_member(request).await

@@ -56,6 +56,9 @@ pub mod restore_request {
         /// The highest epoch of any member's old ledger.
         #[prost(uint64, tag = "2")]
         pub epoch: u64,
+        /// When unfinished runs are cancelled, in nanoseconds since 1970.
+        #[prost(int64, tag = "3")]
+        pub at_ns: i64,
     }
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Step {

@@ -119,7 +119,7 @@ pub enum Refusal {
     },
     /// The sender's ledger did not begin like this member's.
     #[error(
-        "members {from} and {own} have different ledgers (hint: founders need the same --member list, or all the same backup; a later member needs an empty directory, --join, and `multibeam aggregator add`)"
+        "members {from} and {own} have different ledgers (hint: founders need the same --member list, or all the same backup; a later member needs an empty directory, --join, and `multibeam aggregator add`; if both have runs, stop them and back up both directories first)"
     )]
     Origin {
         /// The sender.

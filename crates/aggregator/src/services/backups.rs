@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf as _, Bytes};
-use multibeam_model::Epoch;
+use multibeam_model::{Epoch, Timestamp};
 use multibeam_proto::CHUNK_BYTES;
 use multibeam_proto::backups::backups_server::{Backups, BackupsServer};
 use multibeam_proto::backups::restore_request::Step;
@@ -135,8 +135,14 @@ impl BackupService {
             return Err(unexpected_step());
         };
         let identities = Arc::clone(&self.identities);
-        blocking(move || replacement.decide(&identities, decision.origin, Epoch(decision.epoch)))
-            .await?;
+        blocking(move || {
+            replacement.decide(
+                &identities,
+                decision.origin,
+                (Epoch(decision.epoch), Timestamp(decision.at_ns)),
+            )
+        })
+        .await?;
         tracing::info!("a backup replaces the ledger");
         answer(self.description()).await;
         Ok(())
@@ -160,7 +166,8 @@ impl Backups for BackupService {
         if !request.get_ref().stale {
             self.wait_until_current().await?;
         }
-        let (backup, identity) = (self.ledger.live_backup(), self.identity.clone());
+        let (backup, identity) =
+            (self.ledger.live_backup(request.get_ref().stale), self.identity.clone());
         if backup.base.index == 0 {
             return Err(Status::unavailable("this aggregator has not joined a group yet"));
         }

@@ -64,35 +64,35 @@ pub fn backup(dir: &Path, out: impl Write) -> Result<Summary, StoreError> {
 pub(crate) struct LiveBackup<L> {
     pub(crate) base: SnapshotBase,
     pub(crate) ledger: Ledger,
+    /// The last entry to include after the state.
+    pub(crate) last: u64,
+    /// The newest term that the member knows.
+    pub(crate) term: u64,
     pub(crate) log: L,
 }
 
 impl<L: ReadLog> LiveBackup<L> {
-    /// Writes the backup of a member that has just compacted its whole log. This blocks, but not the ledger. It fails
+    /// Writes the backup of a member that has just compacted its log. This blocks, but not the ledger. It fails
     /// if the ledger deletes a payload before it is written.
     pub(crate) fn write(self, identity: Identity, out: impl Write) -> Result<(), StoreError> {
-        let SnapshotBase { index: last, term, .. } = self.base;
-        let mut out = backup_format::Writer::new(out)?;
-        out.write_header(&Header {
-            identity,
-            base: self.base,
-            hard: HardState { term, vote: 0, commit: last },
-            start: LogStart { first: last + 1, before: term },
-            last,
-        })?;
-        let payloads = self.ledger.payload_log_indexes(..);
-        // The newest come first, because the runs that are under way keep replacing some of theirs.
-        for index in payloads.iter().rev() {
+        let Self { base, ledger, last, term, log } = self;
+        let read = |index| {
             let expired = || format!("entry {index} was deleted meanwhile").into();
-            let entry = self.log.entry(*index).and_then(|entry| entry.ok_or_else(expired));
-            out.write_kept_entry(
-                &entry.map_err(|error| backup_format::write_error(io::Error::other(error)))?,
-            )?;
-        }
-        let state = self.ledger.snapshot();
+            let entry = log.entry(index).and_then(|entry| entry.ok_or_else(expired));
+            entry.map_err(|error| backup_format::write_error(io::Error::other(error)))
+        };
+        let hard = HardState { term, vote: 0, commit: base.index };
+        let start = LogStart { first: base.index + 1, before: base.term };
+        let mut out = backup_format::Writer::new(out)?;
+        out.write_header(&Header { identity, base, hard, start, last })?;
+        (start.first..=last).try_for_each(|index| out.write_log_entry(&read(index)?))?;
+        let payloads = ledger.payload_log_indexes(..);
+        // The newest come first, because the runs that are under way keep replacing some of theirs.
+        payloads.iter().rev().try_for_each(|index| out.write_kept_entry(&read(*index)?))?;
+        let state = ledger.snapshot();
         out.write_state(&state)?;
         let (state_bytes, kept_entries) = (state.len() as u64, payloads.len() as u64);
-        out.write_trailer(&Trailer { state_bytes, kept_entries, log_entries: 0 })
+        out.write_trailer(&Trailer { state_bytes, kept_entries, log_entries: last - hard.commit })
     }
 }
 

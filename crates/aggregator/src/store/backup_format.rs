@@ -6,7 +6,7 @@
 //! frame: kind u8, length u32, body, first 8 bytes of the SHA-256 so far
 //! ```
 //!
-//! The state and the kept entries may come in any order. A reader notices a changed byte at the frame that contains it,
+//! The three kinds in the middle may come in any order. A reader notices a changed byte at the frame that contains it,
 //! and a truncated stream by its missing end.
 
 use std::io::{self, Read, Write};

@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use multibeam_ledger::Ledger;
 use multibeam_ledger::node::disk::{LogEntry, NodeId};
 
-use super::StoreError;
 use super::dir::{DataDirectory, io_error, remove_directory};
 use super::disk::Disk;
 use super::durable::Store;
 use super::engine::ObjectLookup;
+use super::{PeerIdentities, StoreError};
 
 /// How many findings are listed. Further ones are only counted.
 const MAX_FINDINGS: usize = 200;
@@ -67,6 +67,11 @@ pub fn check(dir: &Path) -> Result<Report, StoreError> {
         Err(StoreError::Damaged { what: problem, .. }) => report.add_finding(problem),
         Err(StoreError::Engine(e)) => report.add_finding(e.to_string()),
         Err(error) => return Err(error),
+    }
+    if PeerIdentities::exist_in(dir)
+        && let Err(error) = PeerIdentities::open(dir)
+    {
+        report.add_error(error);
     }
     drop(copy);
     drop(original);

@@ -36,9 +36,11 @@ impl MemberDirectory {
     ) -> Result<Self, StoreError> {
         replacement::finish(dir)?;
         let mut store = Store::open(dir)?;
-        // Another member's directory is not changed, and fails to start.
-        let mut members =
-            if store.identity().as_ref() == Some(identity) { store.members()? } else { None };
+        if store.identity().is_some_and(|owner| owner != *identity) {
+            // This start is going to fail, and must not count as the first one.
+            return Ok(Self { store, identities: PeerIdentities::in_memory(0), members: None });
+        }
+        let mut members = store.members()?;
         let has_started = PeerIdentities::exist_in(dir);
         let mut origin = None;
         if let Some(members) =
@@ -51,11 +53,15 @@ impl MemberDirectory {
                 store.regroup(identity.clone(), named.clone())?;
                 members.clone_from(named);
             }
-            origin = Some(derive_origin("continued", members));
+            let record = &store.metadata.root_record;
+            origin = Some(derive_origin(
+                members,
+                (record.last, record.terms.last().map_or(record.base.term, |(_, term)| *term)),
+            ));
         }
         let identities = PeerIdentities::open(dir)?;
         if store.identity().is_none() {
-            identities.set_origin(founders.map(|founders| derive_origin("founded", founders)))?;
+            identities.set_origin(founders.map(|founders| derive_origin(founders, (0, 0))))?;
         } else if identities.origin().is_none() {
             identities.set_origin(origin)?;
         }
@@ -63,10 +69,9 @@ impl MemberDirectory {
     }
 }
 
-/// An origin on which members agree without having met. `how` keeps a ledger that has entries apart from an empty one
-/// with the same members.
-fn derive_origin(how: &str, members: &Members) -> u64 {
-    let bytes = postcard::to_extend(&(how, members), Vec::new());
+/// An origin on which members agree without having met, if their logs end with the same index and term.
+fn derive_origin(members: &Members, last_entry: (u64, u64)) -> u64 {
+    let bytes = postcard::to_extend(&(members, last_entry), Vec::new());
     let digest = Sha256::digest(
         bytes.expect("writing to memory cannot fail and every type has a known shape"),
     );

@@ -1,4 +1,4 @@
-//! Reads and replaces the members of a ledger that is not running.
+//! Reads the members and runs of a ledger that is not running, and replaces its members.
 
 use std::collections::BTreeMap;
 
@@ -7,6 +7,7 @@ use multibeam_ledger::Ledger;
 use multibeam_ledger::node::NodeError;
 use multibeam_ledger::node::disk::{EntryKind, LogEntry, Membership, NodeId};
 use multibeam_ledger::node::members::Member;
+use multibeam_model::RunId;
 use multibeam_model::command::Command;
 
 use super::StoreError;
@@ -35,6 +36,18 @@ impl Store {
         Ok(Some(ledger.members().clone()))
     }
 
+    /// The runs that have not ended after the last entry of the log. Only commands can change that.
+    pub(super) fn unfinished_runs(&self) -> Result<Vec<RunId>, StoreError> {
+        let (mut ledger, record) = (self.stored_state()?, &self.metadata.root_record);
+        for index in ledger.applied_index() + 1..=record.last {
+            let entry = self.reader.read(index)?.filter(|entry| entry.kind == EntryKind::Command);
+            if let Some(Ok(command)) = entry.map(|entry| Command::decode(&entry.data)) {
+                ledger.apply(index, &command);
+            }
+        }
+        Ok(ledger.runs().filter(|run| run.ended.is_none()).map(|run| run.run.clone()).collect())
+    }
+
     /// Makes this store one of a group in which all of `members` vote. Each of them needs the same change.
     pub(super) fn regroup(
         &mut self,
@@ -53,7 +66,8 @@ impl Store {
         self.commit(metadata, batch, true)
     }
 
-    fn stored_state(&self) -> Result<Ledger, StoreError> {
+    /// The state before the log.
+    pub(super) fn stored_state(&self) -> Result<Ledger, StoreError> {
         Ledger::from_snapshot(&self.recovered()?.state)
             .map_err(|error| unreadable(NodeError::State(error)))
     }

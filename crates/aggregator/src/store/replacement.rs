@@ -8,7 +8,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use multibeam_ledger::node::disk::{EntryKind, LogEntry, LogWrite};
-use multibeam_model::command::Command;
+use multibeam_model::command::{Change, Command};
 use multibeam_model::{Epoch, Timestamp};
 
 use super::backup_format::bad_backup;
@@ -52,22 +52,36 @@ impl Replacement {
 
     /// Makes the backup the ledger from the next start on. The ledger gets `origin`, and an epoch above `epoch`, so that
     /// coordinators and workers that knew the old ledger see a takeover. All members need the same values.
+    ///
+    /// Runs that have not ended are cancelled at `now`. They may have been cancelled since the backup, their clusters may
+    /// have changed, and their workers may rely on reports that the backup lacks.
     pub(crate) fn decide(
         self,
         identities: &PeerIdentities,
         origin: u64,
-        epoch: Epoch,
+        (epoch, now): (Epoch, Timestamp),
     ) -> Result<(), StoreError> {
         let mut store = Store::open_existing(&self.prepared)?;
-        let record = &store.metadata.root_record;
-        let (first, term) = (record.last + 1, record.hard.term);
-        // Only a claim raises the epoch without changing the meaning of the entries before it.
-        let claims = (first..=first + epoch.0).map(|index| {
-            let (coordinator, at) = (NO_COORDINATOR.to_owned(), Timestamp(index.cast_signed()));
-            let data = Command::Claim { coordinator, at, take_over: true }.encode().into();
-            LogEntry { index, term, kind: EntryKind::Command, data }
+        // Only a claim raises the epoch without changing the meaning of the entries before it. Equal ones count once.
+        let claims = (0..=epoch.0).map(|number| Command::Claim {
+            coordinator: NO_COORDINATOR.to_owned(),
+            at: Timestamp(now.0.saturating_add_unsigned(number)),
+            take_over: true,
         });
-        store.write(&LogWrite { entries: claims.collect(), hard: None, sync: true })?;
+        let cancel = Change::Cancel { by: "a restore".to_owned(), force: true, at: now };
+        let cancels = store
+            .unfinished_runs()?
+            .into_iter()
+            .map(|run| Command::Run { run, change: cancel.clone() });
+        let record = &store.metadata.root_record;
+        let entries =
+            (record.last + 1..).zip(claims.chain(cancels)).map(|(index, command)| LogEntry {
+                index,
+                term: record.hard.term,
+                kind: EntryKind::Command,
+                data: command.encode().into(),
+            });
+        store.write(&LogWrite { entries: entries.collect(), hard: None, sync: true })?;
         drop(store);
         identities.copy_with_origin(&self.prepared, origin)?;
         rename(&self.prepared, &self.prepared.with_file_name(REPLACEMENT))
@@ -127,7 +141,7 @@ mod tests {
             backup(temp.path(), &mut bytes).unwrap();
             let replacement =
                 Replacement::prepare(&bytes[..], temp.path(), identity.clone(), members.clone());
-            replacement.unwrap().decide(&identities, 7, Epoch(2)).unwrap();
+            replacement.unwrap().decide(&identities, 7, (Epoch(2), Timestamp(1))).unwrap();
             // The old log is deleted first.
             fs::remove_dir_all(temp.path().join("log")).unwrap();
             for name in &PARTS[..moved] {

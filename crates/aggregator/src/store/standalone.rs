@@ -45,10 +45,14 @@ pub fn recover_as_single_member(
     if old_identity.group == group {
         return Err(refusal(format!("its group is already called {group:?}")));
     }
-    let Some(mut members) = store.members()? else {
+    if store.metadata.root_record.base.index == 0 {
         return Err(refusal("it never got a state from its group".to_owned()));
-    };
-    let stored_address = members.remove(&old_identity.node).map(|member| member.address);
+    }
+    let stored_address = store
+        .stored_state()?
+        .members()
+        .get(&old_identity.node)
+        .map(|member| member.address.clone());
     let address = address.map(str::to_owned).or(stored_address).ok_or_else(|| {
         refusal(format!("its state does not know the address of node {}", old_identity.node))
     })?;

@@ -21,13 +21,16 @@ use multibeam_text::format_byte_size;
 use tokio::time::timeout;
 use tonic::{Code, Response, Status, Streaming};
 
-use super::{AggregatorGroup, STATUS_TIMEOUT, timeout_error};
+use super::{AggregatorGroup, POLL_INTERVAL, STATUS_TIMEOUT, timeout_error};
 
 /// How often a download that has broken starts again.
 const DOWNLOAD_RETRIES: u32 = 2;
 
 /// How long the members may take to open a restored ledger.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// How long a restore waits for a coordinator, which may not be running.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// A backup that was written.
 #[doc(hidden)]
@@ -111,19 +114,35 @@ impl AggregatorGroup {
         all_take(&mut members, Step::Check(Check {})).await?;
         let stopped = all_take(&mut members, Step::Stop(Stop {})).await?;
         let epoch = stopped.iter().map(|member| member.epoch).max().unwrap_or_default();
-        let decision = Replace { origin: multibeam_rt::random::bits(), epoch };
+        let decision = Replace {
+            origin: multibeam_rt::random::bits(),
+            epoch,
+            at_ns: multibeam_rt::clock::wall_ns(),
+        };
         all_take(&mut members, Step::Replace(decision)).await.map_err(|error| {
             error.hint("only some members may have the backup now; empty the volumes or directories of all, and restore again")
         })?;
         drop(members);
         notices.step("the aggregators start with the backup");
         let restored = timeout(RESTART_TIMEOUT, self.replicas.call(describe)).await;
-        Ok(restored
+        let restored = restored
             .map_err(|_| {
                 timeout_error(RESTART_TIMEOUT, None)
                     .hint("all members have the backup, so do not restore it again")
             })??
-            .into_inner())
+            .into_inner();
+        if stopped.iter().any(|member| member.coordinator.is_some()) {
+            // Until its next heartbeat, the coordinator would answer commands without knowing the restored runs.
+            notices.step("waiting for a coordinator");
+            let _ = timeout(TAKEOVER_TIMEOUT, self.wait_for_takeover(restored.epoch)).await;
+        }
+        Ok(restored)
+    }
+
+    async fn wait_for_takeover(&self, epoch: u64) {
+        while !self.describe().await.is_ok_and(|ledger| ledger.epoch > epoch) {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
     }
 }
 
@@ -205,7 +224,9 @@ impl Restoring {
         let (url, (steps, requests)) = (server.current_url().to_owned(), mpsc::channel(1));
         match BackupsClient::new(server).restore(requests).await {
             Ok(answers) => Ok(Self { url, steps, answers: answers.into_inner() }),
-            Err(status) => Err(Error::from(explain(status)).with_context(url)),
+            Err(status) => Err(Error::from(explain(status))
+                .with_context(url)
+                .hint("a restore needs all members running")),
         }
     }
 

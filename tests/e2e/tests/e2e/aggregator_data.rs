@@ -126,7 +126,7 @@ fn slow_a_backup_restores_the_whole_group_elsewhere() {
 
 #[test]
 fn slow_a_running_system_is_backed_up_by_its_operator_and_restored_into_a_new_one() {
-    let old = System::start();
+    let mut old = System::start();
     let results = run_to_end(&old);
     let backup = old.scratch.path().join("ledger.backup");
     let path = backup.to_str().unwrap();
@@ -137,13 +137,20 @@ fn slow_a_running_system_is_backed_up_by_its_operator_and_restored_into_a_new_on
     assert!(refused.stderr.contains("role may not call") && !backup.exists(), "{}", refused.stderr);
     let _ = old.operate(&["aggregator", "backup", path], 0);
     assert_eq!(crate::support::lab::mode(&backup), 0o600);
+    // In the backup of a directory, only the log says that the run has ended.
+    std::fs::remove_file(&backup).unwrap();
+    old.stop(2);
+    let _ = run_aggregator_command(&old.scratch, &["backup", "ledger-2", path]).expect(0);
+    let summary = fetch(&old, &results.run(), "fetched").summary();
 
     // Its coordinator is active, and its workers have seen an epoch, before they get the backup.
     let new = System::start();
     let are_ready = || new.workers.iter().all(|worker| worker.stderr().contains("worker ready"));
     wait_for("the workers", || are_ready().then_some(()));
     assert!(new.operate(&["aggregator", "restore", "--from", path], 0).contains("1 run restored"));
-    assert_same(&results, &fetch(&new, &results.run(), "fetched"));
+    let restored = fetch(&new, &results.run(), "fetched");
+    assert_same(&results, &restored);
+    assert_eq!(restored.summary(), summary);
     let _ = new.start_run(file()).wait().expect(1);
 }
 

@@ -1,6 +1,6 @@
 //! `multibeam aggregator backup` and `restore` for a running group, and the files of all backups.
 
-use std::fs::{self, File};
+use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::Path;
 
@@ -33,9 +33,7 @@ pub(crate) async fn run(
             let ledger = group.restore(&mut open_file(&file)?, &notices).await?;
             print_line(format_args!("{} restored", count(ledger.runs as usize, "run")))?;
             for run in ledger.unfinished {
-                print_line(format_args!(
-                    "{run} had not ended, and continues unless you cancel it"
-                ))?;
+                print_line(format_args!("{run} had not ended, and is cancelled"))?;
             }
         }
     }
@@ -53,10 +51,17 @@ pub(super) async fn write_file<T>(
         return Err(write_error(io::Error::other("the file exists")));
     }
     let partial = path.with_added_extension("partial");
-    // A command that was killed has left this behind.
+    // Without a lock, that file was left by a command that was killed.
+    if File::open(&partial)
+        .is_ok_and(|file| matches!(file.try_lock(), Err(TryLockError::WouldBlock)))
+    {
+        return Err(write_error(io::Error::other("another backup is writing it")));
+    }
     let _ = fs::remove_file(&partial);
     // Only the owner may read the backup, because it contains the suites' arguments and environment variables.
     let mut file = multibeam_files::create_private_file(&partial).map_err(write_error)?;
+    // Some file systems have no locks.
+    let _ = file.try_lock();
     let written = fill(&mut file).await.and_then(|result| {
         file.sync_all().and_then(|()| fs::rename(&partial, path)).map_err(write_error)?;
         Ok(result)

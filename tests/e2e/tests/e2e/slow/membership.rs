@@ -190,6 +190,8 @@ fn a_restored_group_takes_new_addresses_and_needs_the_backup_everywhere() {
     group.empty(2);
     let _others = [2, 3].map(|node| {
         group.restore_directory(node);
+        // A start that is refused is not the first one.
+        let _ = group.spawn_member(node, "--group other").wait().expect(4);
         group.start(node, &all)
     });
     assert_eq!(group.addresses(3), all.map(|node| group.url(node)));

@@ -1,5 +1,6 @@
 //! The operator of a trial, who repeats each task until it succeeds. A command that succeeds must have done its work.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -8,7 +9,7 @@ use serde_json::Value;
 
 use super::plan::{Harm, Host, Plan, Restore, ServiceFault, Task};
 use super::pods::Pods;
-use super::suite::{Suite, TARGET};
+use super::suite::{SHORT_RUN_FILE, Suite, TARGET};
 use crate::support::netns::{AGGREGATORS, Hosts, SPARE_AGGREGATOR, USER, member_number};
 
 const BACKUP_FILE: &str = "ledger.backup";
@@ -137,8 +138,8 @@ fn is_listed_as_done(task: Task, list: &ProgramOutput) -> bool {
     }
 }
 
-/// Installs the services again, and restores the backup although an aggregator is killed meanwhile. The run, which was
-/// under way at the backup or had ended, then has to end as it did the first time.
+/// Installs the services again, and restores the backup although an aggregator is killed meanwhile. The run then has
+/// the results that it had at the backup, and a new run passes.
 pub(super) fn check_restore(
     hosts: &Hosts,
     (plan, suite): (&Plan, &Suite<'_>),
@@ -175,11 +176,14 @@ pub(super) fn check_restore(
             return Err(format!("a restore failed twice:\n{failure}{}", restored.stderr));
         }
     }
-    let run = first.run();
+    let run = first.summary()["run"].as_str().unwrap().to_owned();
     let user = |args: &[&str]| Program::start(hosts.client(USER, args)).wait();
+    let had_ended = !restored.stdout.contains(&format!("{run} had not ended"));
     let watched = user(&["attach", "--plain", &run]);
     pods.supervise()?;
-    if watched.code() != suite.exit_status() {
+    // A cancelled run is incomplete, unless only its end was missing.
+    if watched.code() != suite.exit_status() && (had_ended || !watched.stdout.contains("cancelled"))
+    {
         return Err(format!(
             "the restored run ended with {}: {}{}",
             watched.code(),
@@ -189,17 +193,22 @@ pub(super) fn check_restore(
     }
     let _ = user(&["results", &run, "--to", "restored"]).expect(0);
     let second = Results::at(hosts.scratch.path().join("restored"));
-    let states = |results: &Results| {
-        let report = results.report(TARGET);
-        std::collections::BTreeSet::from_iter(
-            report.specs().map(|spec| (spec.text(), spec.state.clone())),
-        )
+    let passed = |results: &Results| {
+        let report =
+            results.target_dir(TARGET).join("report.json").exists().then(|| results.report(TARGET));
+        let specs = report.iter().flat_map(|report| report.specs());
+        BTreeSet::from_iter(specs.filter(|spec| spec.state == "passed").map(|spec| spec.text()))
     };
     let junit =
         |results: &Results| std::fs::read(results.target_dir(TARGET).join("junit_01.xml")).unwrap();
-    let has_continued = restored.stdout.contains(&format!("{run} had not ended"));
-    if states(first) != states(&second) || (!has_continued && junit(first) != junit(&second)) {
+    let is_right = match watched.code() {
+        _ if had_ended => junit(first) == junit(&second),
+        0 => passed(first) == passed(&second),
+        _ => passed(first).is_superset(&passed(&second)),
+    };
+    if !is_right {
         return Err("the restored run has other results".to_owned());
     }
+    let _ = user(&["run", "--plain", "-f", SHORT_RUN_FILE]).expect(0);
     Ok(())
 }
