@@ -134,6 +134,8 @@ fn run_files_and_a_site_stay_usable() {
     assert_eq!(owned_by_user(), before);
     for line in fs::read_to_string(at("site-files.txt")).unwrap().lines() {
         let (mode, file) = line.split_once(' ').unwrap();
+        // `deploy` moves the namespace out of the kustomization.
+        let file = &file.replace("generated/namespace.yaml", "namespace.yaml");
         let actual = fs::metadata(at("site").join(file)).expect(file).permissions().mode() & 0o777;
         // The mode of the other files depends on the umask.
         assert!(mode != "600" || actual == 0o600, "{file} has mode {actual:o}");
