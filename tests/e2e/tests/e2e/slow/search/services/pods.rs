@@ -156,7 +156,10 @@ impl<'a> Pods<'a> {
         let unsound = |role: &[Host]| role.iter().filter(is_unsound).count();
         let is_needed = |host: &&Host| self.is_short_of_voters && self.leaving != Some(**host);
         let lacks_voter = AGGREGATORS.iter().filter(is_needed).any(|host| is_unsound(&host));
-        if unsound(&AGGREGATORS) > 1 || lacks_voter || unsound(&COORDINATORS) > 1 {
+        // Only a worker can make the standby replace an active coordinator that nobody reaches.
+        let has_worker = self.pods.keys().any(|host| WORKERS.contains(host) && !is_unsound(&host));
+        let lacks_coordinator = unsound(&COORDINATORS) > usize::from(has_worker);
+        if unsound(&AGGREGATORS) > 1 || lacks_voter || lacks_coordinator {
             self.last_excuse = Some(Instant::now());
         }
         Ok(())
