@@ -144,7 +144,7 @@ impl<L: ReadLog> Node<L> {
     /// All members and their addresses, including one whose removal is not complete. After a start from a snapshot,
     /// the address of that one is empty, and the transport learns it from the member.
     pub(super) fn members(&self) -> BTreeMap<NodeId, String> {
-        let outgoing = self.raw_node.store().snapshot_metadata().membership.outgoing;
+        let outgoing = &self.raw_node.store().membership().outgoing;
         let mut members = BTreeMap::from_iter(outgoing.iter().map(|id| (*id, String::new())));
         let leaving = self.removed_member.iter().filter(|(id, _)| outgoing.contains(id));
         let known = leaving.map(|(id, member)| (id, member)).chain(self.ledger.members());

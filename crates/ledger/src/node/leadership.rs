@@ -54,7 +54,7 @@ impl<L: ReadLog> Node<L> {
         if self.raw_node.raft.has_pending_conf() {
             return;
         }
-        if self.raw_node.store().snapshot_metadata().membership.auto_leave {
+        if self.raw_node.store().membership().auto_leave {
             // The leader that started the membership change died before it could finish it.
             let _ = self
                 .raw_node
@@ -72,9 +72,9 @@ impl<L: ReadLog> Node<L> {
     }
 
     fn promotable_learner(&self) -> Option<NodeId> {
-        let learners = self.raw_node.store().snapshot_metadata().membership.learners;
+        let learners = &self.raw_node.store().membership().learners;
         let last = self.raw_node.raft.raft_log.last_index();
-        learners.into_iter().find(|id| {
+        learners.iter().copied().find(|id| {
             let peer = self.raw_node.raft.prs().get(id.0);
             // Raft initially marks a new member as active even if it never answered, so also require a replicated
             // entry.
@@ -176,7 +176,7 @@ impl<L: ReadLog> Node<L> {
         change: &MemberChange,
         force: bool,
     ) -> Result<(), MemberRefusal> {
-        let membership = self.raw_node.store().snapshot_metadata().membership;
+        let membership = self.raw_node.store().membership();
         if self.raw_node.raft.has_pending_conf() || !membership.outgoing.is_empty() {
             return Err(MemberRefusal::UnderWay);
         }
@@ -230,9 +230,9 @@ impl<L: ReadLog> Node<L> {
         if !self.is_leader() {
             return;
         }
-        let voters = self.raw_node.store().snapshot_metadata().membership.voters;
+        let voters = &self.raw_node.store().membership().voters;
         let others =
-            voters.into_iter().filter(|id| *id != self.config.id && self.is_member_alive(*id));
+            voters.iter().copied().filter(|id| *id != self.config.id && self.is_member_alive(*id));
         let matched =
             |id: &NodeId| self.raw_node.raft.prs().get(id.0).map_or(0, |peer| peer.matched);
         if let Some(best) = others.max_by_key(matched) {

@@ -59,7 +59,7 @@ impl<L: ReadLog> Node<L> {
         let raft = &self.raw_node.raft;
         let store = self.raw_node.store();
         // A change shows only when it is complete.
-        let Membership { voters, outgoing, .. } = store.snapshot_metadata().membership;
+        let Membership { voters, outgoing, .. } = store.membership();
         let voters = if outgoing.is_empty() { voters } else { outgoing };
         let progress = |id: NodeId| raft.prs().get(id.0).filter(|_| self.is_leader());
         let members = self.members().into_iter().map(|(id, address)| MemberStatus {

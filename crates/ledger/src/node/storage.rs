@@ -72,6 +72,10 @@ impl<L: ReadLog> LogStore<L> {
         self.applied_index_and_term = (index, term);
     }
 
+    pub(super) fn membership(&self) -> &Membership {
+        &self.membership
+    }
+
     pub(super) fn set_membership(&mut self, membership: Membership) {
         self.membership = membership;
     }

@@ -1,6 +1,7 @@
-//! Tests Raft replication of the ledger: elections, failures, snapshot transfers, and membership changes.
+//! Tests Raft replication of the ledger: elections, failures, and snapshot transfers.
 
 mod group;
+mod membership;
 
 use multibeam_model::attachment::{ATTACHMENT_FORMAT, Attachment, AttachmentKey};
 use multibeam_model::command::{Change, Command, Decision, DecodeError, Refusal, Reply, SuiteNode};
@@ -12,14 +13,12 @@ use multibeam_model::{
 use crate::Ledger;
 use crate::node::disk::NodeId;
 use crate::node::io::{Answer, Input};
-use crate::node::members::{MemberChange, MemberRefusal};
 use crate::node::{Codec, NodeError};
 use group::{RaftGroup, TICK};
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
 const THREE: NodeId = NodeId(3);
-const FOUR: NodeId = NodeId(4);
 
 fn run() -> RunId {
     RunId::from("r")
@@ -333,98 +332,6 @@ fn a_late_answer_to_a_retried_read_confirms_no_later_read() {
 }
 
 #[test]
-fn members_join_as_learners_and_can_be_removed() {
-    let mut group = RaftGroup::new(3, |config| config.compact_every = 10);
-    start_run(&mut group);
-    group.propose((0..30).map(suite_node).collect());
-    let change = |group: &mut RaftGroup, change| {
-        let leader = group.leader();
-        let ticket = group.ticket();
-        group.handle(leader, Input::Members { ticket, change, force: false });
-        group.settle();
-        match group.answers.remove(&ticket) {
-            Some(Answer::Members(result)) => result,
-            other => panic!("{other:?}"),
-        }
-    };
-    let add = |id| MemberChange::Add { id, address: format!("https://{id}:7401") };
-    assert_eq!(change(&mut group, add(TWO)), Err(MemberRefusal::Exists(TWO)));
-    assert_eq!(change(&mut group, add(FOUR)), Ok(()));
-    group.run(4);
-    assert_eq!(
-        change(&mut group, MemberChange::Remove { id: NodeId(9) }),
-        Err(MemberRefusal::Unknown(NodeId(9)))
-    );
-    let leader = group.leader();
-    let votes = |group: &RaftGroup, id| {
-        let members = group.nodes[&leader].status().members;
-        members.iter().find(|member| member.id == id).map(|member| member.votes)
-    };
-    group.run(20);
-    assert_eq!(votes(&group, FOUR), Some(false), "it does not run yet");
-    group.start(FOUR);
-    group.run(60);
-    assert_eq!(votes(&group, FOUR), Some(true));
-    group.assert_equal();
-    // Of four, three must be alive to continue.
-    let removed = if leader == ONE { TWO } else { ONE };
-    assert_eq!(change(&mut group, MemberChange::Remove { id: removed }), Ok(()));
-    group.run(20);
-    assert_eq!(votes(&group, removed), None);
-    assert_eq!(group.propose(vec![suite_node(30)]), [Reply::Done]);
-    // The leader hands over before it leaves.
-    let old_leader = group.leader();
-    let refused = change(&mut group, MemberChange::Remove { id: old_leader });
-    assert_eq!(refused, Err(MemberRefusal::Leads(old_leader)));
-    group.run(40);
-    let next = group.leader();
-    assert_ne!(next, old_leader);
-    assert_eq!(change(&mut group, MemberChange::Remove { id: old_leader }), Ok(()));
-    group.run(20);
-    // Two members remain.
-    let members = group.nodes[&next].status().members;
-    let other = members.iter().map(|member| member.id).find(|id| *id != next).unwrap();
-    group.stop(other);
-    group.run(10);
-    assert_eq!(group.nodes[&next].status().members.len(), 2);
-}
-
-/// Stops after each round of messages in turn: whoever leads then, and whatever was not synced, the survivor leads alone
-/// in the end, and the removed member exits only once it is not needed.
-#[test]
-fn the_removal_of_one_of_two_members_survives_a_crash_at_any_point() {
-    for (rounds, crashes) in (0..8)
-        .flat_map(|rounds| [(rounds, [true, false]), (rounds, [false, true]), (rounds, [true; 2])])
-    {
-        let mut group = RaftGroup::new(2, |_| {});
-        start_run(&mut group);
-        let survivor = group.leader();
-        let removed = if survivor == ONE { TWO } else { ONE };
-        let remove = |group: &mut RaftGroup, leader| {
-            let (ticket, change) = (group.ticket(), MemberChange::Remove { id: removed });
-            group.handle(leader, Input::Members { ticket, change, force: false });
-        };
-        remove(&mut group, survivor);
-        (0..rounds).for_each(|_| _ = group.deliver());
-        for (id, _) in [survivor, removed].into_iter().zip(crashes).filter(|(_, crashes)| *crashes)
-        {
-            group.crash(id);
-            group.start(id);
-        }
-        // The operator repeats a change that was lost.
-        for _ in 0..4 {
-            let leader = group.leader();
-            remove(&mut group, leader);
-            group.run(60);
-        }
-        assert_eq!(Vec::from_iter(group.nodes.keys().copied()), [survivor], "{rounds} {crashes:?}");
-        group.crash(survivor);
-        group.start(survivor);
-        assert_eq!(group.propose(vec![suite_node(0)]), [Reply::Done], "{rounds} {crashes:?}");
-    }
-}
-
-#[test]
 fn a_member_with_another_history_under_the_same_terms_stops_when_it_connects() {
     let [mut group, mut other] = [1, 2].map(|at| {
         let mut group = RaftGroup::new(3, |_| {});
@@ -456,46 +363,6 @@ fn a_damaged_entry_stops_a_node_with_the_error_of_its_disk() {
         panic!("{:?}", group.fatal_errors)
     };
     assert_eq!(cause.to_string(), "entry 3 is missing from the log");
-}
-
-#[test]
-fn a_member_that_the_majority_needs_is_not_removed() {
-    let mut group = RaftGroup::new(3, |_| {});
-    let leader = group.leader();
-    let others: Vec<NodeId> = [ONE, TWO, THREE].into_iter().filter(|id| *id != leader).collect();
-    group.stop(others[1]);
-    group.run(30);
-    let ticket = group.ticket();
-    let change = MemberChange::Remove { id: others[0] };
-    group.handle(leader, Input::Members { ticket, change, force: false });
-    group.settle();
-    let refusal = MemberRefusal::Quorum { id: others[0], alive: 1, voters: 2 };
-    assert_eq!(group.answers[&ticket], Answer::Members(Err(refusal)));
-}
-
-#[test]
-fn members_that_answer_are_alive_at_every_moment() {
-    let mut group = RaftGroup::new(3, |_| {});
-    let leader = group.leader();
-    let dead = |group: &RaftGroup| {
-        let members = group.nodes[&leader].status().members.into_iter();
-        members
-            .filter(|member| member.alive != Some(true))
-            .map(|member| member.id)
-            .collect::<Vec<_>>()
-    };
-    group.run(30);
-    for _ in 0..60 {
-        group.run(1);
-        assert_eq!(dead(&group), [] as [NodeId; 0]);
-    }
-    let stopped = if leader == ONE { TWO } else { ONE };
-    group.stop(stopped);
-    group.run(30);
-    for _ in 0..60 {
-        group.run(1);
-        assert_eq!(dead(&group), [stopped]);
-    }
 }
 
 #[test]
