@@ -108,9 +108,11 @@ async fn serve_until_stopped(
     let (membership, address) = initial_membership(settings, node, bound_address, &security)?;
     let tasks = TaskGroup::new();
     let spawner = tasks.spawner();
+    let identity = Identity { node, group: settings.group.clone() };
     let open = {
         let (settings, security, spawner) = (settings.clone(), security.clone(), spawner.clone());
-        move || open_ledger(settings, (node, address), membership, security, spawner)
+        let member = (identity.clone(), address);
+        move || open_ledger(settings, member, membership, security, spawner)
     };
     let mut opening = tokio::task::spawn_blocking(open);
     let (opened, early_signal) = tokio::select! {
@@ -140,7 +142,7 @@ async fn serve_until_stopped(
     let backups = BackupService::new(
         ledger.clone(),
         settings.data.clone(),
-        Identity { node, group: settings.group.clone() },
+        identity,
         Arc::clone(&peer_identities),
         spawner.clone(),
     );
@@ -230,15 +232,15 @@ async fn wait_for_wrong_founding(ledger: &LedgerHandle, peers: &Peers) -> Error 
     }
 }
 
-/// Opens the ledger of the member with this number and address, and replays its log. This blocks.
+/// Opens the ledger of the member with this identity and address, and replays its log. This blocks.
 fn open_ledger(
     settings: Settings,
-    (node, address): (NodeId, String),
+    (identity, address): (Identity, String),
     membership: BootstrapMode,
     security: Security,
     spawner: Spawner,
 ) -> Result<(LedgerHandle, Peers, Arc<PeerIdentities>), Error> {
-    let identity = Identity { node, group: settings.group.clone() };
+    let node = identity.node;
     let founders = match &membership {
         BootstrapMode::Founding(members) => Some(members),
         BootstrapMode::Joining => None,

@@ -92,7 +92,7 @@ impl AggregatorGroup {
     /// # Errors
     /// When the group rejects the member, or has no leader.
     pub async fn add(&self, node: u64, address: &str) -> Result<(), Error> {
-        if !["https://", "http://"].iter().any(|scheme| address.starts_with(scheme)) {
+        if !is_member_url(address) {
             return Err(Error::input(format!(
                 "expected a URL such as https://host:7401, got {address:?}"
             )));
@@ -107,7 +107,8 @@ impl AggregatorGroup {
         self.change(add, is_added).await
     }
 
-    /// Removes a member permanently, and waits until the group no longer needs it. `force` allows it when fewer than a majority of the others are alive.
+    /// Removes a member permanently, and waits until the group no longer needs it. `force` allows it when fewer than a
+    /// majority of the others are alive.
     ///
     /// # Errors
     /// As for [`AggregatorGroup::add`].
@@ -204,6 +205,13 @@ impl AggregatorGroup {
             Err(_) => Err(timeout_error(CHANGE_TIMEOUT, self.replicas.outage())),
         }
     }
+}
+
+/// Whether a member can have this address.
+#[doc(hidden)]
+#[must_use]
+pub fn is_member_url(address: &str) -> bool {
+    ["https://", "http://"].iter().any(|scheme| address.starts_with(scheme))
 }
 
 async fn list_members(

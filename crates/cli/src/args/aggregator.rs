@@ -90,7 +90,7 @@ impl FromStr for MemberArg {
         let syntax_error = || format!("expected N=URL, such as 1=https://host:7401, got {text:?}");
         let (node, address) = text.split_once('=').ok_or_else(syntax_error)?;
         let node = node.parse().ok().filter(|node| *node > 0).ok_or_else(syntax_error)?;
-        if !address.starts_with("https://") && !address.starts_with("http://") {
+        if !multibeam_services::group::is_member_url(address) {
             return Err(syntax_error());
         }
         Ok(Self { node, address: address.to_owned() })

@@ -1,14 +1,14 @@
-//! Asks a coordinator service which clusters have workers.
+//! Finds out which clusters have workers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_proto::workers::CountRequest;
 use multibeam_proto::workers::workers_client::WorkersClient;
 use tonic::Code;
 
-use super::connect;
+use super::{connect, site};
 use crate::support::error::Error;
-use crate::support::location::Tls;
+use crate::support::location::{Location, Tls};
 use crate::support::notice::Notices;
 
 /// The number of workers that runs can use, by the name of their cluster. `endpoint` has the URLs of the coordinators,
@@ -28,4 +28,22 @@ pub async fn count_workers(
         Err(status) if status.code() == Code::PermissionDenied => Ok(BTreeMap::new()),
         Err(status) => Err(status.into()),
     }
+}
+
+/// The clusters that have workers, if `location` is a site. A worker that is restarting counts too, or a run could go to
+/// other clusters than usual.
+pub(crate) async fn site_clusters(
+    location: &Location,
+    notices: &Notices,
+) -> Result<Option<BTreeSet<String>>, Error> {
+    let endpoint = location.endpoint.as_deref().unwrap_or_default();
+    let Some(site) = site::directory_from_endpoint(endpoint) else { return Ok(None) };
+    let mut clusters =
+        BTreeSet::from_iter(count_workers(endpoint, &location.tls, notices).await?.into_keys());
+    clusters.extend(site::deployed_clusters(site).await?);
+    if clusters.is_empty() {
+        return Err(Error::environment("the site has no worker yet")
+            .hint("`kubectl get pods` in its namespace shows whether they run"));
+    }
+    Ok(Some(clusters))
 }

@@ -87,12 +87,12 @@ pub fn apply_commands(site_dir: &Path) -> [String; 2] {
 
 /// A client for the coordinators. Each new connection looks for the active coordinator.
 pub(super) async fn endpoints(site_dir: &Path, tls: &Tls) -> Result<Endpoints, Error> {
-    let (pods, credentials) = open(site_dir, tls, COORDINATOR, Role::User).await?;
+    let ServicePods { any, credentials, .. } = open(site_dir, tls, COORDINATOR, Role::User).await?;
     // Name the endpoint by the site's absolute path, because the name is also used as the key for cached run results.
     let name = std::path::absolute(site_dir).or_fail(ErrorKind::Environment)?;
     Ok(Endpoints::from_dialers([(
         name.display().to_string(),
-        dialer(pods, credentials, COORDINATOR),
+        dialer(any, credentials, COORDINATOR),
     )]))
 }
 
@@ -103,18 +103,14 @@ pub(super) async fn endpoints(site_dir: &Path, tls: &Tls) -> Result<Endpoints, E
 /// When the site or its certificates cannot be read, or it has no aggregator pods.
 #[doc(hidden)]
 pub async fn aggregators(site_dir: &Path, tls: &Tls, caller: Role) -> Result<Endpoints, Error> {
-    let (pods, credentials) = open(site_dir, tls, AGGREGATOR, caller).await?;
-    let pods = pods.each_pod().await.or_fail(ErrorKind::Environment)?;
-    if pods.is_empty() {
-        return Err(Error::environment("the aggregators' pods have just been deleted"));
-    }
+    let ServicePods { each, credentials, .. } = open(site_dir, tls, AGGREGATOR, caller).await?;
     let dialers =
-        pods.into_iter().map(|(name, pod)| (name, dialer(pod, credentials.clone(), AGGREGATOR)));
+        each.into_iter().map(|(name, pod)| (name, dialer(pod, credentials.clone(), AGGREGATOR)));
     Ok(Endpoints::from_dialers(dialers))
 }
 
 /// The clusters for which the site has a worker pod, even if that is not connected at the moment.
-pub(crate) async fn deployed_clusters(site_dir: &Path) -> Result<Vec<String>, Error> {
+pub(super) async fn deployed_clusters(site_dir: &Path) -> Result<Vec<String>, Error> {
     let (cluster, namespace) = locate(site_dir).await?;
     let workers = ReplicaForwarder::new(cluster, namespace, CLUSTER_LABEL);
     workers.label_values(CLUSTER_LABEL).await.or_fail(ErrorKind::Environment)
@@ -144,26 +140,36 @@ fn other_cluster_hint(site_dir: &Path) -> String {
     )
 }
 
+/// The ways to a service's pods, of which there is at least one.
+struct ServicePods {
+    /// Connects to any of them, also to later ones.
+    any: ReplicaForwarder,
+    /// Connects to the pod with that name.
+    each: Vec<(String, ReplicaForwarder)>,
+    credentials: Credentials,
+}
+
 /// Finds the pods of a service, and reads the caller's certificates.
 async fn open(
     site_dir: &Path,
     tls: &Tls,
     service: Service,
     caller: Role,
-) -> Result<(ReplicaForwarder, Credentials), Error> {
+) -> Result<ServicePods, Error> {
     let (cluster, namespace) = locate(site_dir).await?;
     let credentials = credentials(site_dir, tls, caller)?;
     let Service { name, .. } = service;
     let missing_message = format!("no {name} in the namespace {namespace} at {}", cluster.server());
     let labels = format!("app.kubernetes.io/name={name},app.kubernetes.io/part-of=multibeam");
-    let pods = ReplicaForwarder::new(cluster, namespace, &labels);
-    let pods_exist = pods.has_pods().await.or_fail(ErrorKind::Environment);
-    if !pods_exist.map_err(|error| error.hint(other_cluster_hint(site_dir)))? {
+    let any = ReplicaForwarder::new(cluster, namespace, &labels);
+    let each = any.each_pod().await.or_fail(ErrorKind::Environment);
+    let each = each.map_err(|error| error.hint(other_cluster_hint(site_dir)))?;
+    if each.is_empty() {
         let apply = apply_commands(site_dir).join(" && ");
         return Err(Error::environment(missing_message)
             .hint(format!("`{apply}` starts them; {}", other_cluster_hint(site_dir))));
     }
-    Ok((pods, credentials))
+    Ok(ServicePods { any, each, credentials })
 }
 
 fn dialer(pods: ReplicaForwarder, credentials: Credentials, service: Service) -> Dial {

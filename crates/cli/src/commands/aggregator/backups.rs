@@ -1,9 +1,10 @@
 //! `multibeam aggregator backup` and `restore` for a running group, and the files of all backups.
 
-use std::fs::{self, File, TryLockError};
+use std::fs::{File, TryLockError};
 use std::io;
 use std::path::Path;
 
+use multibeam_files::AtomicFile;
 use multibeam_rt::identity::Role;
 use multibeam_services::group::no_leader_error;
 use multibeam_text::{count, format_byte_size};
@@ -57,16 +58,14 @@ pub(super) async fn write_file<T>(
     {
         return Err(write_error(io::Error::other("another backup is writing it")));
     }
-    let _ = fs::remove_file(&partial);
     // Only the owner may read the backup, because it contains the suites' arguments and environment variables.
-    let mut file = multibeam_files::create_private_file(&partial).map_err(write_error)?;
+    let mut pending =
+        AtomicFile::new(path, partial).mode(0o600).synced().begin().map_err(write_error)?;
     // Some file systems have no locks.
-    let _ = file.try_lock();
-    let written = fill(&mut file).await.and_then(|result| {
-        file.sync_all().and_then(|()| fs::rename(&partial, path)).map_err(write_error)?;
-        Ok(result)
-    });
-    written.inspect_err(|_| drop(fs::remove_file(&partial)))
+    let _ = pending.file.try_lock();
+    let result = fill(&mut pending.file).await?;
+    pending.commit().map_err(write_error)?;
+    Ok(result)
 }
 
 pub(super) fn open_file(path: &Path) -> Result<File, CliError> {

@@ -21,8 +21,7 @@ use super::images::{query_suite_release, suite_source};
 use super::release_choice::{choose_suite_release, may_have_exact_suite};
 pub use crate::compat::suites_selection_names::*;
 use crate::run::options::RunOptions;
-use crate::services::clusters::count_workers;
-use crate::services::site;
+use crate::services::clusters::site_clusters;
 use crate::setup::run_file::clusters::{ChosenCluster, ClusterSelection, resolve_cluster_flags};
 use crate::setup::run_file::disk::PathChecks;
 use crate::setup::run_file::findings::require_valid_with_findings;
@@ -281,17 +280,8 @@ async fn clusters_of_site(
     location: Option<&Location>,
     notices: &Notices,
 ) -> Result<Option<Vec<ClusterEntry>>, Error> {
-    let Some(Location { endpoint: Some(endpoint), tls, .. }) = location else { return Ok(None) };
-    let site = site::directory_from_endpoint(endpoint).filter(|_| !flags.specifies_clusters());
-    let Some(site) = site else { return Ok(None) };
-    // A worker that is restarting counts too. Otherwise the run could go to other clusters than usual.
-    let mut clusters =
-        BTreeSet::from_iter(count_workers(endpoint, tls, notices).await?.into_keys());
-    clusters.extend(site::deployed_clusters(site).await?);
-    if clusters.is_empty() {
-        return Err(Error::environment("the site has no worker yet")
-            .hint("`kubectl get pods` in its namespace shows whether they run"));
-    }
+    let Some(location) = location.filter(|_| !flags.specifies_clusters()) else { return Ok(None) };
+    let Some(clusters) = site_clusters(location, notices).await? else { return Ok(None) };
     let current = resolve_cluster_flags(&flags.clusters).unwrap_or_default();
     if current.iter().any(|cluster| clusters.contains(&cluster.name)) {
         return Ok(None);
