@@ -224,7 +224,10 @@ impl<L: ReadLog> Node<L> {
         }
         match input {
             Input::Tick => self.tick(),
-            Input::Message(received) => self.step(received),
+            Input::Message(received) => {
+                self.check_committed_entries(&received.message)?;
+                self.step(received);
+            }
             Input::Propose { ticket, commands } => self.propose(ticket, commands),
             Input::Read { ticket } => {
                 self.reads.add(ticket);
@@ -358,6 +361,21 @@ impl<L: ReadLog> Node<L> {
             }
             _ => false,
         }
+    }
+
+    /// Fails if a leader has another entry where this node has a committed one. Raft would reject its entries forever,
+    /// and in the end replace this node's history with a snapshot.
+    fn check_committed_entries(&self, message: &Message) -> NodeResult<()> {
+        let (raft, index) = (&self.raw_node.raft, message.index);
+        // The term of an entry that is no longer in the log is 0.
+        let differs =
+            || raft.raft_log.term(index).is_ok_and(|own| ![0, message.log_term].contains(&own));
+        let is_from_leader =
+            message.get_msg_type() == MessageType::MsgAppend && message.term >= raft.term;
+        if is_from_leader && index <= raft.raft_log.committed && differs() {
+            return Err(NodeError::Diverged { index });
+        }
+        Ok(())
     }
 
     /// The state, and the position in the log that it stands for. Cloning the state is cheap.

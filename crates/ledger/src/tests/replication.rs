@@ -351,6 +351,29 @@ fn a_member_with_another_history_under_the_same_terms_stops_when_it_connects() {
 }
 
 #[test]
+fn a_member_keeps_its_history_and_stops_if_the_others_go_on_from_older_copies() {
+    let mut group = RaftGroup::new(3, |_| {});
+    start_run(&mut group);
+    group.run(4);
+    let copies = [ONE, TWO].map(|id| (id, group.disks[&id].copy()));
+    group.propose((0..5).map(suite_node).collect());
+    group.run(4);
+    group.stop(THREE);
+    let newest = group.disks[&THREE].recovered();
+    for (id, copy) in copies {
+        group.disks.insert(id, copy);
+        group.start(id);
+    }
+    group.propose((10..30).map(suite_node).collect());
+    group.start(THREE);
+    group.run(20);
+    assert_eq!(Vec::from_iter(group.fatal_errors.keys()), [&THREE]);
+    assert!(matches!(group.fatal_errors[&THREE], NodeError::Diverged { .. }));
+    let kept = group.disks[&THREE].recovered();
+    assert_eq!((kept.last, kept.terms), (newest.last, newest.terms));
+}
+
+#[test]
 fn a_damaged_entry_stops_a_node_with_the_error_of_its_disk() {
     let mut group = RaftGroup::new(3, |_| {});
     start_run(&mut group);

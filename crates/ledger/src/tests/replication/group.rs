@@ -101,8 +101,9 @@ impl RaftGroup {
 
     pub(crate) fn handle(&mut self, id: NodeId, input: Input) {
         let now = self.now;
-        if let Some(node) = self.nodes.get_mut(&id) {
-            node.handle(now, input).unwrap();
+        if let Some(Err(error)) = self.nodes.get_mut(&id).map(|node| node.handle(now, input)) {
+            self.nodes.remove(&id);
+            self.fatal_errors.insert(id, error);
         }
     }
 

@@ -28,6 +28,11 @@ impl Disk {
         Self(Rc::new(RefCell::new(Content { recovered, ..Content::default() })))
     }
 
+    /// An independent copy, like the snapshot of a volume.
+    pub(crate) fn copy(&self) -> Self {
+        Self(Rc::new(RefCell::new(self.0.borrow().clone())))
+    }
+
     pub(crate) fn recovered(&self) -> DiskContents {
         let content = self.0.borrow();
         let mut recovered = content.recovered.clone();
