@@ -24,8 +24,7 @@ pub async fn count_workers(
     let coordinators = connect::coordinators(endpoint, tls, notices).await?;
     match WorkersClient::new(coordinators).count(CountRequest {}).await {
         Ok(counts) => Ok(counts.into_inner().workers),
-        // No role may make a call that a server does not know.
-        Err(status) if status.code() == Code::PermissionDenied => Ok(BTreeMap::new()),
+        Err(status) if status.code() == Code::Unimplemented => Ok(BTreeMap::new()),
         Err(status) => Err(status.into()),
     }
 }
