@@ -49,7 +49,7 @@ metadata:
     app.kubernetes.io/part-of: multibeam
 spec:
   serviceName: aggregator
-  # The number of initial members. Add more with `multibeam aggregator add`.
+  # The founding members, as in --member below. Another number does not change the group.
   replicas: 3
   # All members start at once, because the first one alone has no majority.
   podManagementPolicy: Parallel
