@@ -68,8 +68,12 @@ pub struct Row<'a> {
     pub flakes: usize,
     /// How many results the test has, excluding consistent failures.
     pub results: usize,
-    /// The entry in the user's notes file that lists the test as a known failure.
+    /// The entry in the user's notes file that lists the test as a known failure, if it excuses the newest failure.
     pub known: Option<&'a Note>,
+    /// Whether the notes file lists the test as a known failure.
+    is_listed: bool,
+    /// The runs in which the test failed in a way that no known failure excuses.
+    inexcusable_runs: Vec<usize>,
     /// The time at which the test was fixed, according to the notes file. Earlier results are ignored.
     fixed_at: i64,
     is_suite_node: bool,
@@ -106,7 +110,10 @@ impl<'a> Series<'a> {
             context.notes.notes_per_test(&rows.iter().map(|row| row.name).collect(), &identity);
         for (row, test_notes) in rows.iter_mut().zip(test_notes).filter(|(row, _)| row.has_failed())
         {
-            (row.known, row.fixed_at) = test_notes;
+            let (note, fixed_at) = test_notes;
+            (row.is_listed, row.fixed_at) = (note.is_some(), fixed_at);
+            let newest_failure = row.outcomes().position(|outcome| outcome > CellOutcome::Passed);
+            row.known = note.filter(|_| newest_failure.is_some_and(|run| row.is_excused_at(run)));
         }
         rows.retain(|row| row.is_counted());
         let headers = column_headers(runs, &rows, context);
@@ -171,8 +178,10 @@ impl<'a> Series<'a> {
         let counted = (0..self.recent).filter(|index| self.runs[*index].is_counted());
         let has_failure_or_retry = |index: usize| {
             let started = self.runs[index].column.started;
-            let mut tests =
-                self.tests.iter().filter(|row| row.known.is_none() && started >= row.fixed_at);
+            let mut tests = self
+                .tests
+                .iter()
+                .filter(|row| !row.is_excused_at(index) && started >= row.fixed_at);
             tests.any(|row| row.outcome_at(index) > CellOutcome::Passed)
         };
         let has_pass =
@@ -209,15 +218,20 @@ fn build_rows<'a>(runs: &[Vec<&'a ColumnResults>], context: &GridContext<'a>) ->
     for (index, run) in runs.iter().enumerate() {
         let cells = run.iter().flat_map(|&entry| {
             let renames = &context.histories[entry.column.target.as_str()].renames;
-            entry.cells.iter().map(move |cell| (renames.newest_name(cell.test), cell))
+            entry.cells.iter().map(move |cell| (renames.newest_name(cell.test), cell, entry))
         });
-        for (name, cell) in cells {
+        for (name, cell, entry) in cells {
             let Some(name) = context.newest_names.get(name.index()) else { continue };
             let row = *row_indices[name.index()].get_or_insert_with(|| {
                 rows.push(Row::new(context.results, *name, runs.len()));
                 rows.len() - 1
             });
             rows[row].is_suite_node &= cell.is_suite_node;
+            if entry.metadata.as_ref().is_some_and(|metadata| {
+                metadata.inexcusable_tests.contains(context.results.text(cell.test))
+            }) {
+                rows[row].inexcusable_runs.push(index);
+            }
             let slot = &mut rows[row].cells[index];
             if slot.is_none_or(|existing| existing.result() < cell.result()) {
                 *slot = Some(cell);
@@ -239,6 +253,8 @@ impl<'a> Row<'a> {
             flakes: 0,
             results: 0,
             known: None,
+            is_listed: false,
+            inexcusable_runs: Vec::new(),
             fixed_at: i64::MIN,
             is_suite_node: true,
             texts,
@@ -283,6 +299,11 @@ impl<'a> Row<'a> {
     #[must_use]
     pub fn has_failed(&self) -> bool {
         self.outcomes().any(|outcome| outcome > CellOutcome::Passed)
+    }
+
+    /// Whether a failure in the run with this index would be a known one.
+    fn is_excused_at(&self, run: usize) -> bool {
+        self.is_listed && !self.inexcusable_runs.contains(&run)
     }
 
     fn failure(&self, run: usize) -> Option<(TextId, TextId)> {

@@ -25,4 +25,6 @@ pub struct TargetRunMetadata {
     /// Set if the CI job must fail even when flaky specs and known failures are tolerated: the reason.
     #[serde(rename = "objection")]
     pub job_failure_reason: Option<String>,
+    /// The tests that failed in a way that no known failure excuses, such as a crash.
+    pub inexcusable_tests: BTreeSet<String>,
 }

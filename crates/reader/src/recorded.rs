@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use multibeam_model::Timestamp;
 use multibeam_model::outcome::Verdict;
+use multibeam_model::spec_text::collapse_white_space;
 use multibeam_results::expected::ExpectedResults;
 pub use multibeam_results::expected::{MatrixScope, RunFileOutline};
 use multibeam_results::layout::RunDirectory;
@@ -21,8 +22,9 @@ use crate::end::{IncompleteReason, TargetRunStatus};
 use crate::error::ReadError;
 use crate::location::{RunLocation, RunLocationKind};
 pub use crate::metadata::TargetRunMetadata;
-use crate::model::{Run, TargetRun};
+use crate::model::{Run, TargetRun, Test};
 use crate::own::{RunResults, has_results, no_results_reason, read_expected_results};
+use crate::plugins;
 pub use crate::search::find_with_unfinished as find;
 
 /// Like [`RunLocation::read`], but also includes the targets that the run planned and has no results for. Those are
@@ -81,7 +83,8 @@ pub fn read_with_metadata(location: &RunLocation, now: Timestamp) -> Result<Run,
 
 /// Applies the recorded metadata to a run that has a summary. `triage` lists the problems that can fail the run's CI
 /// job. A problem that may hide results, such as a failure masked by a known failure or by a stop, makes its target
-/// incomplete. A failure outside of any spec, or a spec without a result, becomes the target's `job_failure_reason`.
+/// incomplete. Any other that no known failure excuses goes into the target's metadata: with its tests if it has any, and
+/// otherwise as the `job_failure_reason`.
 pub fn apply_metadata(
     run: &mut Run,
     expected: &ExpectedResults,
@@ -119,18 +122,20 @@ pub fn apply_metadata(
                 ProblemKind::SuiteNode
                 | ProblemKind::Process
                 | ProblemKind::Suite
-                | ProblemKind::NoResult => {
-                    if let Some(metadata) = &mut target.recorded {
-                        metadata.job_failure_reason.get_or_insert(text);
-                    }
-                }
-                // These problems concern individual tests. `grid --gate` judges them from those tests' history, so
-                // nothing is recorded here.
-                ProblemKind::Failure
+                | ProblemKind::NoResult
                 | ProblemKind::Crash
                 | ProblemKind::CutShort
-                | ProblemKind::HeldBack
-                | ProblemKind::Plugin => {}
+                | ProblemKind::Plugin => {
+                    let Some(metadata) = &mut target.recorded else { continue };
+                    let tests = target.tests.iter().filter(|test| is_failure_of(test, problem));
+                    let names = Vec::from_iter(tests.map(|test| test.name.clone()));
+                    if names.is_empty() {
+                        metadata.job_failure_reason.get_or_insert(text);
+                    }
+                    metadata.inexcusable_tests.extend(names);
+                }
+                // A known failure may excuse these, so the gate judges them from the history of their tests.
+                ProblemKind::Failure | ProblemKind::HeldBack => {}
                 // Only reruns and earlier Multibeam releases record these problems.
                 ProblemKind::RerunSpecMissing
                 | ProblemKind::AllSkipped
@@ -139,6 +144,18 @@ pub fn apply_metadata(
             }
         }
     }
+}
+
+/// Whether a problem of a job shows as the failure of this test.
+fn is_failure_of(test: &Test, problem: &Problem) -> bool {
+    test.has_failed()
+        && match problem.kind {
+            ProblemKind::Crash | ProblemKind::CutShort => {
+                collapse_white_space(&test.name) == problem.subject
+            }
+            ProblemKind::Plugin => plugins::is_test_of(test, &problem.subject),
+            _ => false,
+        }
 }
 
 /// Adds an incomplete entry for each planned target that has no results, and attaches the run's metadata to all
@@ -182,6 +199,7 @@ fn add_expected_targets(run: &mut Run, expected: &ExpectedResults) {
             jobs: jobs.chain(this_job).cloned().collect(),
             all_jobs: all_jobs.clone(),
             job_failure_reason: None,
+            inexcusable_tests: BTreeSet::new(),
         });
     }
 }

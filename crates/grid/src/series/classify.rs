@@ -76,6 +76,10 @@ impl TestClassifier<'_> {
                 _ if !run.is_counted() || run.column.started < self.fixed_at => {
                     TestObservation::Unknown
                 }
+                // A known failure that starts to crash or to hang is a new one.
+                CellOutcome::Failed if row.known.is_none() && row.is_excused_at(index) => {
+                    TestObservation::Unknown
+                }
                 CellOutcome::Passed => TestObservation::Result(CountedResult::Passed),
                 CellOutcome::Retried => TestObservation::Result(CountedResult::Retried),
                 CellOutcome::Failed => TestObservation::Result(CountedResult::Failed),

@@ -115,12 +115,12 @@ fn column_header<'a>(
             .map(|outcome| rows_with(outcome).count());
     let [known_failures, unexpected_failures] = [true, false].map(|is_known| {
         rows_with(CellOutcome::Failed)
-            .filter(|row| !row.is_suite_node && row.known.is_some() == is_known)
+            .filter(|row| !row.is_suite_node && row.is_excused_at(index) == is_known)
             .count()
     });
     let tests_without_known_failures = tests - known_failures;
     let failed_node =
-        rows_with(CellOutcome::Failed).find(|row| row.is_suite_node && row.known.is_none());
+        rows_with(CellOutcome::Failed).find(|row| row.is_suite_node && !row.is_excused_at(index));
     let statuses = || run.iter().map(|entry| &entry.column.end);
     let reason = statuses().find_map(|status| match status {
         ColumnStatus::Incomplete(reason) => Some(reason.clone()),
@@ -156,7 +156,7 @@ fn column_header<'a>(
         RunState::Incomplete(format!("it has only {tests} of {usual_size} tests"))
     } else if rows
         .iter()
-        .any(|row| row.known.is_none() && row.outcome_at(index) > CellOutcome::Passed)
+        .any(|row| !row.is_excused_at(index) && row.outcome_at(index) > CellOutcome::Passed)
     {
         RunState::Failed
     } else {

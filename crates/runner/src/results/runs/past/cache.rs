@@ -12,7 +12,7 @@ use crate::support::files::write_creating_dirs;
 /// A cache with a different version is discarded, because that build may have parsed files differently. Development
 /// builds all have the same package version, so increment the final number whenever a change makes the same result
 /// files produce different grid data.
-const CACHE_VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), ", reader 7");
+const CACHE_VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), ", reader 8");
 
 /// The path of the cache file for these directories or coordinator addresses.
 pub(super) fn file_path(
