@@ -1,14 +1,18 @@
-//! Unpacks CI artifact archives: zip, and plain or compressed tar.
+//! Unpacks CI artifact archives (zip, and plain or compressed tar), and finds the runs in them.
 
-use std::fs::{self, File};
+use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read};
-use std::path::{Component, Path};
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Component, Path, PathBuf};
 
 use multibeam_text::format_error_chain;
 
 use crate::archive::visit_archive_files;
+use crate::error::{ReadError, Warning};
 use crate::layout::ARCHIVE_EXTENSIONS;
+use crate::location::{RunLocation, RunLocationKind};
 use crate::own::is_run_marker_file;
+use crate::search::find_with_unfinished;
 
 /// How many archives may be inside one another.
 pub const MAX_NESTED_ARCHIVES: usize = 3;
@@ -86,6 +90,84 @@ impl Unpacker {
             )));
         }
         Ok(())
+    }
+}
+
+/// Runs whose archives were unpacked into temporary directories, which last as long as this value.
+#[derive(Debug, Default)]
+pub struct UnpackedRuns {
+    /// Where the runs are now.
+    pub locations: Vec<RunLocation>,
+    /// Files in the archives that were skipped or are ambiguous.
+    pub warnings: Vec<Warning>,
+    unpacker: Unpacker,
+    directories: Vec<ScratchDir>,
+}
+
+impl UnpackedRuns {
+    /// Adds a location. If it is an archive with a Multibeam run, at any depth, this adds all runs in it instead. Returns
+    /// whether a Multibeam run was added.
+    ///
+    /// # Errors
+    /// If such an archive cannot be unpacked.
+    pub fn add(&mut self, location: &RunLocation) -> Result<bool, ReadError> {
+        self.add_at_depth(location, 1)
+    }
+
+    fn add_at_depth(&mut self, location: &RunLocation, depth: usize) -> Result<bool, ReadError> {
+        let is_archive = location.kind == RunLocationKind::File && may_have_runs(&location.path);
+        let before = (self.locations.len(), self.warnings.len());
+        if is_archive && self.add_content(&location.path, depth)? {
+            return Ok(true);
+        }
+        self.locations.truncate(before.0);
+        self.warnings.truncate(before.1);
+        self.locations.push(location.clone());
+        Ok(location.kind == RunLocationKind::Own)
+    }
+
+    fn add_content(&mut self, archive: &Path, depth: usize) -> Result<bool, ReadError> {
+        if depth > MAX_NESTED_ARCHIVES {
+            let error = io::Error::other("it is nested too deeply in archives");
+            return Err(ReadError::io(archive)(error));
+        }
+        let scratch = ScratchDir::new().map_err(ReadError::io(archive))?;
+        // If a run's files are at the top level of the archive, this serves as the run's directory.
+        let root = scratch.0.join(archive.file_name().unwrap_or(Path::new("run").as_os_str()));
+        self.directories.push(scratch);
+        let unpacked = fs::create_dir(&root).and_then(|()| self.unpacker.unpack(archive, &root));
+        unpacked.map_err(ReadError::io(archive))?;
+        let discovered = match find_with_unfinished(&root) {
+            Err(ReadError::NoRuns { .. }) => return Ok(false),
+            discovered => discovered?,
+        };
+        self.warnings.extend(discovered.warnings);
+        let mut places = discovered.places.iter();
+        places.try_fold(false, |any, place| Ok(self.add_at_depth(place, depth + 1)? || any))
+    }
+}
+
+/// A private temporary directory. `tempfile` is avoided because this crate must not depend on randomness.
+#[derive(Debug)]
+struct ScratchDir(PathBuf);
+
+impl ScratchDir {
+    fn new() -> io::Result<Self> {
+        let mut number = 0_u64;
+        loop {
+            let path =
+                std::env::temp_dir().join(format!("multibeam-{}-{number}", std::process::id()));
+            match DirBuilder::new().mode(0o700).create(&path) {
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
+                created => return created.map(|()| Self(path)),
+            }
+        }
+    }
+}
+
+impl Drop for ScratchDir {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0);
     }
 }
 

@@ -1,6 +1,7 @@
 //! Collects the data for a run's HTML report (`index.html`), and writes it.
 
 mod certificate;
+mod enclosed;
 mod evidence;
 pub(super) mod html_report;
 mod other_tools;
@@ -42,8 +43,14 @@ pub fn write_html_report(
     let (html, default_path) =
         match run.map(Path::new).filter(|path| is_from_other_tool(results_dir, path)) {
             Some(path) => {
-                let (run, details) = other_tools::load_report_data(path, notices)?;
-                (render_standalone(&run, &[], &details), foreign_report_path(path))
+                let html = match enclosed::render_enclosed_run(path)? {
+                    Some(html) => html,
+                    None => {
+                        let (run, details) = other_tools::load_report_data(path, notices)?;
+                        render_standalone(&run, &[], &details)
+                    }
+                };
+                (html, foreign_report_path(path))
             }
             None => {
                 let run_results = RunResults::open(results_dir, run)?;

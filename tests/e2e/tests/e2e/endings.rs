@@ -4,6 +4,7 @@
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
+use std::path::Path;
 
 use multibeam_e2e::{ProgramOutput, wait_for};
 use nix::sys::signal::Signal;
@@ -152,6 +153,17 @@ impl StoredRunChecker<'_> {
         }
     }
 
+    fn check_report_of_archive(&self, path: &Path) {
+        let (expected, html) = (self.expected, format!("out/archive-{:?}.html", self.storage));
+        let report = self.run_command(&format!("report {} --output {html}", path.display()));
+        if report.code() == 0 {
+            let outcome = format!(">{}</span>{} ", expected.outcome(), expected.caveat());
+            assert_has(&self.suite.read(&html), &[&outcome]);
+        } else {
+            assert!(expected.verdict.is_none() || expected.state == "not started", "{report:?}");
+        }
+    }
+
     fn check_lists(&self) {
         let expected = self.expected;
         let listed = self.run_command(&format!("runs --results {}", self.results)).expect(0).stdout;
@@ -287,6 +299,9 @@ fn check_everywhere(suite: &GeneratedSuite, expected: ExpectedSummary) {
             expected: ExpectedSummary { state, ..expected },
         };
         checker.check_gate_and_merge();
+        if stored.is_file() {
+            checker.check_report_of_archive(&stored);
+        }
         storage.unpack(&stored);
         checker.check();
     }

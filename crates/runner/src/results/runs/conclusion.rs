@@ -1,6 +1,8 @@
 //! Computes the conclusion of a run that another process executed. The conclusion says whether the CI job passes. It
 //! combines the test results with the triage, which classifies failures as flaky, consistent, or known.
 
+use std::path::Path;
+
 use multibeam_reader::RunResults;
 use multibeam_reader::checksums::ERROR_MARKER_FILE;
 use multibeam_results::Conclusion;
@@ -31,6 +33,11 @@ pub fn read_conclusion(results: &RunResults) -> Result<Conclusion, Error> {
         triage.problems.push(Problem::new(ProblemKind::JobError));
     }
     Ok(Conclusion::new(&results.summary, triage))
+}
+
+/// The conclusion of the run in a directory, if it has results that can be read.
+pub(crate) fn conclusion_in(directory: &Path) -> Option<Conclusion> {
+    read_conclusion(&RunResults::try_in_directory(directory)?.with_plugins()).ok()
 }
 
 /// Computes the conclusion of a run on a coordinator service. The run's summary is usually enough. All result files are
