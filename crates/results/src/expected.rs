@@ -8,6 +8,7 @@ use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
 use serde::{Deserialize, Serialize};
 
+use crate::context::SHARD_LABEL;
 use crate::run_json::{RunJson, TargetJson};
 
 /// The file's name in a run's directory. Reruns, and runs before Multibeam 0.6, do not have the file.
@@ -58,6 +59,22 @@ impl ExpectedResults {
         (self.scope == MatrixScope::Merged) == (other.scope == MatrixScope::Merged)
             && self.targets == other.targets
             && digests.is_none_or(|(ours, theirs)| ours == theirs)
+    }
+
+    /// Whether another run may be of the same job: it has the same name and filters, and the same part of a matrix.
+    /// Labels do not count, and neither do targets that the user did not choose, which may be named after a version.
+    #[must_use]
+    pub fn may_be_same_job(&self, other: &Self) -> bool {
+        (&self.name, &self.filters_digest, self.scope, self.part_of_matrix())
+            == (&other.name, &other.filters_digest, other.scope, other.part_of_matrix())
+    }
+
+    /// The run's shard, and its targets if the run file has more.
+    fn part_of_matrix(&self) -> (Option<&String>, Vec<&String>) {
+        let shard = self.targets.values().find_map(|target| target.labels.get(SHARD_LABEL));
+        let has_more = |file: &RunFileOutline| file.targets.len() > self.targets.len();
+        let is_choice = self.run_file.as_ref().is_some_and(has_more);
+        (shard, self.targets.keys().filter(|_| is_choice).collect())
     }
 
     /// A placeholder for a missing `run.json`: all targets are incomplete with this cause, and have no directory.

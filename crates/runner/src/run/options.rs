@@ -231,7 +231,7 @@ impl RunOptions {
         self.report_prefix = prefix.filter(|prefix| !prefix.is_empty());
     }
 
-    pub(super) fn report_destination(&self) -> Option<ReportDir> {
+    pub(crate) fn report_destination(&self) -> Option<ReportDir> {
         Some(ReportDir {
             path: self.report_dir.clone()?,
             prefix: self.report_prefix.clone().unwrap_or_default(),

@@ -50,7 +50,11 @@ pub(super) async fn prepare_run(
             PreparedRun::InThisProcess(locked_run)
         }
         (&StartKind::Resume { force }, None) => {
-            let directory = find::find_resumable_run(location.results_dir(), resume_id.as_deref())?;
+            let directory = find::find_resumable_run(
+                location.results_dir(),
+                resume_id.as_deref(),
+                run.request.options.report_dir.as_deref(),
+            )?;
             if !force {
                 ensure_no_other_host_writes(&directory)?;
             }

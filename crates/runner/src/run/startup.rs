@@ -4,14 +4,19 @@
 use std::path::Path;
 
 use multibeam_model::run::TargetSpec;
+use multibeam_reader::own;
 use multibeam_results::expected::{ExpectedResults, MatrixScope};
+use multibeam_runfile::DEFAULT_RUN_NAME;
 use multibeam_shards::SHARD_LABEL;
 
 use super::builder::{Run, RunSource};
 use super::control::Control;
+use super::given_flags::GivenFlags;
 use super::options::RunOptions;
+use super::request::RunRequest;
 use crate::results::runs::{expected_results, past};
 use crate::services::locked_run::LockedRun;
+use crate::setup::run_file::generated::target_name_for_binary;
 use crate::setup::run_file::load::LoadedRunFile;
 use crate::setup::suites::selection::Selection;
 use crate::support::error::{Error, ErrorKind};
@@ -71,7 +76,7 @@ impl RunStartup {
     }
 
     /// Creates the directory for a run whose targets are unknown, because it has no run file and its suite or cluster
-    /// is unavailable. The previous run's targets are assumed. A run with invalid flags gets no directory.
+    /// is unavailable. The targets of its job's previous run are assumed. A run with invalid flags gets no directory.
     pub(super) async fn create_dir_like_last_run(
         &mut self,
         run: &Run,
@@ -80,20 +85,14 @@ impl RunStartup {
     ) -> Result<(), Error> {
         let is_unavailable =
             error.kind() == ErrorKind::Environment || selection.refers_to_missing_files();
-        let results_dir = run.location.results_dir();
-        let previous_record =
-            expected_results::copy_from_latest_run(results_dir, selection.name.as_deref());
-        match previous_record.filter(|_| is_unavailable && run.options.repeat.is_none()) {
-            Some(record) => {
-                self.create_directory(
-                    results_dir,
-                    &record.name.clone().unwrap_or_default(),
-                    Some(record),
-                )
-                .await
-            }
-            None => Ok(()),
-        }
+        let is_recorded = is_unavailable && run.options.repeat.is_none();
+        let Some(earlier) = is_recorded.then(|| previous_run_of_job(run, selection)).flatten()
+        else {
+            return Ok(());
+        };
+        let name = earlier.name.clone().unwrap_or_default();
+        let record = expected_results::renewed(earlier);
+        self.create_directory(run.location.results_dir(), &name, Some(record)).await
     }
 
     /// Records that the run failed to start, releases its directory, and returns `error`.
@@ -103,6 +102,28 @@ impl RunStartup {
         }
         error
     }
+}
+
+/// The record of the newest run that has the same name and no run file. Several jobs may have the default name, so those
+/// with a target named after the suite come first, and then those with the fewest other flags.
+fn previous_run_of_job(run: &Run, selection: &Selection) -> Option<ExpectedResults> {
+    let name = selection.name.as_deref().unwrap_or(DEFAULT_RUN_NAME);
+    let (flags, target) =
+        (GivenFlags::from_run(run), selection.suite.as_deref().map(target_name_for_binary));
+    let earlier = own::all_run_directories(run.location.results_dir());
+    let candidates = earlier.iter().rev().filter_map(|directory| {
+        let record = own::read_expected_results(directory.path()).ok()??;
+        let is_candidate = record.run_file.is_none()
+            && record.scope == MatrixScope::Whole
+            && record.name.as_deref().unwrap_or(DEFAULT_RUN_NAME) == name;
+        is_candidate.then_some((directory, record))
+    });
+    let closest = candidates.min_by_key(|(directory, record)| {
+        let digests = RunRequest::load(directory).ok().flatten().map(|stored| stored.flag_digests);
+        let has_target = target.as_ref().is_some_and(|name| record.targets.contains_key(name));
+        (!has_target, flags.differing_from(&digests.unwrap_or_default()).len())
+    });
+    closest.map(|(_, record)| record)
 }
 
 /// Builds the record of a run's expected targets, without known failures; `None` if the run does not count in the test

@@ -113,6 +113,26 @@ fn without_a_run_file_a_missing_suite_is_recorded_for_the_targets_of_the_previou
 }
 
 #[test]
+fn a_failed_start_is_recorded_for_its_own_job() {
+    for names in [["--name first", "--name second"], ["", ""]] {
+        let suite = matrix();
+        let path = |name: &str| suite.scratch.path().join(name);
+        let jobs = [("ceph", names[0]), ("nfs", names[1])].map(|(binary, name)| {
+            std::os::unix::fs::symlink("s.test", path(&format!("{binary}.test"))).unwrap();
+            format!("run --results history --suite ./{binary}.test {name}")
+        });
+        for job in &jobs {
+            suite.output(job, 0);
+        }
+        fs::remove_file(path("ceph.test")).unwrap();
+        suite.output(&jobs[0], 3);
+        suite.output(&jobs[1], 0);
+        let target = names[0].strip_prefix("--name ").unwrap_or("ceph");
+        assert_has(&suite.output(STRICT_GATE, 2), &[&format!("{target}: run "), "did not start"]);
+    }
+}
+
+#[test]
 fn an_unreadable_run_is_not_ignored() {
     let suite = matrix();
     for _ in 0..2 {
@@ -189,6 +209,27 @@ fn a_job_without_results_makes_a_merge_incomplete_until_it_is_tried_again() {
     set_behavior(&suite, "", "pass");
     suite.output(&format!("{job} nfs"), 0);
     suite.output(merge, 0);
+}
+
+#[test]
+fn a_known_failure_that_starts_to_hang_or_to_crash_fails_the_gate() {
+    for behavior in ["hang", "exit=7"] {
+        let suite = matrix();
+        suite.scratch.write("known.txt", "known mounts\n");
+        let night = |behavior, job, gate| {
+            // Only a spec that hangs may reach its limit, however busy the machine is.
+            let limit = if behavior == "hang" { "1s" } else { "1h" };
+            suite.run_file(|file| file.target("t", &["c"]).set(&["specTimeout", "default"], limit));
+            set_behavior(&suite, "", behavior);
+            suite.output("run -f run.yaml --notes known.txt --results history", job);
+            suite.output("grid history --gate", gate)
+        };
+        assert_has(&night("fail", 0, 0), &["1 of 1"]);
+        assert_has(&night(behavior, 1, 0), &["1 of 2", "fails for the first time"]);
+        night(behavior, 1, 0);
+        assert_has(&night(behavior, 1, 1), &["1 of 4", "1 test fails consistently"]);
+        assert_has(&night("fail", 0, 0), &["2 of 5"]);
+    }
 }
 
 #[test]
@@ -283,18 +324,28 @@ fn an_archived_run_that_was_killed_is_inconclusive() {
 
 #[test]
 fn a_resume_without_an_id_refuses_only_a_run_that_was_replaced() {
-    let run = "run --suite ./s.test --report-dir reports";
-    for (main, flags, status, resumed) in
-        [("", "", 1, 3), ("exit=2", "", 3, 3), ("", "--focus mounts", 1, 0)]
-    {
+    let run = "run --suite ./s.test --label build=1 --report-dir reports";
+    let relabelled = "run --suite ./s.test --label build=2";
+    let (focused, other_job) =
+        ("run --suite ./s.test --focus mounts", "run --suite ./s.test --name other");
+    for (main, spec, newer, status, resumed) in [
+        ("", "pass", run, 0, 3),
+        ("exit=2", "fail", run, 3, 3),
+        ("", "fail", relabelled, 1, 3),
+        ("exit=2", "fail", relabelled, 3, 3),
+        ("", "pass", relabelled, 0, 0),
+        ("", "fail", focused, 1, 0),
+        ("", "fail", other_job, 1, 0),
+        ("", "fail", &format!("{other_job} --report-dir ./reports/"), 1, 3),
+    ] {
         let suite = GeneratedSuite::new(&[]);
         set_behavior(&suite, "", "pause");
         let old = suite.start_paused(run);
         old.signal(Signal::SIGTERM);
         let _ = old.wait().expect(2);
         let stopped = newest_run_id(&suite, "results");
-        set_behavior(&suite, main, "fail");
-        suite.output(&format!("{run} {flags}"), status);
+        set_behavior(&suite, main, spec);
+        suite.output(newer, status);
         set_behavior(&suite, "", "pass");
         let output = suite.output("run --resume", resumed);
         if resumed != 0 {
@@ -302,4 +353,35 @@ fn a_resume_without_an_id_refuses_only_a_run_that_was_replaced() {
             suite.output(&format!("run --resume {stopped}"), 0);
         }
     }
+}
+
+#[test]
+fn a_failure_of_another_cell_or_shard_does_not_replace_a_stopped_run() {
+    for [stopped, failed] in [["--target ceph", "--target nfs"], ["--shard 1/1", ""]] {
+        let suite = matrix();
+        set_behavior(&suite, "", "pause");
+        let old = suite.start_paused(&format!("run -f run.yaml {stopped}"));
+        old.signal(Signal::SIGTERM);
+        let _ = old.wait().expect(2);
+        set_behavior(&suite, "", "fail");
+        suite.output(&format!("run -f run.yaml {failed}"), 1);
+        set_behavior(&suite, "", "pass");
+        suite.output("run --resume", 0);
+    }
+}
+
+#[test]
+fn the_report_of_an_archive_is_incomplete_if_its_run_is() {
+    let suite = matrix();
+    suite.output("run -f run.yaml --target ceph --results artifacts", 0);
+    suite.output("merge artifacts -f run.yaml --results merged", 2);
+    suite.output("report merged", 0);
+    archive(&suite, "merged", "all/night.tar.gz");
+    suite.output("report all/night.tar.gz --output night.html", 0);
+    for page in ["merged.html", "night.html"] {
+        assert_has(&suite.read(page), &[">incomplete</span>"]);
+    }
+    archive(&suite, "artifacts", "all/ceph.tar.gz");
+    archive(&suite, "all", "all.tar.gz");
+    assert_has(&suite.output("report all.tar.gz", 3), &["has several runs", "is incomplete"]);
 }

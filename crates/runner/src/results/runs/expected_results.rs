@@ -5,7 +5,6 @@ use std::path::Path;
 
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_model::run::TargetSpec;
-use multibeam_reader::own;
 use multibeam_results::expected::{
     EXPECTED_JSON, EXPECTED_JSON_FORMAT, ExpectedResults, ExpectedTarget, MatrixScope,
     RunFileOutline,
@@ -107,26 +106,10 @@ pub(crate) fn with_start_failure(expected: ExpectedResults, error: &Error) -> Ex
     ExpectedResults { not_started_reason: Some(reason.to_owned()), ..expected }
 }
 
-/// Copies the expected results of the newest run. This is the fallback for a new run that has no run file and whose
-/// targets cannot be determined. Returns `None` if the newest run had a run file, had a scope other than `Whole` (such
-/// as a merge), or is not named `name`.
-pub(crate) fn copy_from_latest_run(
-    results_dir: &Path,
-    name: Option<&str>,
-) -> Option<ExpectedResults> {
-    let latest_record = own::all_run_directories(results_dir)
-        .iter()
-        .rev()
-        .find_map(|run| own::read_expected_results(run.path()).ok()?)?;
-    let is_similar = latest_record.run_file.is_none()
-        && latest_record.scope == MatrixScope::Whole
-        && name.is_none_or(|name| latest_record.name.as_deref() == Some(name));
-    is_similar.then(|| ExpectedResults {
-        created: now_as_go_time(),
-        pipeline: ci_pipeline_id(),
-        not_started_reason: None,
-        ..latest_record
-    })
+/// The record of an earlier run, for a run of the same job that starts now.
+pub(crate) fn renewed(earlier: ExpectedResults) -> ExpectedResults {
+    let (created, pipeline) = (now_as_go_time(), ci_pipeline_id());
+    ExpectedResults { created, pipeline, not_started_reason: None, ..earlier }
 }
 
 /// Writes the record, if the run has one.

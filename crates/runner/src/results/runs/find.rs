@@ -1,18 +1,21 @@
 //! Finds a run in a results directory, by its id or as the newest run.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use multibeam_reader::own::NoResultsReason;
 use multibeam_reader::{ReadError, RunResults, own};
 use multibeam_results::RunJson;
+use multibeam_results::expected::ExpectedResults;
 use multibeam_results::layout::RunDirectory;
 use multibeam_state::{RunDirOwner, observe_phase, was_executed_in};
 
 pub use super::compat::without_phase::{Found, look};
+use super::conclusion::conclusion_in;
 use super::paste::{RunAt, format_command};
 use super::summarize::summarize_directory;
 pub use crate::compat::runs_find_names::*;
+use crate::run::request::RunRequest;
 use crate::services::run_directory;
 use crate::support::error::Error;
 use crate::support::location::Location;
@@ -32,11 +35,11 @@ pub fn find_run_directory(results_dir: &Path, run: Option<&str>) -> Result<RunDi
 }
 
 /// Chooses the run to resume: the newest unfinished run. If all runs have ended, chooses the newest run, provided that
-/// it ended because no cluster was usable.
+/// it ended because no cluster was usable. `report_dir` is the report directory that was given for the resume.
 ///
 /// # Errors
-/// When no run qualifies, or a newer run has the same selection of targets and specs.
-pub(crate) fn newest_unfinished(results_dir: &Path) -> Result<RunDirectory, Error> {
+/// When no run qualifies, or its result could be taken for that of a newer run.
+fn newest_unfinished(results_dir: &Path, report_dir: Option<&Path>) -> Result<RunDirectory, Error> {
     let mut newer = own::all_run_directories(results_dir);
     if newer.is_empty() {
         return Err(ReadError::NoRun { results: results_dir.to_owned(), run: None }.into());
@@ -55,21 +58,40 @@ pub(crate) fn newest_unfinished(results_dir: &Path) -> Result<RunDirectory, Erro
             .hint("to resume an incomplete run, give its id; a cancelled run also needs --force")
     })?;
     let candidate = newer.drain(..=index).next_back().expect("the range is not empty");
-    let expected_results =
-        |run: &RunDirectory| own::read_expected_results(run.path()).ok().flatten();
-    let Some(record) = expected_results(&candidate) else { return Ok(candidate) };
-    match newer
-        .iter()
-        .rfind(|run| expected_results(run).is_some_and(|other| other.has_same_selection(&record)))
-    {
-        Some(newer) => {
-            let (old, new) = (candidate.name(), newer.name());
-            let resume = format_command(&["run", "--resume", &old], RunAt::Here(results_dir));
-            Err(Error::input(format!("run {new} has replaced the unfinished run {old}"))
-                .hint(format!("to finish the older run anyway, use `{resume}`")))
+    let record = |run: &RunDirectory| own::read_expected_results(run.path()).ok().flatten();
+    let old_record = record(&candidate);
+    let report_dir = report_dir.map(resolved).or_else(|| report_dir_of(&candidate));
+    let conflict = newer.iter().rev().find_map(|run| {
+        let (new, old) = (run.name(), candidate.name());
+        let records = old_record.as_ref().zip(record(run));
+        let holds = |test: fn(&ExpectedResults, &ExpectedResults) -> bool| {
+            records.as_ref().is_some_and(|(old, new)| test(old, new))
+        };
+        if holds(ExpectedResults::has_same_selection)
+            || holds(ExpectedResults::may_be_same_job)
+                && !conclusion_in(run.path()).is_some_and(|end| end.has_passed())
+        {
+            Some(format!("run {new} has replaced the unfinished run {old}"))
+        } else if report_dir.is_some() && report_dir_of(run) == report_dir {
+            Some(format!(
+                "run {new} has written to the report directory of the unfinished run {old}"
+            ))
+        } else {
+            None
         }
-        None => Ok(candidate),
-    }
+    });
+    let Some(conflict) = conflict else { return Ok(candidate) };
+    let resume = format_command(&["run", "--resume", &candidate.name()], RunAt::Here(results_dir));
+    Err(Error::input(conflict).hint(format!("to finish the older run anyway, use `{resume}`")))
+}
+
+fn report_dir_of(run: &RunDirectory) -> Option<PathBuf> {
+    Some(resolved(&RunRequest::load(run).ok()??.options.report_destination()?.path))
+}
+
+/// The same path for all names of an existing directory.
+fn resolved(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| path.to_owned())
 }
 
 /// Tells the user if the newest run failed to start. Commands call this when they use an earlier run instead.
@@ -98,9 +120,10 @@ pub fn mark_not_started(directory: &RunDirectory) {
 pub(crate) fn find_resumable_run(
     results_dir: &Path,
     run: Option<&str>,
+    report_dir: Option<&Path>,
 ) -> Result<RunDirectory, Error> {
     let directory = run.map_or_else(
-        || newest_unfinished(results_dir),
+        || newest_unfinished(results_dir, report_dir),
         |run| find_run_directory(results_dir, Some(run)),
     )?;
     if let Some(reason) = own::no_results_reason(&directory) {
@@ -178,7 +201,7 @@ mod tests {
     #[test]
     fn the_newest_run_that_has_not_ended_is_to_be_resumed() {
         let results = tempfile::tempdir().unwrap();
-        let newest = || newest_unfinished(results.path()).map(|run| run.name());
+        let newest = || newest_unfinished(results.path(), None).map(|run| run.name());
         assert_eq!(newest().unwrap_err().kind(), ErrorKind::Input);
         let no_run = find_run_directory(results.path(), None).unwrap_err();
         assert_eq!(newest().unwrap_err().message(), no_run.message());

@@ -312,7 +312,7 @@ impl GeneratedFile {
 }
 
 /// The name of a target that runs a binary: `./e2e/my.test` is `my`.
-fn target_name_for_binary(path: &str) -> String {
+pub(crate) fn target_name_for_binary(path: &str) -> String {
     let file = path.rsplit('/').next().unwrap_or_default();
     let stem = file.strip_suffix(".test").unwrap_or(file);
     let sanitize =
