@@ -210,7 +210,7 @@ pub fn read(target_dir: &Path, record: &PluginJson) -> PluginResults {
 /// Adds the plugin prefix to a test's name, and the failed nodes to its message. Node names stay out of the test name,
 /// because they differ between clusters.
 fn qualify_test(record: &PluginJson, mut test: Test, failed_on: &[&str]) -> Test {
-    let prefix = test_name_prefix(&record.name);
+    let prefix = format!("{TEST_NAME_PREFIX}{}: ", record.name);
     test.name.insert_str(0, &prefix);
     test.unqualified_name_offset += prefix.len();
     if let (Driver::DaemonSet, Outcome::Failed { message, .. }) = (record.driver, &mut test.outcome)
@@ -247,19 +247,10 @@ pub fn read_tests_and_status(
     Ok((tests, status))
 }
 
-/// Whether a test is one of the plugin with this name.
-pub(crate) fn is_test_of(test: &Test, plugin: &str) -> bool {
-    test.name.starts_with(&test_name_prefix(plugin))
-}
-
-fn test_name_prefix(plugin: &str) -> String {
-    format!("{TEST_NAME_PREFIX}{plugin}: ")
-}
-
 /// Why a plugin does not have all of its results.
 fn incomplete_cause(record: &PluginJson) -> Option<String> {
     let cause = record.cause.as_deref().unwrap_or("it has not ended");
-    (!record.has_complete_results()).then(|| test_name_prefix(&record.name) + cause)
+    (!record.has_complete_results()).then(|| format!("{TEST_NAME_PREFIX}{}: {cause}", record.name))
 }
 
 /// Adds the tests and verdicts of the plugins in a target's directory to its summary.

@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 
 use multibeam_model::Timestamp;
 use multibeam_model::outcome::Verdict;
-use multibeam_model::spec_text::collapse_white_space;
 use multibeam_results::expected::ExpectedResults;
 pub use multibeam_results::expected::{MatrixScope, RunFileOutline};
 use multibeam_results::layout::RunDirectory;
@@ -22,9 +21,9 @@ use crate::end::{IncompleteReason, TargetRunStatus};
 use crate::error::ReadError;
 use crate::location::{RunLocation, RunLocationKind};
 pub use crate::metadata::TargetRunMetadata;
-use crate::model::{Run, TargetRun, Test};
+use crate::model::{Run, TargetRun};
 use crate::own::{RunResults, has_results, no_results_reason, read_expected_results};
-use crate::plugins;
+use crate::plugins::is_plugin_test;
 pub use crate::search::find_with_unfinished as find;
 
 /// Like [`RunLocation::read`], but also includes the targets that the run planned and has no results for. Those are
@@ -83,8 +82,7 @@ pub fn read_with_metadata(location: &RunLocation, now: Timestamp) -> Result<Run,
 
 /// Applies the recorded metadata to a run that has a summary. `triage` lists the problems that can fail the run's CI
 /// job. A problem that may hide results, such as a failure masked by a known failure or by a stop, makes its target
-/// incomplete. Any other that no known failure excuses goes into the target's metadata: with its tests if it has any, and
-/// otherwise as the `job_failure_reason`.
+/// incomplete. A problem that no failed test shows becomes the target's `job_failure_reason`.
 pub fn apply_metadata(
     run: &mut Run,
     expected: &ExpectedResults,
@@ -119,6 +117,10 @@ pub fn apply_metadata(
                 | ProblemKind::Inseparable => {
                     target.end = incomplete(text);
                 }
+                // The gate judges these from the history of their tests.
+                ProblemKind::Failure | ProblemKind::HeldBack => {}
+                ProblemKind::Crash | ProblemKind::CutShort | ProblemKind::Plugin
+                    if inexcusable_tests(target).next().is_some() => {}
                 ProblemKind::SuiteNode
                 | ProblemKind::Process
                 | ProblemKind::Suite
@@ -126,16 +128,10 @@ pub fn apply_metadata(
                 | ProblemKind::Crash
                 | ProblemKind::CutShort
                 | ProblemKind::Plugin => {
-                    let Some(metadata) = &mut target.recorded else { continue };
-                    let tests = target.tests.iter().filter(|test| is_failure_of(test, problem));
-                    let names = Vec::from_iter(tests.map(|test| test.name.clone()));
-                    if names.is_empty() {
+                    if let Some(metadata) = &mut target.recorded {
                         metadata.job_failure_reason.get_or_insert(text);
                     }
-                    metadata.inexcusable_tests.extend(names);
                 }
-                // A known failure may excuse these, so the gate judges them from the history of their tests.
-                ProblemKind::Failure | ProblemKind::HeldBack => {}
                 // Only reruns and earlier Multibeam releases record these problems.
                 ProblemKind::RerunSpecMissing
                 | ProblemKind::AllSkipped
@@ -146,16 +142,11 @@ pub fn apply_metadata(
     }
 }
 
-/// Whether a problem of a job shows as the failure of this test.
-fn is_failure_of(test: &Test, problem: &Problem) -> bool {
-    test.has_failed()
-        && match problem.kind {
-            ProblemKind::Crash | ProblemKind::CutShort => {
-                collapse_white_space(&test.name) == problem.subject
-            }
-            ProblemKind::Plugin => plugins::is_test_of(test, &problem.subject),
-            _ => false,
-        }
+/// The failed tests that a job never excuses. They are not taken from its problems, because only a job with known
+/// failures lists them, and the gate may get a file of its own.
+fn inexcusable_tests(target: &TargetRun) -> impl Iterator<Item = &String> {
+    let failed = target.tests.iter().filter(|test| test.has_failed()).map(|test| &test.name);
+    failed.filter(|name| target.roster.crashed_or_cut_short.contains(*name) || is_plugin_test(name))
 }
 
 /// Adds an incomplete entry for each planned target that has no results, and attaches the run's metadata to all
@@ -199,7 +190,7 @@ fn add_expected_targets(run: &mut Run, expected: &ExpectedResults) {
             jobs: jobs.chain(this_job).cloned().collect(),
             all_jobs: all_jobs.clone(),
             job_failure_reason: None,
-            inexcusable_tests: BTreeSet::new(),
+            inexcusable_tests: inexcusable_tests(target).cloned().collect(),
         });
     }
 }

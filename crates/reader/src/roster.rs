@@ -34,6 +34,8 @@ pub struct SpecRoster {
     pub locations: BTreeMap<String, String>,
     /// Maps each spec that was skipped after a failure in its `Ordered` container to the spec that failed.
     pub blockers: BTreeMap<String, String>,
+    /// The specs that crashed their process, aborted the suite, or were interrupted.
+    pub crashed_or_cut_short: BTreeSet<String>,
     /// The last failed spec of each process.
     last_failed: BTreeMap<i64, String>,
     /// The unselected specs, grouped by their labels. `add_suites` narrows this to the specs that pass the label
@@ -130,6 +132,10 @@ impl SpecRoster {
             self.last_failed
                 .extend(disposition.is_failure().then(|| (summary.parallel_process, name.clone())));
         }
+        // These are failed tests, whose number has its own limit.
+        if matches!(disposition, SpecDisposition::Crashed | SpecDisposition::CutShort) {
+            self.crashed_or_cut_short.insert(name.clone());
+        }
         let message = summary.failure_message.as_deref();
         self.add_selected(name, message.filter(|_| summary.state == SpecState::Skipped));
     }
@@ -201,6 +207,7 @@ impl SpecRoster {
         self.no_result_causes.extend(other.no_result_causes);
         self.filtered.extend(other.filtered);
         self.pending.extend(other.pending);
+        self.crashed_or_cut_short.extend(other.crashed_or_cut_short);
         self.is_partial |= other.is_partial;
         if self.filters == Filters::default() {
             self.filters = other.filters;

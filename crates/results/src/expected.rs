@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
+use multibeam_text::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 
 use crate::context::SHARD_LABEL;
@@ -62,19 +63,21 @@ impl ExpectedResults {
     }
 
     /// Whether another run may be of the same job: it has the same name and filters, and the same part of a matrix.
-    /// Labels do not count, and neither do targets that the user did not choose, which may be named after a version.
+    /// Labels and versions do not count, because they change from night to night.
     #[must_use]
     pub fn may_be_same_job(&self, other: &Self) -> bool {
         (&self.name, &self.filters_digest, self.scope, self.part_of_matrix())
             == (&other.name, &other.filters_digest, other.scope, other.part_of_matrix())
     }
 
-    /// The run's shard, and its targets if the run file has more.
+    /// The run's shard, and the targets that its command has chosen: from a run file, or by naming a suite.
     fn part_of_matrix(&self) -> (Option<&String>, Vec<&String>) {
         let shard = self.targets.values().find_map(|target| target.labels.get(SHARD_LABEL));
-        let has_more = |file: &RunFileOutline| file.targets.len() > self.targets.len();
-        let is_choice = self.run_file.as_ref().is_some_and(has_more);
-        (shard, self.targets.keys().filter(|_| is_choice).collect())
+        let is_chosen = |name: &&String| match &self.run_file {
+            Some(file) => file.targets.len() > self.targets.len(),
+            None => ClusterVersion::parse(name).api_release().is_none(),
+        };
+        (shard, self.targets.keys().filter(is_chosen).collect())
     }
 
     /// A placeholder for a missing `run.json`: all targets are incomplete with this cause, and have no directory.
@@ -128,4 +131,22 @@ pub struct ExpectedTarget {
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     #[serde(rename = "jobs")]
     pub merged_run_ids: BTreeSet<String>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_job_stays_the_same_when_its_cluster_is_upgraded() {
+        let run = |target: &str| -> ExpectedResults {
+            let created = "2026-01-01T00:00:00Z";
+            let targets = BTreeMap::from([(target, ExpectedTarget::default())]);
+            let json = serde_json::json!({"format": 1, "created": created, "scope": "whole", "targets": targets});
+            serde_json::from_value(json).unwrap()
+        };
+        assert!(run("v1.36.2").may_be_same_job(&run("v1.36.3-gke.100")));
+        assert!(run("v1.36.2+k3s1").may_be_same_job(&run("v1.37.0+k3s1")));
+        assert!(!run("s3").may_be_same_job(&run("nfs")));
+    }
 }

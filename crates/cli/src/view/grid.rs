@@ -285,7 +285,7 @@ ipvs      failing  2 of 5     night-2, 3d12h ago
   | late\\u{1b}[2J
   | no pod
 
-ipvs: 1 test fails consistently (hint: fix the tests, or list them as known failures)
+ipvs: 1 test fails consistently (hint: fix the tests, or list them as known failures unless they crash or hang)
 1 test has started failing consistently
 ";
         assert_eq!(String::from_utf8(out).unwrap(), expected);

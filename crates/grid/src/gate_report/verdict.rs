@@ -9,7 +9,8 @@ use super::GateReport;
 use crate::digest::TestClassification;
 use crate::gate::{FIX_JOB_HINT, GateBlocker};
 
-const FIX_TESTS_HINT: &str = "fix the tests, or list them as known failures";
+const FIX_TESTS_HINT: &str =
+    "fix the tests, or list them as known failures unless they crash or hang";
 const RESTORE_SPECS_HINT: &str = "make the specs run again, or list them as known failures";
 const SEVERAL_NAMES_HINT: &str =
     "; the runs have several names, and `multibeam grid --name NAME` selects one";

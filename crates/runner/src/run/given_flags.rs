@@ -158,6 +158,13 @@ impl GivenFlags {
             self.0.iter().filter(|(flag, values)| original(flag) != Some(digest(values)));
         differing.map(|(flag, _)| (*flag).to_owned()).collect()
     }
+
+    /// Whether these flags name the same suite and clusters as those of an earlier run.
+    pub(super) fn has_same_suite_and_clusters(&self, earlier: &FlagDigests) -> bool {
+        ["--suite", "--kubeconfig", "--context"].into_iter().all(|flag| {
+            self.0.get(flag).map(|values| digest(values)).as_ref() == earlier.0.get(flag)
+        })
+    }
 }
 
 /// Prints only the flag names, because the values may be secrets.

@@ -104,26 +104,29 @@ impl RunStartup {
     }
 }
 
-/// The record of the newest run that has the same name and no run file. Several jobs may have the default name, so those
-/// with a target named after the suite come first, and then those with the fewest other flags.
+/// The record of the newest run of the same job, which has the same name and no run file. Several jobs may have the
+/// default name, so such a run also needs the same suite and clusters. If none has, only the newest run can stand in.
 fn previous_run_of_job(run: &Run, selection: &Selection) -> Option<ExpectedResults> {
     let name = selection.name.as_deref().unwrap_or(DEFAULT_RUN_NAME);
     let (flags, target) =
         (GivenFlags::from_run(run), selection.suite.as_deref().map(target_name_for_binary));
-    let earlier = own::all_run_directories(run.location.results_dir());
-    let candidates = earlier.iter().rev().filter_map(|directory| {
-        let record = own::read_expected_results(directory.path()).ok()??;
-        let is_candidate = record.run_file.is_none()
+    let directories = own::all_run_directories(run.location.results_dir());
+    let mut earlier = directories.iter().rev().filter_map(|directory| {
+        Some((directory, own::read_expected_results(directory.path()).ok()??))
+    });
+    let is_candidate = |record: &ExpectedResults| {
+        record.run_file.is_none()
             && record.scope == MatrixScope::Whole
-            && record.name.as_deref().unwrap_or(DEFAULT_RUN_NAME) == name;
-        is_candidate.then_some((directory, record))
+            && record.name.as_deref().unwrap_or(DEFAULT_RUN_NAME) == name
+    };
+    let same_job = earlier.clone().find(|(directory, record)| {
+        let stored = || RunRequest::load(directory).ok().flatten();
+        is_candidate(record)
+            && (selection.name.is_some()
+                || target.as_ref().is_some_and(|name| record.targets.contains_key(name))
+                || stored().is_some_and(|run| flags.has_same_suite_and_clusters(&run.flag_digests)))
     });
-    let closest = candidates.min_by_key(|(directory, record)| {
-        let digests = RunRequest::load(directory).ok().flatten().map(|stored| stored.flag_digests);
-        let has_target = target.as_ref().is_some_and(|name| record.targets.contains_key(name));
-        (!has_target, flags.differing_from(&digests.unwrap_or_default()).len())
-    });
-    closest.map(|(_, record)| record)
+    same_job.or_else(|| earlier.next()).map(|(_, record)| record).filter(is_candidate)
 }
 
 /// Builds the record of a run's expected targets, without known failures; `None` if the run does not count in the test

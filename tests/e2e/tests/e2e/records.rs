@@ -110,6 +110,11 @@ fn without_a_run_file_a_missing_suite_is_recorded_for_the_targets_of_the_previou
     suite.output(STRICT_GATE, 0);
     suite.output(&format!("{run} ./missing.test"), 3);
     assert_has(&suite.output(STRICT_GATE, 2), &["did not start: expected a suite binary"]);
+    // A typing error is not booked on a job that is neither the same nor the last.
+    suite.output(&format!("{run} ./s.test"), 0);
+    suite.output("run -f run.yaml --results history", 0);
+    suite.output(&format!("{run} ./typo.test"), 3);
+    suite.output(STRICT_GATE, 0);
 }
 
 #[test]
@@ -213,7 +218,11 @@ fn a_job_without_results_makes_a_merge_incomplete_until_it_is_tried_again() {
 
 #[test]
 fn a_known_failure_that_starts_to_hang_or_to_crash_fails_the_gate() {
-    for behavior in ["hang", "exit=7"] {
+    // The job may have the known failures, or only the gate.
+    for (behavior, job_has_notes) in [("hang", true), ("exit=7", false)] {
+        let notes = "--notes known.txt";
+        let (job_flags, gate_flags) = if job_has_notes { (notes, "") } else { ("", notes) };
+        let known = i32::from(!job_has_notes);
         let suite = matrix();
         suite.scratch.write("known.txt", "known mounts\n");
         let night = |behavior, job, gate| {
@@ -221,14 +230,14 @@ fn a_known_failure_that_starts_to_hang_or_to_crash_fails_the_gate() {
             let limit = if behavior == "hang" { "1s" } else { "1h" };
             suite.run_file(|file| file.target("t", &["c"]).set(&["specTimeout", "default"], limit));
             set_behavior(&suite, "", behavior);
-            suite.output("run -f run.yaml --notes known.txt --results history", job);
-            suite.output("grid history --gate", gate)
+            suite.output(&format!("run -f run.yaml {job_flags} --results history"), job);
+            suite.output(&format!("grid history --gate {gate_flags}"), gate)
         };
-        assert_has(&night("fail", 0, 0), &["1 of 1"]);
+        assert_has(&night("fail", known, 0), &["1 of 1"]);
         assert_has(&night(behavior, 1, 0), &["1 of 2", "fails for the first time"]);
         night(behavior, 1, 0);
         assert_has(&night(behavior, 1, 1), &["1 of 4", "1 test fails consistently"]);
-        assert_has(&night("fail", 0, 0), &["2 of 5"]);
+        assert_has(&night("fail", known, 0), &["2 of 5"]);
     }
 }
 
@@ -336,9 +345,11 @@ fn a_resume_without_an_id_refuses_only_a_run_that_was_replaced() {
         ("", "pass", relabelled, 0, 0),
         ("", "fail", focused, 1, 0),
         ("", "fail", other_job, 1, 0),
+        ("", "fail", "run --suite ./nfs.test", 1, 0),
         ("", "fail", &format!("{other_job} --report-dir ./reports/"), 1, 3),
     ] {
         let suite = GeneratedSuite::new(&[]);
+        std::os::unix::fs::symlink("s.test", suite.scratch.path().join("nfs.test")).unwrap();
         set_behavior(&suite, "", "pause");
         let old = suite.start_paused(run);
         old.signal(Signal::SIGTERM);
@@ -376,6 +387,8 @@ fn the_report_of_an_archive_is_incomplete_if_its_run_is() {
     suite.output("run -f run.yaml --target ceph --results artifacts", 0);
     suite.output("merge artifacts -f run.yaml --results merged", 2);
     suite.output("report merged", 0);
+    let junit = runs_in(&suite, "artifacts")[0].join("ceph/junit_01.xml");
+    suite.scratch.write("merged/reports/junit_01.xml", &fs::read_to_string(junit).unwrap());
     archive(&suite, "merged", "all/night.tar.gz");
     suite.output("report all/night.tar.gz --output night.html", 0);
     for page in ["merged.html", "night.html"] {
