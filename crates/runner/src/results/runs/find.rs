@@ -58,10 +58,23 @@ fn newest_unfinished(results_dir: &Path, report_dir: Option<&Path>) -> Result<Ru
             .hint("to resume an incomplete run, give its id; a cancelled run also needs --force")
     })?;
     let candidate = newer.drain(..=index).next_back().expect("the range is not empty");
+    let Some(conflict) = conflict_with_newer(&candidate, &newer, report_dir) else {
+        return Ok(candidate);
+    };
+    let resume = format_command(&["run", "--resume", &candidate.name()], RunAt::Here(results_dir));
+    Err(Error::input(conflict).hint(format!("to finish the older run anyway, use `{resume}`")))
+}
+
+/// Why the result of the unfinished run `candidate` could be taken for that of one of the `newer` runs.
+fn conflict_with_newer(
+    candidate: &RunDirectory,
+    newer: &[RunDirectory],
+    report_dir: Option<&Path>,
+) -> Option<String> {
     let record = |run: &RunDirectory| own::read_expected_results(run.path()).ok().flatten();
-    let old_record = record(&candidate);
-    let report_dir = report_dir.map(resolved).or_else(|| report_dir_of(&candidate));
-    let conflict = newer.iter().rev().find_map(|run| {
+    let old_record = record(candidate);
+    let report_dir = report_dir.map(resolved).or_else(|| report_dir_of(candidate));
+    newer.iter().rev().find_map(|run| {
         let (new, old) = (run.name(), candidate.name());
         let records = old_record.as_ref().zip(record(run));
         let holds = |test: fn(&ExpectedResults, &ExpectedResults) -> bool| {
@@ -79,10 +92,7 @@ fn newest_unfinished(results_dir: &Path, report_dir: Option<&Path>) -> Result<Ru
         } else {
             None
         }
-    });
-    let Some(conflict) = conflict else { return Ok(candidate) };
-    let resume = format_command(&["run", "--resume", &candidate.name()], RunAt::Here(results_dir));
-    Err(Error::input(conflict).hint(format!("to finish the older run anyway, use `{resume}`")))
+    })
 }
 
 fn report_dir_of(run: &RunDirectory) -> Option<PathBuf> {
