@@ -6,9 +6,12 @@ use std::time::Duration;
 
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_ginkgo::compat::SpecDisposition;
+use multibeam_model::SpecState;
+use multibeam_model::event::EventKind;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::run::TargetSpec;
 use multibeam_model::spec_id::SpecId;
+use multibeam_model::spec_text::collapse_white_space;
 use multibeam_pages::short_duration;
 use multibeam_reader::RunResults;
 use multibeam_results::triage::{FailedRound, KnownFailureSpec, PassFailTally};
@@ -77,9 +80,8 @@ pub(super) async fn retry_failed_specs(
         return Ok(plan.into_tallies(None));
     }
     plan.announce_retries(follow_up.notices);
-    let on_result = |index, verdict| plan.report_result(index, verdict, follow_up.notices);
-    let (results, unfinished_reason) =
-        follow_up.run(&plan.targets(), plan.timeout, on_result).await;
+    let on_event = plan.reporter(follow_up.notices);
+    let (results, unfinished_reason) = follow_up.run(&plan.targets(), plan.timeout, on_event).await;
     Ok(plan.evaluate_results(&follow_up, results, unfinished_reason))
 }
 
@@ -142,17 +144,42 @@ impl RetryPlan {
         ));
     }
 
-    /// Reports the verdict of the retry at `index` in [`Self::targets`].
-    pub(super) fn report_result(&self, index: usize, verdict: Verdict, notices: &Notices) {
+    /// Returns a handler for the events of the follow-up run, which reports how each retry has ended.
+    pub(super) fn reporter(&self, notices: &Notices) -> impl FnMut(&EventKind) {
+        let mut skipped = BTreeSet::new();
+        move |event| match event {
+            EventKind::SpecDone {
+                attempt,
+                spec,
+                state: SpecState::Skipped,
+                selected: true,
+                ..
+            } => {
+                skipped.insert((attempt.target, collapse_white_space(spec)));
+            }
+            EventKind::TargetEnded { target, verdict, cause } => {
+                let (name, spec) = self.describe_retry(target.0 as usize);
+                // A target passes with a cause if its before-suite has skipped all specs.
+                let is_skipped = *verdict == Verdict::Passed
+                    && (cause.is_some()
+                        || skipped.contains(&(*target, collapse_white_space(spec))));
+                let result = if is_skipped { "skipped".to_owned() } else { verdict.to_string() };
+                notices.info(format_args!("try {name} {result}: {spec}"));
+            }
+            _ => {}
+        }
+    }
+
+    /// The name and the spec of the retry at `index` in [`Self::targets`].
+    fn describe_retry(&self, index: usize) -> (String, &str) {
         let other = index
             .checked_sub(self.retry_targets.len() * RETRIES_PER_SPEC)
             .and_then(|index| self.cross_cluster_retries().nth(index));
         if let Some((failed, CrossClusterRetry { cluster, .. })) = other {
-            return notices.info(format_args!("try on {cluster} {verdict}: {}", failed.id.text()));
+            return (format!("on {cluster}"), failed.id.text());
         }
         let spec = self.failed_specs[index % self.retry_targets.len()].id.text();
-        let number = index / self.retry_targets.len() + 1;
-        notices.info(format_args!("try {number} of {RETRIES_PER_SPEC} {verdict}: {spec}"));
+        (format!("{} of {RETRIES_PER_SPEC}", index / self.retry_targets.len() + 1), spec)
     }
 
     /// Counts the results of the retries, and returns the findings.

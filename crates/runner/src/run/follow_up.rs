@@ -14,7 +14,6 @@ use multibeam_ginkgo::argv::{SuiteOptions, exact_skip_patterns};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::compat::{Round, repeat_mode};
 use multibeam_model::event::EventKind;
-use multibeam_model::outcome::Verdict;
 use multibeam_model::run::{RunSpec, SuiteSpec, TargetSpec};
 use multibeam_probe::Mode as ProbeMode;
 use multibeam_reader::RunResults;
@@ -149,13 +148,13 @@ impl<'a> FollowUpRun<'a> {
     }
 
     /// Runs `targets`, which may contain duplicates, until they finish, `time_limit` passes, or the user interrupts.
-    /// `on_target_end` gets the index and the verdict of each target. Returns the results and, if the run was stopped
+    /// `on_event` gets the events of the run. Returns the results and, if the run was stopped
     /// early, the reason.
     pub(super) async fn run(
         &self,
         targets: &[TargetSpec],
         time_limit: Duration,
-        on_target_end: impl Fn(usize, Verdict),
+        mut on_event: impl FnMut(&EventKind),
     ) -> (Result<RunResults, Error>, Option<UnfinishedReason>) {
         let Self { control, notices, .. } = self;
         let caller_notices = Notices::clone(notices);
@@ -196,11 +195,7 @@ impl<'a> FollowUpRun<'a> {
                 }
                 () = control.next_request(), if unfinished_reason.is_some() => handle.control().stop_following(),
                 event = handle.next_event() => match event {
-                    Some(Event::Run(event)) => {
-                        if let EventKind::TargetEnded { target, verdict, .. } = event.what {
-                            on_target_end(target.0 as usize, verdict);
-                        }
-                    }
+                    Some(Event::Run(event)) => on_event(&event.what),
                     Some(Event::Stopping { elapsed, limit: time_limit }) if elapsed.as_secs() == 2 => {
                         notices.info(format_args!("the suite is cleaning up, for at most {} s", time_limit.as_secs()));
                     }

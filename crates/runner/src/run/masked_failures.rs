@@ -138,7 +138,7 @@ pub(super) async fn find_failures(
     if recheck_targets.is_empty() {
         return Ok(problems);
     }
-    let (results, None) = follow_up.run(&recheck_targets, Duration::MAX, |_, _| ()).await else {
+    let (results, None) = follow_up.run(&recheck_targets, Duration::MAX, |_| ()).await else {
         return Ok(vec![Problem::new(ProblemKind::TriageUnfinished)]);
     };
     let results = results?;

@@ -7,7 +7,6 @@
 use std::time::Duration;
 
 use multibeam_model::RunId;
-use multibeam_model::event::EventKind;
 use multibeam_probe::Mode as ProbeMode;
 use multibeam_proto::aggregator::v1::{RunState, Verdict};
 use multibeam_proto::coordinator::v1::{ListRunsRequest, SubmitRequest};
@@ -152,7 +151,7 @@ impl<'a> ServiceRetries<'a> {
         let end_request_or_timeout =
             tokio::time::timeout(plan.timeout, control.wait_for_end_request());
         tokio::pin!(end_request_or_timeout);
-        let mut is_cancelled = false;
+        let (mut is_cancelled, mut report) = (false, plan.reporter(notices));
         loop {
             tokio::select! {
                 end_request = &mut end_request_or_timeout, if !is_cancelled => {
@@ -170,11 +169,7 @@ impl<'a> ServiceRetries<'a> {
                 }
                 () = control.next_request(), if is_cancelled => return Ok(()),
                 event = handle.next_event() => match event {
-                    Some(Event::Run(event)) if !is_cancelled => {
-                        if let EventKind::TargetEnded { target, verdict, .. } = event.what {
-                            plan.report_result(target.0 as usize, verdict, notices);
-                        }
-                    }
+                    Some(Event::Run(event)) if !is_cancelled => report(&event.what),
                     Some(_) => {}
                     None => return handle.finish().await.map(drop),
                 },
