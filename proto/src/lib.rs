@@ -4,6 +4,8 @@
 //! from them. That code is checked in, so that builds need no protobuf compiler. Conversions check only that a message
 //! is well-formed, and their errors name the offending field.
 
+#[doc(hidden)]
+pub mod cancelled_runs;
 mod compat;
 mod convert;
 

@@ -353,7 +353,7 @@ impl Candidate {
         let margin = if self.take_over { ROLE_CONFIRMATION_TTL } else { Duration::ZERO };
         task.set_predecessor_lease_margin(margin);
         let unfinished_runs = retry(Backoff::SERVICE, random, || async {
-            let rows = self.ledger.list_runs().await?;
+            let (rows, _) = self.ledger.list_runs().await?;
             takeover::load_unfinished_runs(&self.ledger, rows, &self.host, margin).await
         });
         let unfinished_runs = tokio::select! {

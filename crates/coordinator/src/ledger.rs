@@ -12,6 +12,7 @@ use multibeam_proto::aggregator::v1::{
     AttendRequest, Chunk, ListRunsRequest, ProposeRequest, ProposeResponse, ReadCatalogRequest,
     ReadHistoryRequest, ReadRunRequest, RunRow,
 };
+use multibeam_proto::cancelled_runs::CancelledRuns;
 use multibeam_proto::{LEDGER_OUTAGE_KEY, MAX_MESSAGE_BYTES};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::replicas::Replicas;
@@ -150,10 +151,11 @@ impl Ledger {
         self.aggregators.try_call(read).await
     }
 
-    pub(crate) async fn list_runs(&self) -> Result<Vec<RunRow>, Status> {
+    pub(crate) async fn list_runs(&self) -> Result<(Vec<RunRow>, CancelledRuns), Status> {
         let request = ListRunsRequest { stale: false };
         let read = |server| async move { client(server).list_runs(request).await };
-        Ok(self.aggregators.try_call(read).await?.into_inner().runs)
+        let (metadata, list, _) = self.aggregators.try_call(read).await?.into_parts();
+        Ok((list.runs, CancelledRuns::read(&metadata)))
     }
 }
 

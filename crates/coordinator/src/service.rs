@@ -300,8 +300,8 @@ impl Coordinator for CoordinatorService {
         _request: Request<wire::ListRunsRequest>,
     ) -> Result<Response<wire::ListRunsResponse>, Status> {
         let _ = self.hub.require_active()?;
-        let mut runs = match self.hub.ledger.list_runs().await {
-            Ok(runs) => runs,
+        let (mut runs, cancelled) = match self.hub.ledger.list_runs().await {
+            Ok(list) => list,
             Err(status) => return Err(self.with_hint_for_cancel(status).await),
         };
         // Only this coordinator knows which runs are queued.
@@ -312,7 +312,9 @@ impl Coordinator for CoordinatorService {
                 row.waits_for = Some(behind.0.clone());
             }
         }
-        Ok(Response::new(wire::ListRunsResponse { runs }))
+        let mut response = Response::new(wire::ListRunsResponse { runs });
+        cancelled.write(response.metadata_mut());
+        Ok(response)
     }
 
     async fn status(

@@ -80,7 +80,7 @@ impl RunSync {
         // Ask the hub first, so that a run that ends in between does not look missing.
         let HubRuns { unfinished, abandoned } =
             hub.ask(|reply| HubMessage::ListRuns { reply }).await?;
-        let rows = ledger.list_runs().await?.into_iter();
+        let rows = ledger.list_runs().await?.0.into_iter();
         let (known, mut missing): (Vec<_>, Vec<_>) =
             rows.partition(|row| unfinished.contains(&RunId(row.run.clone())));
         // An abandoned run would fail in the same way again. It waits for a resume or a cancel.

@@ -12,6 +12,7 @@ use multibeam_model::run::RunSpec;
 use multibeam_model::{Epoch, RunId, TargetId};
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::ledger_server::Ledger;
+use multibeam_proto::cancelled_runs::CancelledRuns;
 use multibeam_rt::access::Peer;
 use multibeam_rt::identity::{Identity, Role};
 use tonic::metadata::{MetadataMap, MetadataValue};
@@ -257,10 +258,13 @@ impl Ledger for LedgerService {
     ) -> Result<Response<wire::ListRunsResponse>, Status> {
         let stale = request.into_inner().stale;
         self.ensure_current(stale).await?;
-        let mut runs: Vec<_> =
-            self.ledger.read(|ledger| ledger.runs().map(run_row).collect::<Vec<_>>());
-        runs.sort_by_key(|run| run.created_ns);
-        Ok(with_stale_flag(wire::ListRunsResponse { runs }, stale))
+        let row = |record: &RunRecord| (run_row(record), record.cancelled.is_some());
+        let mut rows = self.ledger.read(|ledger| Vec::from_iter(ledger.runs().map(row)));
+        rows.sort_by_key(|(run, _)| run.created_ns);
+        let (runs, cancelled): (_, Vec<_>) = rows.into_iter().unzip();
+        let mut response = with_stale_flag(wire::ListRunsResponse { runs }, stale);
+        CancelledRuns::new(&cancelled).write(response.metadata_mut());
+        Ok(response)
     }
 }
 

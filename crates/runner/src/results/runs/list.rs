@@ -3,6 +3,7 @@
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
 use multibeam_proto::aggregator::v1::{RunRow, RunState as StateCode, Verdict as VerdictCode};
+use multibeam_proto::cancelled_runs::CancelledRuns;
 use multibeam_proto::coordinator::v1::ListRunsRequest;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_reader::own::all_run_directories;
@@ -111,14 +112,17 @@ pub async fn list_run_summaries(
 #[doc(hidden)]
 pub async fn list_remote_run_summaries(channel: Endpoints) -> Result<Vec<RunListEntry>, Error> {
     let runs = CoordinatorClient::new(channel).list_runs(ListRunsRequest {}).await?;
-    Ok(runs.into_inner().runs.into_iter().map(remote_entry).collect())
+    let cancelled = CancelledRuns::read(runs.metadata());
+    let rows = runs.into_inner().runs.into_iter().enumerate();
+    Ok(rows.map(|(row, run)| remote_entry(run, cancelled.contains(row))).collect())
 }
 
-fn remote_entry(run: RunRow) -> RunListEntry {
+fn remote_entry(run: RunRow, is_cancelled: bool) -> RunListEntry {
     let state = match run.state() {
         StateCode::Queued => RunState::Queued,
         StateCode::Running => RunState::Running,
         StateCode::Cancelling => RunState::Cancelling,
+        StateCode::Ended if is_cancelled => RunState::Cancelled,
         StateCode::Ended => RunState::Ended,
         StateCode::Unspecified => RunState::Unknown,
     };
