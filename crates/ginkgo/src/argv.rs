@@ -16,6 +16,7 @@ use std::time::Duration;
 use thiserror::Error;
 
 pub use flake::flake_attempts;
+pub(crate) use patterns::compact_skip_patterns;
 pub use patterns::{exact_skip_patterns, quote_meta};
 
 pub use self::filters::Filters;

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::argv::{ArgvError, exact_skip_patterns};
+use crate::argv::{ArgvError, MAX_ARGUMENT_BYTES, compact_skip_patterns, exact_skip_patterns};
 use crate::dryrun::{DryRun, PreRunStats, Selection};
 use crate::probe::ProbeOutcome;
 use crate::serial::{self, AdjacentSpecPairs};
@@ -307,7 +307,11 @@ impl Catalog {
         groups_to_run: &BTreeSet<SerialIndex>,
     ) -> Result<Vec<String>, ArgvError> {
         let texts = self.serial_texts_to_skip(groups_to_run);
-        exact_skip_patterns(&self.suite_description, texts.iter().map(String::as_str))
+        let texts = Vec::from_iter(texts.iter().map(String::as_str));
+        if texts.iter().map(|text| text.len()).sum::<usize>() > MAX_ARGUMENT_BYTES {
+            return compact_skip_patterns(&self.suite_description, &texts);
+        }
+        exact_skip_patterns(&self.suite_description, texts)
     }
 
     /// Parallel groups that the patterns of [`Self::skip_all_serial_but`] also match, because one of their

@@ -1,7 +1,7 @@
 //! Prepares a run's targets (the configurations under test). Each worker independently builds a catalog, the list of
 //! its suite's specs, and may serve a target only if its suite matches the one chosen for that target.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
@@ -24,6 +24,10 @@ use crate::catalog::ReceivedCatalog;
 use crate::clock::wall_time;
 use crate::effects::Effect;
 use crate::plan::{has_mostly_guessed_durations, specs_of_group};
+
+/// The limit for the names of a target's serial specs, in which a common beginning counts once. By default, Linux
+/// allows 2 MiB for all arguments and variables of a process.
+const MAX_SERIAL_NAME_BYTES: usize = 1_900_000;
 
 /// The typical number of busy processes with `processes: auto`, for the first estimate.
 const TYPICAL_AUTO_PROCESSES: u32 = 20;
@@ -167,6 +171,9 @@ impl ActiveRun {
         if let Err(reason) = self.check_suite_version(target, &catalog) {
             return self.refuse_target(target, reason.to_string(), now);
         }
+        if let Err(reason) = self.check_serial_names(target, &catalog) {
+            return self.refuse_target(target, reason, now);
+        }
         if self.spec.certified {
             self.warn_of_hardcoded_settings(target, &catalog);
         }
@@ -174,6 +181,25 @@ impl ActiveRun {
         self.queue_effect(Effect { decisions: vec![decision], ..Effect::default() });
         self.set_priority_order(target, &catalog, priority_order);
         self.schedule_target(target, catalog, now);
+    }
+
+    /// Checks that the serial specs can be divided over a target's clusters. Process 1 gets the names of those that it
+    /// must leave out as arguments.
+    fn check_serial_names(&self, target: TargetId, catalog: &Catalog) -> Result<(), String> {
+        if self.spec.targets.get(target.0 as usize).is_none_or(|target| target.clusters.len() < 2) {
+            return Ok(());
+        }
+        let patterns = catalog.skip_all_serial_but(&BTreeSet::new());
+        match patterns.map(|patterns| patterns.iter().map(String::len).sum()) {
+            Ok(0..=MAX_SERIAL_NAME_BYTES) => Ok(()),
+            Ok(bytes) => Err(format!(
+                "the serial specs cannot be divided over clusters: expected at most {MAX_SERIAL_NAME_BYTES} bytes of \
+                 names, got {bytes} (hint: select fewer serial specs, or give the target one cluster)"
+            )),
+            Err(error) => Err(format!(
+                "the serial specs cannot be divided over clusters: {error} (hint: give the target one cluster)"
+            )),
+        }
     }
 
     /// Tells the scheduler which groups of specs start first. A target that runs one spec at a time keeps Ginkgo's

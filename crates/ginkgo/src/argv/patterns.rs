@@ -41,6 +41,35 @@ pub fn exact_skip_patterns<'a>(
     Ok(patterns)
 }
 
+/// Like [`exact_skip_patterns`] for `texts` that are sorted and distinct, but writes a common beginning only once. All
+/// arguments of a process together are limited, and the names of specs mostly consist of those of their containers.
+pub(crate) fn compact_skip_patterns(
+    suite_description: &str,
+    texts: &[&str],
+) -> Result<Vec<String>, ArgvError> {
+    if texts.len() <= MAX_TEXTS_PER_PATTERN {
+        let pattern = format!("^{} {}$", quote_meta(suite_description), prefix_tree(texts));
+        if "--ginkgo.skip=".len() + pattern.len() <= MAX_ARGUMENT_BYTES {
+            return Ok(vec![pattern]);
+        } else if texts.len() == 1 {
+            return Err(too_long_error(&pattern));
+        }
+    }
+    let (left, right) = texts.split_at(texts.len() / 2);
+    let left = compact_skip_patterns(suite_description, left)?;
+    Ok([left, compact_skip_patterns(suite_description, right)?].concat())
+}
+
+/// A pattern for sorted and distinct `texts`, such as `ab(?:|c|d(?:e|f))`.
+fn prefix_tree(texts: &[&str]) -> String {
+    let [first, .., last] = texts else { return quote_meta(&texts.concat()) };
+    let shared = first.chars().zip(last.chars()).take_while(|(a, b)| a == b);
+    let length = shared.map(|(character, _)| character.len_utf8()).sum();
+    let rests = Vec::from_iter(texts.iter().map(|text| &text[length..]));
+    let branches = rests.chunk_by(|a, b| a.chars().next() == b.chars().next()).map(prefix_tree);
+    format!("{}(?:{})", quote_meta(&first[..length]), Vec::from_iter(branches).join("|"))
+}
+
 /// Escapes text like Go's `regexp.QuoteMeta`, and also escapes NUL, which arguments cannot contain. Invalid UTF-8 needs
 /// no handling: Ginkgo's JSON replaces each invalid byte with U+FFFD, which matches that byte in a Go pattern.
 pub fn quote_meta(text: &str) -> String {
@@ -56,4 +85,27 @@ pub fn quote_meta(text: &str) -> String {
         }
     }
     out
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::btree_set;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_compact_pattern_matches_exactly_its_texts(
+            texts in btree_set("[aäö|(]{0,4}", 1..30),
+            other in "[aäö|(]{0,4}",
+        ) {
+            let sorted = Vec::from_iter(texts.iter().map(String::as_str));
+            let patterns = compact_skip_patterns("s.", &sorted).unwrap();
+            let regex = regex::Regex::new(&patterns.join("|")).unwrap();
+            for text in texts.iter().chain([&other]) {
+                prop_assert_eq!(regex.is_match(&format!("s. {text}")), texts.contains(text));
+            }
+        }
+    }
 }
