@@ -94,6 +94,7 @@ pub fn verify_certifiability(
         _ if !run.requests_certification() && has_mixed_builds(evidence) => {
             Some("its clusters run different builds".to_owned())
         }
+        _ if has_programmatic_focus(evidence) => Some("its suite focuses specs itself".to_owned()),
         (None, Some(outcome::Verdict::Passed)) => None,
         _ if verification.verdict == Verdict::NotVerified => None,
         (None, Some(verdict)) => Some(format!("its verdict is {verdict}")),
@@ -103,6 +104,12 @@ pub fn verify_certifiability(
         verification.add_violation(Rule::RunDry, obstacle);
     }
     verification
+}
+
+fn has_programmatic_focus(evidence: &Evidence) -> bool {
+    let focus =
+        evidence.parsed_junit().and_then(|(_, junit)| junit.property("SuiteHasProgrammaticFocus"));
+    focus.is_some_and(|(value, _)| value == "true")
 }
 
 /// Whether the log names several versions of the API server. This cannot happen in a run that requests certification,
@@ -245,24 +252,28 @@ pub(crate) fn read_certification_answers(directory: &Path) -> Vec<CertificationA
 pub(crate) fn record_certification_answers(run: &mut RunJson, directory: &Path) {
     let answers = certification_answers(run, directory, Vec::new());
     run.require_certification_request(!answers.iter().any(CertificationAnswer::is_certifiable));
-    run.not_certifiable.retain(|reason| {
-        !reason.contains(NOT_CERTIFIABLE_HEADLINE) && !reason.contains(UNKNOWN_HEADLINE)
-    });
     run.notes.retain(|note| !note.ends_with(REQUIRED_TESTS_UNKNOWN_NOTE));
     for answer in answers {
         let with_target_prefix = |text: &str| format!("{}: {text}", answer.target);
-        // `not_certifiable` may already have a reason for this target, from its verdict or a setting.
-        if !answer.is_certifiable()
-            && !run.not_certifiable.iter().any(|reason| reason.starts_with(&with_target_prefix("")))
-        {
-            let details = answer.details().join("; ");
+        // A verdict or a setting of the target is a reason that stays. Otherwise the answer is the only reason.
+        let target = run.targets.iter().find(|target| target.name == answer.target);
+        if let Some(target) = target.filter(|target| !has_fixed_obstacle(run, target)) {
+            run.not_certifiable.retain(|reason| target.strip_name_prefix(reason).is_none());
+            let reason = format!("{}: {}", answer.headline(), answer.details().join("; "));
             run.not_certifiable
-                .push(with_target_prefix(&format!("{}: {details}", answer.headline())));
+                .extend((!answer.is_certifiable()).then(|| with_target_prefix(&reason)));
         }
         if answer.verification.as_ref().is_some_and(VerificationReport::uses_suite_list) {
             run.notes.push(with_target_prefix(REQUIRED_TESTS_UNKNOWN_NOTE));
         }
     }
+}
+
+/// Whether `run.json` names an obstacle of this target that no list of required tests can remove.
+fn has_fixed_obstacle(run: &RunJson, target: &TargetJson) -> bool {
+    target.verdict != Some(outcome::Verdict::Passed)
+        || Shard::from_labels(&target.labels).is_some()
+        || run.skips_idle_waits_in(target)
 }
 
 #[cfg(test)]
