@@ -10,8 +10,10 @@ use multibeam_conformance::log::Component;
 use multibeam_conformance::{Evidence, Verdict, VerificationReport};
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::markdown::{cell, code, code_block};
+use multibeam_model::status::RunStatus;
 use multibeam_results::compat::REQUIRED_TESTS_UNKNOWN_NOTE;
 use multibeam_results::run_json::{LostAttemptJson, RunJson, SuiteJson, TargetJson};
+use multibeam_results::summary::{RunState, Summary};
 use multibeam_text::release::Tag;
 
 use crate::paths::{strip_directories_from_value, without_directories};
@@ -201,8 +203,11 @@ fn write_run_details(out: &mut String, inputs: &ReadmeInputs<'_>, suite: &SuiteJ
         );
     }
     if let Some(specs) = &target.specs {
-        let states: Vec<String> =
-            specs.states.iter().map(|(state, count)| format!("{count} {state}")).collect();
+        let run = RunJson { targets: vec![target.clone()], ..inputs.run.clone() };
+        let summary =
+            Summary::from_run_json(&run, RunState::from_run_json(&run), &RunStatus::default());
+        let counts = summary.counts().labeled().into_iter().filter(|(_, count)| *count > 0);
+        let states = Vec::from_iter(counts.map(|(label, count)| format!("{count} {label}")));
         let selected = format!("{} in the suite, {} selected", specs.total, specs.selected);
         row("specs", format!("{selected}: {}", states.join(", ")));
     }

@@ -13,6 +13,13 @@ use crate::spec::SpecState;
 pub const SKIPPED_AFTER_CRASH_MESSAGE: &str =
     "Spec skipped because an earlier spec in its group ended the process";
 
+/// Ginkgo's message for a spec that a failure in its Ordered container has kept from running.
+pub const HELD_BACK_MESSAGE: &str =
+    "Spec skipped because an earlier spec in an ordered container failed";
+
+/// The reason for the failure of a suite whose specs have all passed, but whose target has not.
+pub const UNFINISHED_SUITE_REASON: &str = "the run did not finish the suite";
+
 /// Message prefix for a spec that the run never reached.
 const NOT_RUN_PREFIX: &str = "not run: ";
 
@@ -95,7 +102,7 @@ pub fn not_run_message(reason: &str) -> String {
 /// Whether Multibeam, rather than Ginkgo, wrote this reason for a suite's failure. If so, the report is known to list
 /// every selected spec, including those that did not run.
 pub fn is_multibeam_reason(reason: &str) -> bool {
-    [NOT_RUN_PREFIX, " lost for good", " failed outside of specs"]
+    [NOT_RUN_PREFIX, " lost for good", " failed outside of specs", UNFINISHED_SUITE_REASON]
         .iter()
         .any(|phrase| reason.contains(phrase))
 }

@@ -4,6 +4,8 @@
 //! A spec report has three forms: [`SpecSummary`] (small, and kept in memory for every spec), the original bytes, and
 //! [`SpecReport`] (complete, and in memory only while the spec is rendered).
 
+#[doc(hidden)]
+pub mod amend;
 pub mod cut;
 pub mod duration;
 mod enums;

@@ -1,18 +1,19 @@
 //! Selects and orders the entries of a target's report. This is a pure function of the run's record and the suite's
 //! spec groups.
 //!
-//! Every selected spec appears exactly once, with the best report of any attempt. Suite nodes (such as `BeforeSuite`)
+//! Every selected spec appears exactly once, with the report of its ending. Suite nodes (such as `BeforeSuite`)
 //! come from every session (Ginkgo run on one cluster) that was not lost. Entries are in Ginkgo's order: for each
 //! session, the reports of process 1, then those of the other processes in the order in which they ended. Specs without
 //! a report come last, in group order. Unselected specs are not included.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use multibeam_model::command::SuiteNode;
+use multibeam_model::ending::SpecEnding;
 use multibeam_model::outcome::Verdict;
 pub use multibeam_model::plan::PlannedGroup;
 use multibeam_model::record::{
-    AttemptRecord, AttemptState, GroupRecord, PayloadRef, ReportRecord, RunRecord, TargetEnd,
+    AttemptRecord, AttemptState, EndedSpec, PayloadRef, ReportRecord, RunRecord, TargetEnd,
     TargetRecord,
 };
 use multibeam_model::{
@@ -56,7 +57,7 @@ pub enum MergedEntry {
         /// The spec's report.
         payload: PayloadRef,
     },
-    /// A spec without a report, whose group started but was lost and will not be retried.
+    /// A spec without a report, which was running when its attempt was lost, and will not be retried.
     Interrupted {
         /// The spec.
         spec: SpecIndex,
@@ -72,7 +73,7 @@ pub enum MergedEntry {
         /// The spec.
         spec: SpecIndex,
     },
-    /// A spec whose group never started.
+    /// A spec that never started.
     NotRun {
         /// The spec.
         spec: SpecIndex,
@@ -167,103 +168,35 @@ fn merge_with(
             missing.extend(group.selected.iter().copied().map(not_run));
             continue;
         };
-        let (mut best, unfinished) = (
-            group_record.best_reports(),
-            unfinished_attempt(group_record, record, shows_provisional),
-        );
-        let is_incomplete = record.end.as_ref().is_some_and(|end| end.verdict > Verdict::Failed);
-        let lost_retry = is_incomplete.then(|| run.unresolved_loss(group_record)).flatten();
-        let mut interrupted = BTreeSet::new();
-        if let Some((attempt, _)) = lost_retry {
-            interrupted =
-                specs_interrupted_by_lost_retry(group_record, attempt, &group.selected, &mut best);
-        }
-        let id =
-            |attempt: &AttemptRecord| AttemptId { target, group: group.id, number: attempt.number };
-        for &spec in &group.selected {
-            let lost = |attempt: &AttemptRecord, cause: &LossCause| MergedEntry::Interrupted {
-                spec,
-                attempt: id(attempt),
-                process: attempt.process,
-                cause: cause.clone(),
-            };
-            let report = best.get(&spec).copied().or_else(|| {
-                let (attempt, _) = unfinished.as_ref()?;
-                Some((*attempt, find_report(attempt, spec)?))
-            });
-            match (report, lost_retry, &unfinished) {
-                (_, Some((attempt, cause)), _) if interrupted.contains(&spec) => {
-                    missing.push(lost(attempt, cause));
+        let unfinished = run.unfinished_attempt(record, group_record, shows_provisional);
+        let origin = |attempt: &AttemptRecord| {
+            (AttemptId { target, group: group.id, number: attempt.number }, attempt.process)
+        };
+        for EndedSpec { spec, ending, attempt, report } in
+            group_record.endings(&group.selected, unfinished)
+        {
+            match (ending, attempt, report) {
+                (SpecEnding::Lost, Some(lost), _) => {
+                    let cause = match (&group_record.given_up, &lost.state) {
+                        (Some(cause), _) | (None, AttemptState::Lost(cause)) => cause.clone(),
+                        // A coordinator that was killed together with its workers can leave live attempts behind.
+                        _ => LossCause::Killed,
+                    };
+                    let (attempt, process) = origin(lost);
+                    missing.push(MergedEntry::Interrupted { spec, attempt, process, cause });
                 }
-                (Some((attempt, &ReportRecord { state, payload, .. })), ..) => {
-                    let (attempt, process) = (id(attempt), attempt.process);
+                (_, Some(attempt), Some(&ReportRecord { state, payload, .. })) => {
+                    let (attempt, process) = origin(attempt);
                     let item = MergedEntry::Spec { spec, attempt, process, state, payload };
                     reported.insert(payload, (process, item));
                 }
-                (None, _, Some((attempt, Some(cause)))) => missing.push(lost(attempt, cause)),
-                (None, ..) => missing.push(not_run(spec)),
+                _ => missing.push(not_run(spec)),
             }
         }
     }
     let mut items = in_ginkgo_order(reported);
     items.append(&mut missing);
     summarize(items)
-}
-
-/// Specs that skipped themselves are retried on another cluster; `lost` is such a retry that was lost. Returns the
-/// specs to report as interrupted: the skipped specs that did not pass in the retry or, if all passed, the spec that
-/// was running when the retry was lost. Also updates `best`, replacing skips with the retry's passes.
-fn specs_interrupted_by_lost_retry<'a>(
-    group: &GroupRecord,
-    lost: &'a AttemptRecord,
-    specs: &[SpecIndex],
-    best: &mut BTreeMap<SpecIndex, (&'a AttemptRecord, &'a ReportRecord)>,
-) -> BTreeSet<SpecIndex> {
-    let passed = |spec| find_report(lost, spec).filter(|report| report.state == SpecState::Passed);
-    let skipped = group.unresolved_skips();
-    let interrupted =
-        BTreeSet::from_iter(skipped.iter().copied().filter(|spec| passed(*spec).is_none()));
-    let has_failed = |spec| best.get(spec).is_some_and(|(_, report)| report.state.is_failure());
-    let running =
-        specs.iter().find(|spec| find_report(lost, **spec).is_none() && !has_failed(spec));
-    let interrupted = match running {
-        _ if !interrupted.is_empty() || skipped.is_empty() => interrupted,
-        Some(running) => BTreeSet::from([*running]),
-        None => return skipped,
-    };
-    best.extend(skipped.into_iter().filter_map(|spec| Some((spec, (lost, passed(spec)?)))));
-    interrupted
-}
-
-/// Returns the attempt to report for those specs of a group that have no final report, with the cause of the attempt's
-/// loss. The cause is `None` if the worker shut down cleanly. Returns `None` if the group never started or may still
-/// run.
-fn unfinished_attempt<'a>(
-    group: &'a GroupRecord,
-    target: &TargetRecord,
-    shows_provisional: bool,
-) -> Option<(&'a AttemptRecord, Option<LossCause>)> {
-    if let Some(sealed) = group.sealed() {
-        return Some((sealed, Some(LossCause::Killed)));
-    }
-    if let Some(stopped) = group.provisional_attempt().filter(|_| shows_provisional) {
-        return Some((stopped, None));
-    }
-    let last = group.last_started_attempt()?;
-    let cause = match (&group.given_up, &last.state) {
-        (Some(cause), _) | (None, AttemptState::Lost(cause)) => cause.clone(),
-        // A coordinator that was killed together with its workers can leave live attempts behind.
-        _ => LossCause::Killed,
-    };
-    // While the target is open, another attempt may still be made.
-    (group.given_up.is_some() || target.end.is_some()).then_some((last, Some(cause)))
-}
-
-/// Finds a spec's report in an unfinished attempt. A skip counts only if the spec called `Skip()` (`explained`); any
-/// other skip means that the process never reached the spec.
-fn find_report(attempt: &AttemptRecord, spec: SpecIndex) -> Option<&ReportRecord> {
-    let never_reached = |r: &ReportRecord| r.state == SpecState::Skipped && !r.explained;
-    attempt.received.values().find(|report| report.spec == spec && !never_reached(report))
 }
 
 /// Whether `BeforeSuite` skipped the whole suite, so that its specs count as skipped rather than not run. Only in that

@@ -10,6 +10,8 @@ pub mod command;
 #[doc(hidden)]
 pub mod compat;
 pub mod counted;
+#[doc(hidden)]
+pub mod ending;
 pub mod event;
 pub mod github;
 #[doc(hidden)]

@@ -4,6 +4,7 @@
 //! A group is a single spec or an Ordered container, and an attempt is one execution of a group. A session is one
 //! Ginkgo run on one cluster.
 
+mod endings;
 mod provisional;
 mod reports;
 mod results;
@@ -23,6 +24,8 @@ use crate::link::SessionFact;
 use crate::outcome::{LossCause, NotRunCause, SpecState, Verdict};
 use crate::time::Timestamp;
 
+#[doc(hidden)]
+pub use endings::EndedSpec;
 pub use reports::Reports;
 #[doc(hidden)]
 pub use results::SKIP_RETRY_FORMAT;

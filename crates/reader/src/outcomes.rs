@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use multibeam_model::outcome::LossCause;
 use multibeam_model::spec_text::collapse_white_space;
 use multibeam_results::run_json::{RunJson, TargetJson, timestamp_from_go};
 use multibeam_results::summary::Interruption;
@@ -37,13 +36,11 @@ pub struct Target {
     pub took: BTreeMap<String, Duration>,
 }
 
-/// The specs whose last allowed attempt was cut short by the loss of its process, worker, or cluster. Attempts with the
-/// cause [`LossCause::Killed`] are excluded. Whitespace in the names is collapsed.
+/// The specs that were running when their last allowed attempt lost its process, worker, or cluster. A forced cancel
+/// loses no spec. Whitespace in the names is collapsed.
 #[must_use]
 pub fn lost_specs(target: &TargetJson) -> BTreeSet<String> {
-    let killed = LossCause::Killed.to_string();
-    let lost = target.lost_attempts.iter().filter(|lost| lost.last && lost.cause != killed);
-    lost.flat_map(|lost| &lost.specs).map(|spec| collapse_white_space(spec)).collect()
+    target.lost_specs().map(|(spec, _)| collapse_white_space(spec)).collect()
 }
 
 /// If a spec failed only because the run was stopped or cancelled, changes its outcome to [`Outcome::Interrupted`].

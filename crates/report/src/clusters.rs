@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use multibeam_model::compat::Round;
 use multibeam_model::run::RunMode;
 use multibeam_model::spec_text::collapse_white_space;
+use multibeam_results::run_json::{LostAttemptJson, SessionJson};
 use multibeam_results::summary::Interruption;
 use multibeam_results::triage::UncheckedSkips;
 use multibeam_results::{RunJson, TargetJson};
@@ -49,15 +50,28 @@ pub struct ClusterRow {
     has_run_suite: bool,
 }
 
-/// The cluster on which a spec or suite node ran. Relies on the report listing specs in the order of their sessions
-/// (Ginkgo runs, each on one cluster).
-pub(crate) fn cluster_of<'a>(target: &'a TargetJson, execution: &SpecExecution) -> Option<&'a str> {
+/// A failure of a spec in another attempt than the one whose report is shown.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FurtherFailure {
+    pub(crate) name: String,
+    /// The index of the spec's report in its file.
+    pub(crate) position: usize,
+    /// The number of the failure's session, minus that of the report's session.
+    pub(crate) session_offset: i64,
+}
+
+/// The session (Ginkgo run on one cluster) of the report at `position`. A file lists reports in the order of sessions.
+fn session_at(target: &TargetJson, position: usize) -> Option<&SessionJson> {
     let mut end = 0_usize;
-    let session = target.sessions.iter().find(|session| {
+    target.sessions.iter().find(|session| {
         end = end.saturating_add(session.reports.unwrap_or_default());
-        execution.position < end
-    });
-    session.map(|session| session.cluster.as_str())
+        position < end
+    })
+}
+
+/// The cluster on which a spec or suite node ran.
+pub(crate) fn cluster_of<'a>(target: &'a TargetJson, execution: &SpecExecution) -> Option<&'a str> {
+    session_at(target, execution.position).map(|session| session.cluster.as_str())
 }
 
 impl ClusterBreakdown {
@@ -124,6 +138,21 @@ impl ClusterBreakdown {
         }
     }
 
+    /// Counts a spec's failure for each cluster on which it happened.
+    pub fn count_further_failures(&mut self, target: &TargetJson, failures: &[FurtherFailure]) {
+        for FurtherFailure { name, position, session_offset } in failures {
+            let shown = session_at(target, *position).map(|session| i64::from(session.session));
+            let number = shown.and_then(|shown| shown.checked_add(*session_offset));
+            let session = target.sessions.iter().find(|other| Some(other.session.into()) == number);
+            let row = session.and_then(|session| {
+                self.clusters.iter_mut().find(|row| row.name == session.cluster)
+            });
+            if let Some(row) = row {
+                row.failed += u32::from(row.failures.insert(collapse_white_space(name)));
+            }
+        }
+    }
+
     /// The clusters on which a spec or suite node failed.
     #[must_use]
     pub fn failing_clusters(&self, name: &str) -> Vec<&str> {
@@ -184,13 +213,10 @@ impl ClusterRow {
                 (ran.how == ExecutionOutcome::Failed).then(|| collapse_white_space(&ran.name)),
             );
         }
-        for lost in target.lost_attempts.iter().filter(|lost| lost.cluster.as_deref() == Some(name))
-        {
-            row.lost += 1;
-            row.failures.extend(
-                lost.specs.iter().filter(|_| lost.last).map(|spec| collapse_white_space(spec)),
-            );
-        }
+        let is_here = |lost: &LostAttemptJson| lost.cluster.as_deref() == Some(name);
+        row.lost = target.lost_attempts.iter().map(|lost| u32::from(is_here(lost))).sum();
+        let lost_specs = target.lost_specs().filter(|(_, lost)| is_here(lost));
+        row.failures.extend(lost_specs.map(|(spec, _)| collapse_white_space(spec)));
         let has_session =
             target.sessions.iter().any(|entry| entry.cluster == name && entry.lost != Some(true));
         row.has_run_suite = row.executed_count() > 0 || has_session && !has_failed_suite_node;
@@ -221,7 +247,8 @@ mod tests {
     /// The breakdown of three clusters: `east` and `west` with these results, and `north` without any.
     fn by_cluster(east: &[ExecutionOutcome], west: &[ExecutionOutcome]) -> ClusterBreakdown {
         let target = serde_json::from_value(json!({
-            "name": "t", "dir": "t", "labels": {}, "clusters": ["east", "west", "north"], "failures": [],
+            "name": "t", "dir": "t", "labels": {}, "clusters": ["east", "west", "north"],
+            "failures": [{"spec": "gone", "state": "interrupted", "cause": "lost"}],
             "sessions": [
                 {"session": 1, "cluster": "east", "reports": east.len()},
                 {"session": 2, "cluster": "west", "reports": west.len()},

@@ -29,7 +29,7 @@ use multibeam_text::internal::to_sentence;
 use multibeam_text::shorten;
 
 use crate::causes::{Cause, FailureCategory, group_failures_by_cause};
-use crate::clusters::ClusterBreakdown;
+use crate::clusters::{ClusterBreakdown, FurtherFailure};
 use crate::compat;
 pub use crate::compat::{page, page_with_plugins};
 use crate::input::Run;
@@ -54,6 +54,8 @@ pub struct TargetDetails {
     /// A description of the list of required conformance tests that was used, including its source; empty if there is
     /// none.
     pub required_test_lists: Vec<String>,
+    /// The failures in other attempts than those whose reports are shown.
+    pub further_failures: Vec<Vec<FurtherFailure>>,
 }
 
 /// Renders the HTML report from test reports alone, without the live status or triage data of a run directory.

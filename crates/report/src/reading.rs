@@ -7,6 +7,7 @@ use multibeam_compare::message::{mask_variable_parts, without_colours};
 use multibeam_compare::report::{add, finish_target, spec_name};
 use multibeam_evidence::message::condense_object_dumps;
 use multibeam_ginkgo::render::{MemorySource, ReportSource as _};
+use multibeam_ginkgo::report::amend::further_failure_offsets;
 use multibeam_ginkgo::report::{
     Location, ReportError, SpecReport, SpecSummary, SuiteHeader, read_reports,
 };
@@ -14,6 +15,7 @@ use multibeam_ginkgo::spec::SpecState;
 use multibeam_reader::roster::SpecRoster;
 use serde_json::value::RawValue;
 
+use crate::clusters::FurtherFailure;
 pub use crate::compat::reading_names::*;
 use crate::log::{Event, Log, Step, parse_printed_events, spec_log, spec_steps, unix_nanos};
 use crate::page::formatting::format_duration;
@@ -144,16 +146,25 @@ pub(crate) fn read_memory(report: &MemorySource) -> Result<ReportedResults, Repo
 /// # Errors
 /// If the input cannot be read, or is not a report.
 pub fn read(report: impl Read) -> Result<ReportedResults, ReportError> {
-    Ok(read_with_roster(report)?.0)
+    Ok(read_with_extras(report)?.0)
 }
 
-/// Like [`read`], but also returns the list of all the suite's specs ([`SpecRoster`]), including those that did not
-/// run.
+/// What a report says beyond its [`ReportedResults`].
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct ReportExtras {
+    /// All the suite's specs, including those that did not run.
+    pub roster: SpecRoster,
+    /// The failures in other attempts than those whose reports the file has.
+    pub further_failures: Vec<FurtherFailure>,
+}
+
+/// Like [`read`], but also returns the [`ReportExtras`].
 ///
 /// # Errors
 /// As [`read`].
 #[doc(hidden)]
-pub fn read_with_roster(report: impl Read) -> Result<(ReportedResults, SpecRoster), ReportError> {
+pub fn read_with_extras(report: impl Read) -> Result<(ReportedResults, ReportExtras), ReportError> {
     let (mut collector, mut roster) = (ReportCollector::default(), SpecRoster::default());
     let suites = read_reports(report, |raw: Box<RawValue>| {
         match SpecSummary::parse(raw.get().as_bytes()) {
@@ -165,19 +176,21 @@ pub fn read_with_roster(report: impl Read) -> Result<(ReportedResults, SpecRoste
             Err(error) => collector.record_error(error),
         }
     })?;
+    let further_failures = std::mem::take(&mut collector.further_failures);
     let mut reported = collector.finish()?;
     finish_target(&mut reported.outcomes);
     roster.add_suites(&suites);
     let mut suites = suites.into_iter();
     reported.suite = suites.next();
     reported.more_suites = suites.collect();
-    Ok((reported, roster))
+    Ok((reported, ReportExtras { roster, further_failures }))
 }
 
 /// Accumulates results while a report is streamed.
 #[derive(Default)]
 pub(crate) struct ReportCollector {
     reported: ReportedResults,
+    further_failures: Vec<FurtherFailure>,
     position: usize,
     /// The total size of the retained logs.
     log_bytes: usize,
@@ -190,13 +203,23 @@ impl ReportCollector {
     /// Records the times of the next spec, and its details if it failed.
     pub(crate) fn record_spec(&mut self, summary: &SpecSummary, raw: &RawValue) {
         self.add_execution(summary, self.position);
-        self.position += 1;
         if summary.state.is_failure() {
             match SpecReport::parse(raw.get().as_bytes()) {
-                Ok(report) => self.add_failure(spec_name(summary), &report),
+                Ok(report) => {
+                    let (name, position) = (spec_name(summary), self.position);
+                    self.further_failures.extend(further_failure_offsets(&report).map(
+                        |session_offset| FurtherFailure {
+                            name: name.clone(),
+                            position,
+                            session_offset,
+                        },
+                    ));
+                    self.add_failure(name, &report);
+                }
                 Err(error) => self.record_error(error),
             }
         }
+        self.position += 1;
     }
 
     fn record_error(&mut self, error: ReportError) {

@@ -1,12 +1,11 @@
 //! Recovers information that has no field of its own in `run.json` (the run's summary) or `triage.json` (retries and
 //! known failures), by parsing the messages and names in those files. The wording of every Multibeam release is
-//! accepted.
+//! accepted. The wordings in this module are part of the stored format, and must not change.
 //!
 //! A *target* is one cluster configuration under test. *Certification* is CNCF conformance certification.
 
 mod methods;
 
-use multibeam_model::LossCause;
 use multibeam_model::compat::{Round, idle_waits, is_repeat_mode};
 use multibeam_model::outcome::NotRunCause;
 
@@ -33,10 +32,10 @@ pub(crate) fn parse_cause(text: &str) -> NotRunCause {
     if text == STOPPED_CAUSE { NotRunCause::Cancelled } else { NotRunCause::of_text(text) }
 }
 
-/// Whether a target's `cause` mentions a stop or a cancellation. This searches for substrings, because a merged run
-/// concatenates the causes of its CI jobs.
-pub(crate) fn mentions_stop_or_cancel(cause: &str) -> bool {
-    cause.contains(STOPPED_CAUSE) || cause.contains(&NotRunCause::Cancelled.to_string())
+/// Whether the `cause` of a target in a run that version 0.7 or older has merged says that one of its CI jobs was
+/// stopped. Later versions give such a target no end time.
+pub(crate) fn mentions_stop(cause: &str) -> bool {
+    cause.contains("the run was stopped")
 }
 
 impl Summary<'_> {
@@ -54,9 +53,9 @@ impl Summary<'_> {
     }
 }
 
-/// Whether `cause`, the stored reason why a spec's attempt has no result, is the text of [`LossCause::Killed`].
+/// Whether a failure's `cause` is what version 0.7 or older wrote for a forced cancel. Later versions write no cause.
 pub(crate) fn is_forced_stop(cause: &str) -> bool {
-    cause == LossCause::Killed.to_string()
+    cause == "the run was stopped by force"
 }
 
 /// The problems in an older `triage.json`, which stores them only as messages.

@@ -12,6 +12,7 @@ use multibeam_model::run::RunMode;
 use multibeam_model::{SpecState, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use crate::compat::is_forced_stop;
 pub use crate::compat::run_json_names::*;
 use crate::layout::is_single_path_component;
 
@@ -181,7 +182,7 @@ pub struct SpecStateJson {
     pub spec: String,
     /// The spec's final state.
     pub state: SpecState,
-    /// Why the spec ended, if its report does not say so: it timed out, or was lost.
+    /// Why the spec ended, if it has timed out or was lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
 }
@@ -383,9 +384,35 @@ impl RunJson {
     }
 }
 
+// === impl SpecStateJson ===
+
+impl SpecStateJson {
+    /// Whether the spec has timed out or was lost, so that no stop or cancel explains its failure.
+    pub(crate) fn has_own_cause(&self) -> bool {
+        self.cause.as_deref().is_some_and(|cause| !is_forced_stop(cause))
+    }
+}
+
 // === impl TargetJson ===
 
 impl TargetJson {
+    /// The specs that have ended as lost, each with its last attempt. The other steps of their containers have their
+    /// own endings.
+    #[doc(hidden)]
+    pub fn lost_specs(&self) -> impl Iterator<Item = (&str, &LostAttemptJson)> {
+        let with_cause = self
+            .failures
+            .iter()
+            .filter(|failure| failure.state == SpecState::Interrupted && failure.has_own_cause());
+        let with_cause = BTreeSet::from_iter(with_cause.map(|failure| &failure.spec));
+        let attempts = self.lost_attempts.iter().filter(|lost| lost.last);
+        let specs = attempts.flat_map(|lost| lost.specs.iter().map(move |spec| (spec, lost)));
+        specs.filter_map(move |(spec, lost)| {
+            let is_reported = lost.reported.iter().any(|reported| reported.spec == *spec);
+            (with_cause.contains(spec) && !is_reported).then_some((spec.as_str(), lost))
+        })
+    }
+
     /// A warning if the target ran on several clusters. The CNCF may reject such results even if they meet its rules.
     #[doc(hidden)]
     #[must_use]

@@ -10,8 +10,8 @@ use multibeam_model::outcome::SpecState;
 use multibeam_model::plan::InitialForecast;
 use multibeam_model::status::{Failure, RefusedWorker, RunStatus, TargetStatus};
 
+use crate::compat::parse_cause;
 pub use crate::compat::status_names::*;
-use crate::compat::{is_forced_stop, parse_cause};
 use crate::run_json::{ForecastJson, RunJson, timestamp_from_go};
 
 /// The placeholder name for a failed suite node, such as `BeforeSuite`. `run.json` only counts such failures.
@@ -40,17 +40,19 @@ pub fn status_from_run_json(summary: &RunJson) -> RunStatus {
         let resumed = resumed.filter(|resumed| ended.is_none_or(|ended| ended > *resumed));
         let resumed = resumed.filter(|resumed| started.is_some_and(|started| started < *resumed));
         let specs = target.specs.clone().unwrap_or_default();
-        let lost = target.lost_attempts.iter().filter(|lost| lost.last);
-        let lost: BTreeMap<&str, &str> = lost
-            .flat_map(|lost| lost.specs.iter().map(|spec| (spec.as_str(), lost.cause.as_str())))
-            .collect();
+        let lost = BTreeMap::from_iter(target.lost_specs().map(|(spec, lost)| (spec, &lost.cause)));
         let failures = target.failures.iter().map(|failure| Failure {
             attempt: None,
             spec: failure.spec.clone(),
             state: failure.state,
             cluster: ClusterId(0),
-            message: lost.get(failure.spec.as_str()).copied().unwrap_or_default().to_owned(),
-            lost: lost.get(failure.spec.as_str()).is_some_and(|cause| !is_forced_stop(cause)),
+            message: lost
+                .get(failure.spec.as_str())
+                .copied()
+                .or(failure.cause.as_ref())
+                .cloned()
+                .unwrap_or_default(),
+            lost: lost.contains_key(failure.spec.as_str()),
         });
         let process_failures = target.failed_processes.iter().map(|process| Failure {
             attempt: None,
@@ -144,7 +146,7 @@ pub fn final_status(summary: &RunJson, live_status: &RunStatus) -> RunStatus {
 
 #[cfg(test)]
 mod tests {
-    use multibeam_model::outcome::{LossCause, NotRunCause, Verdict};
+    use multibeam_model::outcome::{NotRunCause, Verdict};
     use multibeam_model::{AttemptId, GroupId, TargetId, Timestamp};
     use serde_json::json;
 
@@ -163,7 +165,8 @@ mod tests {
                     "states": {"failed": 1, "interrupted": 1},
                 },
                 "failures": [
-                    {"spec": "fails", "state": "failed"}, {"spec": "hangs", "state": "interrupted"},
+                    {"spec": "fails", "state": "failed"},
+                    {"spec": "hangs", "state": "interrupted", "cause": "it ran longer than 3 s"},
                 ],
                 "sessions": [],
                 "lostAttempts": [{
@@ -215,8 +218,11 @@ mod tests {
                 .collect::<Vec<_>>()
         };
         assert_eq!(lost(&summary), [false, true, false]);
-        summary.targets[0].lost_attempts[0].cause = LossCause::Killed.to_string();
-        assert_eq!(lost(&summary), [false, false, false]);
+        // The second is from version 0.7.
+        for cause in [None, Some("the run was stopped by force".to_owned())] {
+            summary.targets[0].failures[1].cause = cause;
+            assert_eq!(lost(&summary), [false, false, false]);
+        }
     }
 
     #[test]

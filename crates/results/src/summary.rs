@@ -76,7 +76,11 @@ impl<'a> Summary<'a> {
     /// The summary of a run from its live status.
     #[must_use]
     pub fn from_live_status(status: Cow<'a, RunStatus>) -> Self {
-        let interruptions = status.targets.iter().map(Interruption::from_live_status).collect();
+        let interruptions = status
+            .targets
+            .iter()
+            .map(|target| Interruption::from_live_status(&status, target))
+            .collect();
         Self::new(RunState::from_status(&status), status, interruptions)
     }
 

@@ -149,12 +149,17 @@ impl Scheduler {
     }
 
     /// After a takeover or resume, reads from the run's record which clusters have started a suite but not completed
-    /// it.
+    /// it, and whether a step of an unfinished Ordered container has failed.
     #[doc(hidden)]
     pub fn restore_unfinished_suites(&mut self, record: &RunRecord) {
         for (id, target) in &mut self.run.targets {
             target.unfinished_suites =
                 state::unfinished::UnfinishedSuites::from_record(record, *id);
+            let mut groups =
+                record.targets.get(id).into_iter().flat_map(|target| target.groups.values());
+            target.had_failure = groups.any(|group| {
+                group.best_reports().values().any(|(_, report)| report.state.is_failure())
+            });
         }
     }
 

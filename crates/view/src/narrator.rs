@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_model::cleanup;
 use multibeam_model::event::{Event, EventKind, Phase};
 use multibeam_model::ids::{ClusterId, GroupId, SessionId, TargetId};
-use multibeam_model::outcome::{ProcessEnd, SpecState, Verdict};
+use multibeam_model::outcome::{ProcessEnd, Verdict};
 use multibeam_model::status::{QueueReason, RunStatus, TargetStatus, UnresponsivePeriod};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::{precise_duration, short_duration};
-use multibeam_results::summary::SpecResultCounts;
+use multibeam_results::summary::{Interruption, SpecResultCounts};
 use multibeam_text::{count, without_colours};
 
 pub use crate::compat::narrator_names::*;
@@ -221,8 +221,10 @@ impl Narrator {
                 let cluster = cluster_name(status, *cluster);
                 let text = format!("{state}: {spec} ({cluster}, {})", precise_duration(*run_time));
                 let subject = status.target_name(attempt.target);
-                // Interrupted specs are expected after a cancel.
-                if status.cancelling && *state == SpecState::Interrupted {
+                let target = status.targets.get(attempt.target.0 as usize);
+                let interruption =
+                    target.map(|target| Interruption::from_live_status(status, target));
+                if interruption.is_some_and(|known| known.was_merely_interrupted(spec, *state)) {
                     routine_note(&subject, text)
                 } else {
                     important_note(Role::Bad, &subject, text).with_details(message)

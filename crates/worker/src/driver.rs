@@ -20,6 +20,7 @@ mod consistency;
 mod convert;
 mod deadline;
 mod descriptions;
+mod endings;
 mod exit;
 mod failure;
 mod message;
@@ -48,6 +49,7 @@ pub(crate) use convert::is_non_interrupt_failure;
 use convert::{from_ginkgo_state, to_ginkgo_state};
 use deadline::SuiteDeadline;
 use descriptions::SpecDescriptions;
+use endings::Interruption;
 use failure::SuiteEnd;
 pub use message::{Input, LedgerUpload, Output, ProcessExitEvent, Ticket};
 use output_queue::OutputQueue;
@@ -104,11 +106,12 @@ pub struct Driver {
     /// The state of a recall: an order to give up the remaining serial specs.
     recall: SerialRecall,
     stop_mode: Option<StopMode>,
+    interruption: Interruption,
     /// Whether the worker shuts down. Specs that it interrupts run again elsewhere.
     is_shutting_down: bool,
     teardown: TeardownPermission,
     /// Ginkgo's progress report for the node that was interrupted.
-    pub(crate) progress_at_interrupt: Option<ProgressReport>,
+    progress_at_interrupt: Option<ProgressReport>,
     /// Whether the ledger may be of an earlier release, which knows no provisional reports.
     pub(crate) may_have_old_ledger: bool,
     /// Whether any spec or suite node has failed, even if the failure does not count toward the result.
@@ -160,6 +163,7 @@ impl Driver {
             postponed_request: None,
             recall: SerialRecall::NotOrdered,
             stop_mode: None,
+            interruption: Interruption::default(),
             is_shutting_down: false,
             teardown: TeardownPermission::Denied,
             progress_at_interrupt: None,
@@ -228,6 +232,8 @@ impl Driver {
             }
             Input::Leave => {
                 self.is_shutting_down = true;
+                // Steps that a stop keeps from running still run after the resume.
+                self.interruption.held_back = None;
                 self.parallel.drain_queue();
                 self.stop_mode = self.stop_mode.or(Some(StopMode::Interrupt));
                 self.wind_down(out);

@@ -91,8 +91,7 @@ impl LogFollower {
     /// The final reports that were not shown yet, in arrival order, each with its target. A failure also names its
     /// cluster if the target has several clusters.
     ///
-    /// For a group of specs without a completed (sealed) attempt, this includes the reports of the attempt that was
-    /// interrupted by a stop (provisional), or after which the group was given up.
+    /// This includes the reports of attempts that were interrupted by a stop, or after which a group was given up.
     fn new_reports(
         &self,
         record: &RunRecord,
@@ -106,19 +105,15 @@ impl LogFollower {
                 .get(target.0 as usize)
                 .is_some_and(|entry| entry.clusters.len() > 1);
             for group in target_record.groups.values() {
-                let mut reports = group.best_reports();
-                // Until the target ends, another cluster may still run a skipped spec.
-                reports.retain(|_, (_, entry)| {
-                    !is_multi_cluster || target_record.end.is_some() || !entry.is_self_skip()
-                });
-                let given_up = || group.last_started_attempt().filter(|_| group.given_up.is_some());
-                let unfinished = group.provisional_attempt().or_else(given_up);
-                for attempt in unfinished.into_iter().filter(|_| group.sealed().is_none()) {
-                    for report in attempt.received.values() {
-                        reports.entry(report.spec).or_insert((attempt, report));
+                let reported = group.attempts.iter().flat_map(|attempt| attempt.received.values());
+                let specs = Vec::from_iter(BTreeSet::from_iter(reported.map(|report| report.spec)));
+                let unfinished = record.unfinished_attempt(target_record, group, true);
+                for ended in group.endings(&specs, unfinished) {
+                    let Some((attempt, report)) = ended.attempt.zip(ended.report) else { continue };
+                    // Until the target ends, another cluster may still run a skipped spec.
+                    if is_multi_cluster && target_record.end.is_none() && report.is_self_skip() {
+                        continue;
                     }
-                }
-                for (attempt, report) in reports.into_values() {
                     let shows_cluster = is_multi_cluster && report.state.is_failure();
                     let failed_on = record.cluster_of(attempt).filter(|_| shows_cluster);
                     unsent.insert(report.payload, (*target, failed_on));

@@ -1,5 +1,8 @@
 //! Converts a run's incidents (non-fatal problems) into entries of `run.json`.
 
+use std::time::Duration;
+
+use multibeam_model::ending::spec_timeout_message;
 use multibeam_model::incident::{Incident, OutputCut};
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
@@ -60,7 +63,7 @@ pub(super) fn timeout_cause(
         Incident::OverLimit { attempt: incident_attempt, spec: incident_spec, limit_ms }
             if (*incident_attempt, *incident_spec) == (attempt, spec) =>
         {
-            Some(format!("interrupted after its limit of {} s (specTimeout)", limit_ms / 1000))
+            Some(spec_timeout_message(Some(Duration::from_millis(*limit_ms))))
         }
         _ => None,
     })

@@ -5,14 +5,16 @@ use std::time::Duration;
 use multibeam_ginkgo::argv::flake_attempts;
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex as CatalogIndex};
 use multibeam_ledger::merge::{MergedEntry, MergedTargetReport, merge_for_result_files};
+use multibeam_model::ending::{InterruptCause, SpecEnding, spec_timeout_message};
 use multibeam_model::incident::Incident;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::InitialForecast;
-use multibeam_model::record::{AttemptState, RunRecord};
+use multibeam_model::record::{AttemptState, ReportRecord, RunRecord};
 use multibeam_model::run::{RunMode, RunSpec, TargetSpec};
 use multibeam_model::secrets::redact_arguments;
 use multibeam_model::{
-    ClusterId, ProcessId, SessionId, SpecIndex, SpecState, TargetId, Timestamp, idle_waits,
+    ClusterId, LossCause, ProcessId, SessionId, SpecIndex, SpecState, TargetId, Timestamp,
+    idle_waits,
 };
 use multibeam_results::compat::UNCERTIFIED_REASON;
 use multibeam_results::run_json::{
@@ -155,7 +157,7 @@ fn summarize_target(
     };
     let catalog_and_report = catalog.zip(merged.as_ref());
     let (specs, failures) = catalog_and_report
-        .map(|(catalog, merged)| spec_counts_and_failures(merged, catalog, incidents))
+        .map(|(catalog, merged)| spec_counts_and_failures(record, merged, catalog, incidents))
         .unzip();
     TargetJson {
         name: target.name.clone(),
@@ -205,7 +207,10 @@ fn reporting_process(item: &MergedEntry) -> Option<ProcessId> {
     }
 }
 
+/// An interrupted spec has a `cause` only if it has timed out or was lost. That is how readers tell it from a spec that
+/// a stop or a cancel has interrupted.
 fn spec_counts_and_failures(
+    record: &RunRecord,
     merged: &MergedTargetReport,
     catalog: &Catalog,
     incidents: &[Incident],
@@ -220,24 +225,27 @@ fn spec_counts_and_failures(
     };
     let failed = |item: &MergedEntry| match item {
         MergedEntry::Spec { spec, attempt, state, .. } if state.is_failure() => {
+            let report = record.attempt(*attempt).and_then(|attempt| attempt.report_of(*spec));
+            let has_timed_out = report.map(ReportRecord::ending)
+                == Some(SpecEnding::Interrupted(InterruptCause::SpecTimeout));
             Some(SpecStateJson {
                 spec: spec_text(catalog, *spec),
                 state: *state,
-                cause: timeout_cause(incidents, *attempt, *spec),
+                cause: timeout_cause(incidents, *attempt, *spec)
+                    .or_else(|| has_timed_out.then(|| spec_timeout_message(None))),
             })
         }
         MergedEntry::Interrupted { spec, cause, .. } => Some(SpecStateJson {
             spec: spec_text(catalog, *spec),
             state: SpecState::Interrupted,
-            cause: Some(cause.summary()),
+            cause: (*cause != LossCause::Killed).then(|| cause.summary()),
         }),
         _ => None,
     };
     (specs, merged.items.iter().filter_map(failed).collect())
 }
 
-/// Lists a target's lost attempts (executions of a spec group). `final_attempt` marks a loss that no later attempt made up for:
-/// either the group never completed (was never sealed), or the lost attempt was a retry of specs that remain skipped.
+/// Lists a target's lost attempts (executions of a spec group). One is final if it decides how specs have ended.
 fn lost_attempts(
     record: &RunRecord,
     spec: &RunSpec,
@@ -256,13 +264,9 @@ fn lost_attempts(
             let group = record.group(id, attempt.group)?;
             let planned = plan.iter().find(|planned| planned.id == attempt.group);
             let session = record.sessions.get(&attempt_record.process.session);
-            let has_skips_left = !group.unresolved_skips().is_empty();
-            let final_attempt = match group.sealed() {
-                None => group.last_started_attempt(),
-                Some(_) => {
-                    record.unresolved_loss(group).filter(|_| has_skips_left).map(|(lost, _)| lost)
-                }
-            };
+            let final_attempt = record
+                .unfinished_attempt(record.targets.get(&id)?, group, false)
+                .filter(|attempt| !attempt.was_stopped());
             Some(LostAttemptJson {
                 attempt: attempt.to_string(),
                 specs: planned.map(|planned| texts(&planned.selected)).unwrap_or_default(),

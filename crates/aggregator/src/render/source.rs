@@ -7,15 +7,18 @@ use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::catalog::SpecIndex as CatalogIndex;
 use multibeam_ginkgo::compat;
 use multibeam_ginkgo::render::{ReportDialect, ReportSource};
+use multibeam_ginkgo::report::amend::with_further_failure;
 use multibeam_ginkgo::report::{GoTime, SpecSummary, SuiteHeader, SyntheticOutcome};
 use multibeam_ginkgo::spec::SpecState;
 use multibeam_ledger::merge::{
     MergedEntry, MergedTargetReport, merge_for_result_files, not_run_text,
 };
+use multibeam_model::ending::{InterruptCause, SpecEnding};
 use multibeam_model::record::{PayloadRef, RunRecord};
 use multibeam_model::run::RunSpec;
 use multibeam_model::{LossCause, TargetId};
 
+use super::incidents::cluster_name;
 use super::suite::go_time;
 use super::{
     FileError, PayloadError, ginkgo_report_dialect, read_discovery_result, read_payload, suite,
@@ -35,12 +38,21 @@ pub struct TargetReport {
 /// Where a spec report comes from.
 #[derive(Clone, Debug)]
 enum ReportOrigin {
-    /// A process sent the report.
-    Received(PayloadRef),
+    /// A process sent the report. The spec's failures in other attempts are added to it.
+    Received(PayloadRef, Vec<FurtherFailure>),
     /// The spec was not selected; the dry run describes it.
     Unselected(CatalogIndex),
     /// The spec was selected, but left no report.
     Synthesized(CatalogIndex, SyntheticOutcome),
+}
+
+/// A failure of a spec in another attempt than the one whose report is shown.
+#[derive(Clone, Debug)]
+struct FurtherFailure {
+    payload: PayloadRef,
+    cluster: String,
+    /// Its session's number, minus that of the report that is shown.
+    session_offset: i64,
 }
 
 // === impl TargetReport ===
@@ -69,7 +81,7 @@ impl TargetReport {
             entries: Vec::new(),
             discovery,
         };
-        report.add_received(&merged)?;
+        report.add_received(record, spec, &merged)?;
         let end = ended.map_or_else(|| report.last_end_time(), go_time);
         report.add_missing(&merged, end)?;
         report.add_unselected()?;
@@ -84,7 +96,12 @@ impl TargetReport {
         ginkgo_report_dialect(&self.discovery.catalog)
     }
 
-    fn add_received(&mut self, merged: &MergedTargetReport) -> Result<(), FileError> {
+    fn add_received(
+        &mut self,
+        record: &RunRecord,
+        spec: &RunSpec,
+        merged: &MergedTargetReport,
+    ) -> Result<(), FileError> {
         for item in &merged.items {
             let (MergedEntry::SuiteNode { payload, .. }
             | MergedEntry::FailedProcess { payload, .. }
@@ -92,7 +109,7 @@ impl TargetReport {
             else {
                 continue;
             };
-            self.push(ReportOrigin::Received(*payload))?;
+            self.push(ReportOrigin::Received(*payload, further_failures(record, spec, item)))?;
         }
         Ok(())
     }
@@ -129,7 +146,7 @@ impl TargetReport {
 
     fn push(&mut self, origin: ReportOrigin) -> Result<(), FileError> {
         let index = match &origin {
-            ReportOrigin::Received(reference) => reference.index,
+            ReportOrigin::Received(reference, _) => reference.index,
             ReportOrigin::Unselected(_) | ReportOrigin::Synthesized(..) => 0,
         };
         let bytes = self.load_report_json(&origin)?;
@@ -141,7 +158,14 @@ impl TargetReport {
 
     fn load_report_json(&self, origin: &ReportOrigin) -> Result<Vec<u8>, PayloadError> {
         match origin {
-            ReportOrigin::Received(reference) => read_payload(&self.ledger, *reference),
+            ReportOrigin::Received(reference, further) => {
+                further.iter().try_fold(read_payload(&self.ledger, *reference)?, |report, other| {
+                    let FurtherFailure { payload, cluster, session_offset } = other;
+                    let other = read_payload(&self.ledger, *payload)?;
+                    with_further_failure(&report, &other, cluster, *session_offset)
+                        .map_err(|source| PayloadError::Report { index: payload.index, source })
+                })
+            }
             ReportOrigin::Unselected(spec) => Ok(self.dry_run_report(*spec).to_vec()),
             ReportOrigin::Synthesized(spec, substitute) => substitute
                 .report(self.dry_run_report(*spec))
@@ -178,6 +202,24 @@ impl ReportSource for TargetReport {
     fn load(&self, index: usize) -> Result<Vec<u8>, PayloadError> {
         self.load_report_json(&self.entries[index].1)
     }
+}
+
+fn further_failures(record: &RunRecord, run: &RunSpec, shown: &MergedEntry) -> Vec<FurtherFailure> {
+    let MergedEntry::Spec { spec, attempt, process, .. } = shown else { return Vec::new() };
+    let group = record.group(attempt.target, attempt.group).into_iter();
+    let others = group.flat_map(|group| group.failures_of(*spec));
+    // An interrupt says nothing about the spec, unless it has timed out.
+    let others = others.filter(|(other, report)| {
+        other.number != attempt.number
+            && report.ending() != SpecEnding::Interrupted(InterruptCause::Other)
+    });
+    Vec::from_iter(others.filter_map(|(other, report)| {
+        Some(FurtherFailure {
+            payload: report.payload,
+            cluster: cluster_name(run, record.cluster_of(other)?),
+            session_offset: i64::from(other.process.session.0) - i64::from(process.session.0),
+        })
+    }))
 }
 
 fn interrupted_substitute(cause: &LossCause, process: u32, end: GoTime) -> SyntheticOutcome {

@@ -15,13 +15,11 @@ pub(super) fn unchecked_skips(record: &RunRecord, spec: &RunSpec) -> Vec<Uncheck
     let mut counts: BTreeMap<(&str, ClusterId), usize> = BTreeMap::new();
     for (id, target) in (0..).map(TargetId).zip(&spec.targets) {
         let name = Round::parse(spec.mode.as_ref(), &target.name).target;
-        let groups = record
-            .targets
-            .get(&id)
-            .into_iter()
-            .flat_map(|target_record| target_record.groups.values());
-        // Leave out groups whose retry on another cluster was lost, for example because it hung or crashed.
-        for group in groups.filter(|candidate| record.unresolved_loss(candidate).is_none()) {
+        let Some(target_record) = record.targets.get(&id) else { continue };
+        // If the retry on another cluster was interrupted or lost, the specs do not count as skipped.
+        let is_skipped =
+            |group: &_| record.unfinished_attempt(target_record, group, true).is_none();
+        for group in target_record.groups.values().filter(|group| is_skipped(group)) {
             let skips = group.unresolved_skips().len();
             let tried = record.clusters_with_result(group);
             for cluster in target.clusters.iter().copied().map(ClusterId) {

@@ -45,8 +45,13 @@ pub(super) async fn run(args: ReportArgs) -> Result<Exit, CliError> {
 async fn report_to_github(results: &Path, run: Option<&str>) -> Result<(), CliError> {
     let (run_results, summary) = job_summary(results, run, &stderr_notices()).await?;
     let (run, directory) = (&run_results.summary, &run_results.directory);
-    let details =
-        failure_details(run, directory, &read_report(&run_results), RunAt::Here(directory));
+    let details = failure_details(
+        &summary,
+        run,
+        directory,
+        &read_report(&run_results),
+        RunAt::Here(directory),
+    );
     append_job_summary(&job_summary_markdown(run, &summary, &details))?;
     Ok(print_verbatim(|out| out.write_all(job_annotations(run, &summary, &details).as_bytes()))?)
 }

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use multibeam_model::SpecState;
 use multibeam_model::spec_text::matches_query;
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_results::RunJson;
@@ -68,7 +67,8 @@ pub(crate) fn print_summary(
     display: DisplayOptions,
 ) -> Result<(), CliError> {
     if !display.json {
-        let details = failure_details(&results.summary, &results.directory, report, location);
+        let details =
+            failure_details(summary, &results.summary, &results.directory, report, location);
         let directory = results.directory.to_string_lossy();
         print_text(&render_summary(
             summary,
@@ -85,6 +85,7 @@ pub(crate) fn print_summary(
 /// Collects the failure messages and causes from a run's report. In the result, `place` is a failure's source location,
 /// `again` is a command that reruns the failed spec or specs, and `page` is the path of the HTML report.
 pub(crate) fn failure_details(
+    summary: &Summary<'_>,
     run: &RunJson,
     directory: &Path,
     report: &HtmlReport,
@@ -98,11 +99,9 @@ pub(crate) fn failure_details(
     for (index, target) in run.targets.iter().enumerate() {
         for (spec, failure) in report.failures(index, target) {
             // Specs interrupted by a stop are rerun by `--resume`, not by `--rerun-failed`.
-            let is_stopped = target.ended.is_none()
-                && target
-                    .failures
-                    .iter()
-                    .any(|other| other.spec == spec && other.state == SpecState::Interrupted);
+            let mut failures = summary.status.targets[index].failures.iter();
+            let is_stopped =
+                failures.any(|other| other.spec == spec && summary.is_interrupted(index, other));
             let spec_details = SpecFailureDetails {
                 message: report.failure_message(failure),
                 place: failure.place.clone(),

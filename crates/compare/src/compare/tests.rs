@@ -56,7 +56,8 @@ fn a_spec_interrupted_by_a_cancel_has_not_failed() {
         });
         let target = serde_json::json!({
             "name": "t", "dir": "t", "labels": {}, "clusters": ["c"], "verdict": null, "cause": null,
-            "started": null, "ended": null, "suite": null, "specs": null, "failures": [],
+            "started": null, "ended": null, "suite": null, "specs": null,
+            "failures": [{"spec": "lost", "state": "interrupted", "cause": lost["cause"]}],
             "sessions": [], "lostAttempts": [lost],
         });
         serde_json::from_value(serde_json::json!({

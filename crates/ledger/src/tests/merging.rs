@@ -1,6 +1,7 @@
 //! Tests which entries go into a target's report, and in which order.
 
 use multibeam_model::NotRunCause;
+use multibeam_model::ending::InterruptCause;
 use multibeam_model::outcome::Verdict;
 
 use super::*;
@@ -125,17 +126,11 @@ fn a_lost_group_gives_its_last_reports_and_says_what_is_missing() {
     fixture.lose(0, 1);
     fixture.hand_out(0, 2, 3);
     fixture.report(0, 2, 0);
-    let skipped = report(0, 2, 1, SpecState::Skipped);
-    fixture.change(Change::Report(skipped));
     let cause = worker_lost();
     fixture.decide(Decision::GiveUp { target: TARGET, group: GroupId(0), cause: cause.clone() });
     fixture.report(0, 2, 2);
     let merge = merged(&fixture, &[(0, 3)]);
-    assert_eq!(
-        entry_codes(&merge),
-        ["s0", "i1", "i2"],
-        "a bare skip and a late report are no results"
-    );
+    assert_eq!(entry_codes(&merge), ["s0", "i1", "x2"], "a late report is no result");
     let MergedEntry::Spec { attempt: id, .. } = &merge.items[0] else { panic!("a spec") };
     assert_eq!(*id, attempt(0, 2));
     let MergedEntry::Interrupted { cause: recorded_cause, .. } = &merge.items[1] else {
@@ -143,8 +138,25 @@ fn a_lost_group_gives_its_last_reports_and_says_what_is_missing() {
     };
     assert_eq!(*recorded_cause, cause);
     assert!(!merge.succeeded());
-    assert_eq!(merge.interrupted, 2);
-    assert_eq!(merge.reasons, ["2 specs were lost for good before giving a result"]);
+    assert_eq!((merge.interrupted, merge.not_run), (1, 1));
+    assert_eq!(merge.reasons[0], "1 spec was lost for good before giving a result");
+}
+
+/// Version 0.7 stored a stop, and a timeout, in a later step as the loss of the attempt.
+#[test]
+fn no_spec_is_lost_after_an_interrupted_step() {
+    let interrupted = Report { explained: true, ..report(0, 1, 1, SpecState::Interrupted) };
+    let stopped = interrupted.clone().interrupted_by(InterruptCause::Stop);
+    for (report, cause) in
+        [(stopped, worker_lost()), (interrupted, LossCause::Hung { limit_ms: 1 })]
+    {
+        let mut fixture = Fixture::new();
+        fixture.hand_out(0, 1, 3);
+        fixture.report(0, 1, 0);
+        fixture.change(Change::Report(report));
+        fixture.decide(Decision::GiveUp { target: TARGET, group: GroupId(0), cause });
+        assert_eq!(entry_codes(&merged(&fixture, &[(0, 3)])), ["s0", "s1", "x2"]);
+    }
 }
 
 #[test]

@@ -33,7 +33,7 @@ impl Fixture {
         }
     }
 
-    /// Ends the target, and gives the state of both specs with the number of its attempt.
+    /// Ends the target, and gives the state of both specs with the number of its attempt, or 0 if it has not started.
     fn merged(&mut self) -> Vec<(SpecState, u32)> {
         let (verdict, at) = (Verdict::Incomplete, Timestamp(9));
         self.decide(Decision::EndTarget { target: TARGET, verdict, cause: None, at });
@@ -42,6 +42,7 @@ impl Fixture {
         let mut specs = Vec::from_iter(items.map(|item| match item {
             MergedEntry::Spec { spec, attempt, state, .. } => (spec, (state, attempt.number)),
             MergedEntry::Interrupted { spec, attempt, .. } => (spec, (Interrupted, attempt.number)),
+            MergedEntry::NotRun { spec, .. } => (spec, (Skipped, 0)),
             other => panic!("{other:?}"),
         }));
         specs.sort();
@@ -79,13 +80,14 @@ fn no_offer_is_accepted_without_skips_or_before_all_members_know_offers() {
 
 #[test]
 fn a_skip_does_not_count_if_the_spec_died_on_another_cluster() {
-    for (cause, second) in [(died(), (Interrupted, 2)), (worker_lost(), (Skipped, 1))] {
+    for cause in [died(), worker_lost(), cluster_lost()] {
         let mut fixture = three_clusters(SKIP_RETRY_FORMAT);
         fixture.offer(1, 0);
         fixture.report_states(1, &[Passed, Skipped]);
         fixture.offer(2, 1);
+        fixture.report_states(2, &[Passed]);
         fixture.decide(Decision::Lose { attempt: attempt(0, 2), cause });
-        assert_eq!(fixture.merged(), [(Passed, 1), second]);
+        assert_eq!(fixture.merged(), [(Passed, 1), (Interrupted, 2)]);
     }
 }
 
@@ -101,15 +103,13 @@ fn a_lost_offer_is_blamed_on_the_step_that_was_running() {
 }
 
 #[test]
-fn a_skip_does_not_count_if_another_cluster_was_lost_twice_with_the_spec() {
+fn a_skipped_step_that_a_lost_offer_has_not_reached_is_not_run() {
     let mut fixture = three_clusters(SKIP_RETRY_FORMAT);
     fixture.offer(1, 0);
     fixture.report_states(1, &[Passed, Skipped]);
-    for number in [2, 3] {
-        fixture.offer(number, 1);
-        fixture.decide(Decision::Lose { attempt: attempt(0, number), cause: cluster_lost() });
-    }
-    assert_eq!(fixture.merged(), [(Passed, 1), (Interrupted, 3)]);
+    fixture.offer(2, 1);
+    fixture.decide(Decision::Lose { attempt: attempt(0, 2), cause: died() });
+    assert_eq!(fixture.merged(), [(Passed, 1), (Skipped, 0)]);
 }
 
 #[test]
@@ -166,6 +166,7 @@ fn a_failed_step_of_a_lost_attempt_counts_unless_an_outage_or_a_stop_explains_it
         fixture.offer(1, 0);
         fixture.change(Change::Report(Report {
             cluster_lost: is_unreachable,
+            explained: true,
             ..report(0, 1, 0, state)
         }));
         fixture.decide(Decision::Lose { attempt: attempt(0, 1), cause });

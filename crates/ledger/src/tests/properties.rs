@@ -268,15 +268,15 @@ fn expected(
     let given_up = record.groups.get(&GroupId(group)).is_some_and(|g| g.given_up.is_some());
     let over = record.end.is_some() || given_up;
     let sealed = histories.values().find(|history| history.sealed);
-    let last = histories.values().rev().find(|history| !history.returned).filter(|_| over);
+    let last = histories
+        .values()
+        .rev()
+        .find(|history| !history.returned || !history.reports.is_empty())
+        .filter(|_| over);
     let mut specs: BTreeMap<_, _> =
         (0..SPECS[group as usize]).map(|ordinal| (spec(group, ordinal), None)).collect();
     if let Some(history) = sealed.or(last) {
-        for &(spec, at, state) in history.reports.values() {
-            if history.sealed || state != SpecState::Skipped {
-                specs.insert(spec, Some(at));
-            }
-        }
+        specs.extend(history.reports.values().map(|&(spec, at, _)| (spec, Some(at))));
     }
     let failures = histories.values().rev().flat_map(|history| &history.failures);
     specs.extend(failures.map(|&(spec, at)| (spec, Some(at))));

@@ -1,10 +1,9 @@
 //! Provisional reports: those of specs and suite nodes that were interrupted because their worker was shutting down.
 //! They are shown until the spec or the suite runs again, and never count as results.
-//!
-//! The stored types cannot get another field, so these reports use combinations of values that no other report has.
 
-use super::{AttemptRecord, AttemptState, GroupRecord, NodeRecord, ReportRecord};
+use super::{NodeRecord, ReportRecord};
 use crate::command::{Report, SuiteNode};
+use crate::ending::{InterruptCause, SpecEnding};
 use crate::ids::{AttemptId, ProcessId, SpecIndex};
 use crate::outcome::SpecState;
 
@@ -19,7 +18,8 @@ impl Report {
         payload: Vec<u8>,
     ) -> Self {
         let state = SpecState::Interrupted;
-        Self { attempt, ordinal, spec, state, explained: true, cluster_lost: true, payload }
+        Self { attempt, ordinal, spec, state, explained: true, cluster_lost: false, payload }
+            .interrupted_by(InterruptCause::Stop)
     }
 }
 
@@ -28,12 +28,12 @@ impl ReportRecord {
     #[doc(hidden)]
     #[must_use]
     pub fn is_provisional(&self) -> bool {
-        self.cluster_lost && self.state == SpecState::Interrupted
+        self.ending() == SpecEnding::Interrupted(InterruptCause::Stop)
     }
 }
 
 impl SuiteNode {
-    /// The provisional report of a suite node.
+    /// The provisional report of a suite node. It has a state that no other report of a suite node has.
     #[doc(hidden)]
     #[must_use]
     pub fn provisional(process: ProcessId, ordinal: u32, payload: Vec<u8>) -> Self {
@@ -47,21 +47,5 @@ impl NodeRecord {
     #[must_use]
     pub fn is_provisional(&self) -> bool {
         self.state == SpecState::Pending
-    }
-}
-
-impl GroupRecord {
-    /// The group's most recently started attempt, if that attempt has a provisional report.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn provisional_attempt(&self) -> Option<&AttemptRecord> {
-        let has_provisional_report =
-            |attempt: &&AttemptRecord| attempt.received.values().any(ReportRecord::is_provisional);
-        self.attempts
-            .iter()
-            .rfind(|attempt| {
-                attempt.state != AttemptState::Returned || has_provisional_report(attempt)
-            })
-            .filter(has_provisional_report)
     }
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{AttemptRecord, AttemptState, GroupRecord, NodeRecord, ReportRecord, RunRecord};
 use crate::command::SuiteNode;
+use crate::ending::{InterruptCause, SpecEnding};
 use crate::ids::{ClusterId, ProcessId, SessionId, SpecIndex};
 use crate::outcome::{LossCause, SpecState};
 
@@ -57,11 +58,12 @@ impl AttemptRecord {
     fn counted_reports(&self) -> impl Iterator<Item = &ReportRecord> {
         let is_result = self.counts_as_result();
         let is_hung = matches!(self.state, AttemptState::Lost(LossCause::Hung { .. }));
-        self.received.values().filter(move |report| match report.state {
+        self.received.values().filter(move |report| match report.ending() {
             _ if is_result => true,
-            _ if report.cluster_lost => false,
-            SpecState::Failed | SpecState::Panicked | SpecState::TimedOut => true,
-            SpecState::Interrupted => is_hung,
+            SpecEnding::Finished => report.state.is_failure() && !report.cluster_lost,
+            SpecEnding::Interrupted(InterruptCause::SpecTimeout) => true,
+            // Workers before 0.8 do not say that a spec has timed out.
+            SpecEnding::Interrupted(InterruptCause::Other) => is_hung,
             _ => false,
         })
     }
@@ -83,6 +85,18 @@ impl GroupRecord {
             }
         }
         best
+    }
+
+    /// All failures of a spec that count, each with its attempt. [`Self::best_reports`] has one of them.
+    #[doc(hidden)]
+    pub fn failures_of(
+        &self,
+        spec: SpecIndex,
+    ) -> impl Iterator<Item = (&AttemptRecord, &ReportRecord)> {
+        self.attempts.iter().filter_map(move |attempt| {
+            let report = attempt.counted_reports().find(|report| report.spec == spec)?;
+            report.state.is_failure().then_some((attempt, report))
+        })
     }
 
     /// Whether specs skipped themselves in one of the group's results.
@@ -126,24 +140,6 @@ impl RunRecord {
     pub fn clusters_with_result(&self, group: &GroupRecord) -> BTreeSet<ClusterId> {
         let results = group.attempts.iter().filter(|attempt| attempt.counts_as_result());
         results.filter_map(|attempt| self.cluster_of(attempt)).collect()
-    }
-
-    /// The group's latest serious loss on a cluster where the group has no result. A loss is serious if it is a crash,
-    /// a hang, or a repeated loss on the same cluster. Such a cluster must not be reported as having skipped the group.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn unresolved_loss<'a>(
-        &self,
-        group: &'a GroupRecord,
-    ) -> Option<(&'a AttemptRecord, &'a LossCause)> {
-        let with_result = self.clusters_with_result(group);
-        let mut lost_on = BTreeSet::new();
-        let unresolved = group.attempts.iter().filter_map(|attempt| {
-            let AttemptState::Lost(cause) = &attempt.state else { return None };
-            let cluster = self.cluster_of(attempt).filter(|id| !with_result.contains(id))?;
-            (!lost_on.insert(cluster) || cause.is_crash_or_hang()).then_some((attempt, cause))
-        });
-        unresolved.fold(None, |_, last| Some(last))
     }
 
     /// Whether an earlier session already completed the same target's suite on this session's cluster.

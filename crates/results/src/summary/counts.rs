@@ -4,7 +4,7 @@ use std::fmt;
 use std::iter::Sum;
 
 use multibeam_model::outcome::SpecState;
-use multibeam_model::status::TargetStatus;
+use multibeam_model::status::{RunStatus, TargetStatus};
 use multibeam_text::count;
 use serde::Serialize;
 
@@ -41,7 +41,7 @@ impl SpecResultCounts {
     /// The counts of a target (one cluster configuration under test), from its live status.
     #[must_use]
     pub fn from_live_status(target: &TargetStatus) -> Self {
-        Self::from_status(target, &Interruption::from_live_status(target))
+        Self::from_status(target, &Interruption::from_live_status(&RunStatus::default(), target))
     }
 
     /// Counts a target's specs. Those in Ginkgo's `interrupted` state are split three ways: `interrupted` if a stop or

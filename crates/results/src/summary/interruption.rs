@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 
 use multibeam_model::outcome::{NotRunCause, SpecState, Verdict};
 use multibeam_model::spec_text::collapse_white_space;
-use multibeam_model::status::TargetStatus;
+use multibeam_model::status::{RunStatus, TargetStatus};
 
-use crate::compat::{is_forced_stop, mentions_stop_or_cancel};
+use super::last_activity;
+use crate::compat::mentions_stop;
 use crate::run_json::{RunJson, TargetJson};
 
 /// Identifies which specs of a target (one cluster configuration under test) a stop or a cancellation interrupted.
@@ -26,24 +27,22 @@ impl Interruption {
     pub fn from_run_json(run: &RunJson, target: &TargetJson) -> Self {
         let is_cut_short = !matches!(target.verdict, Some(Verdict::Passed | Verdict::Failed))
             && (run.is_cancelled_or_unfinished()
-                || target.cause.as_deref().is_some_and(mentions_stop_or_cancel));
-        let lost =
-            target.lost_attempts.iter().filter(|entry| entry.last && !is_forced_stop(&entry.cause));
-        let with_other_cause = target.failures.iter();
-        let with_other_cause = with_other_cause
-            .filter(|entry| entry.cause.as_ref().is_some_and(|cause| !is_forced_stop(cause)));
-        let other_cause_specs =
-            lost.flat_map(|lost| &lost.specs).chain(with_other_cause.map(|failure| &failure.spec));
+                || target.started.is_some() && target.ended.is_none()
+                || target.cause.as_deref().is_some_and(mentions_stop));
+        let others = target.failures.iter().filter(|failure| failure.has_own_cause());
         Self {
             exceptions: is_cut_short
-                .then(|| other_cause_specs.map(|spec| collapse_white_space(spec)).collect()),
+                .then(|| others.map(|failure| collapse_white_space(&failure.spec)).collect()),
         }
     }
 
-    /// Determines from a target's live status whether it was stopped or cancelled. An unfinished target counts as
-    /// possibly stopped, because its events do not yet distinguish a spec's timeout from a stop.
-    pub(super) fn from_live_status(target: &TargetStatus) -> Self {
-        let is_cut_short = target.verdict.is_none() || target.cause == Some(NotRunCause::Cancelled);
+    /// Determines from a run's live status whether one of its targets was stopped or cancelled. Specs that a stop
+    /// interrupts have no events, so only a status that was read from files can have them.
+    #[must_use]
+    pub fn from_live_status(run: &RunStatus, target: &TargetStatus) -> Self {
+        let is_ending = run.cancelling || last_activity(run).is_none();
+        let is_cut_short =
+            target.verdict.is_none() && is_ending || target.cause == Some(NotRunCause::Cancelled);
         let lost = target.failures.iter().filter(|failure| failure.lost);
         Self {
             exceptions: is_cut_short

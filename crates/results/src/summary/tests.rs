@@ -17,7 +17,7 @@ fn run(keys: &Value, verdict: &Value, cause: &Value) -> RunJson {
             },
             "failures": [
                 {"spec": "panics", "state": "panicked"}, {"spec": "waits", "state": "interrupted"},
-                {"spec": "crashes", "state": "interrupted"},
+                {"spec": "crashes", "state": "interrupted", "cause": "its worker w was lost"},
             ],
             "sessions": [],
             "lostAttempts": [{

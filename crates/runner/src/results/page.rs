@@ -86,7 +86,7 @@ pub(crate) fn write_report_and_checksums(
         Ok(run_data::ReportData { run, details, verifications }) => {
             let certification =
                 certification_answers(&run_results.summary, directory, verifications);
-            let report = HtmlReport::new(run, details.omissions, certification, path);
+            let report = HtmlReport::new(run, details, certification, path);
             if !has_checksums && let Err(error) = add_failure_causes(dir_lock, &report) {
                 tracing::warn!(%error, "the summary of the run lacks its causes");
             }

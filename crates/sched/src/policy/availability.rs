@@ -224,8 +224,13 @@ impl Run {
 
     /// Whether a cluster may be given work of a target now.
     pub(crate) fn can_serve_target(&self, target: TargetId, cluster: ClusterId) -> bool {
+        self.target(target).is_some_and(|target| target.can_start_groups())
+            && self.can_use_cluster(target, cluster)
+    }
+
+    /// Whether a target's suite can start on a cluster.
+    pub(crate) fn can_use_cluster(&self, target: TargetId, cluster: ClusterId) -> bool {
         self.clusters.get(&cluster).is_some_and(|cluster| cluster.is_usable())
-            && self.target(target).is_some_and(|target| target.can_start_groups())
             && !self.is_cluster_excluded(target, cluster)
     }
 

@@ -80,7 +80,7 @@ pub(crate) struct Group {
     pub(crate) skip_retry: Option<SkipRetry>,
     /// The clusters on which the group hung, died, or was lost twice, and has no result.
     pub(crate) lost_on: BTreeSet<ClusterId>,
-    /// The clusters on which the group was lost at least once.
+    /// The clusters on which the group was lost at least once, and has no result.
     pub(crate) lost_once_on: BTreeSet<ClusterId>,
     /// The number of the next attempt.
     pub(crate) next_attempt: u32,

@@ -2,8 +2,8 @@
 //! `Skip()`, each other cluster of the target may run the group once.
 //!
 //! A retry adds results and never replaces them. The retries end when each spec has run somewhere, or no cluster is
-//! left to try. If a spec has run nowhere by then, and the group hung or crashed on some cluster, the group counts as
-//! given up rather than skipped.
+//! left to try. If a spec has run nowhere by then, and the group was lost on a cluster that has no result, the group
+//! counts as given up rather than skipped.
 
 use std::collections::BTreeSet;
 
@@ -25,6 +25,7 @@ impl Target {
         };
         group.serial_sessions.remove(&tally.session);
         group.lost_on.remove(&tally.cluster);
+        group.lost_once_on.remove(&tally.cluster);
         if let Some(retry) = &mut group.skip_retry {
             retry.skipped.retain(|spec| !tally.has_run(*spec));
             retry.tried_on.insert(tally.cluster);
@@ -105,7 +106,7 @@ impl Target {
             && group.live_attempts.is_empty()
             && group.serial_sessions.is_empty();
         let end = group.skip_retry.as_ref().filter(|_| has_nothing_pending).map(|retry| {
-            let is_lost = !retry.skipped.is_empty() && !group.lost_on.is_empty();
+            let is_lost = !retry.skipped.is_empty() && !group.lost_once_on.is_empty();
             if is_lost { GroupEnd::GivenUp { failed: false } } else { GroupEnd::Sealed }
         });
         let is_unfinished = !group.is_done() && end.is_none();

@@ -109,6 +109,8 @@ pub(crate) struct RunningAttempt {
     pub(crate) limit: Option<Duration>,
     /// Whether one of the attempt's specs failed because something took too long.
     pub(crate) timed_out: bool,
+    /// Whether one of its specs has failed so far.
+    pub(crate) has_failed: bool,
 }
 
 #[derive(Clone, Copy, Debug)]

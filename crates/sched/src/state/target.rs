@@ -92,6 +92,8 @@ pub(crate) struct Target {
     /// Since when no worker has been able to run the target.
     pub(crate) no_worker_since: Option<Moment>,
     pub(crate) unfinished_suites: UnfinishedSuites,
+    /// Whether a spec had failed under an earlier coordinator.
+    pub(crate) had_failure: bool,
     /// The spec states of the attempts in progress. Set only if the target has several clusters, whose health is then
     /// tracked.
     pub(crate) tallies: Option<AttemptTallies>,
@@ -262,21 +264,24 @@ impl Target {
         self.prepared && self.unfinished_group_count == 0
     }
 
-    /// Whether all groups are done and the suite has completed its teardown. The teardown is not required if a group
-    /// was given up.
+    /// Whether all groups are done and the suite has completed its teardown. If a group was given up, the target
+    /// does not wait for a cluster on which the teardown cannot run.
     pub(crate) fn is_finished(&self) -> bool {
         self.are_all_groups_done()
             && (!self.unfinished_suites.needs_completion || self.has_given_up())
     }
 
-    /// Whether all groups are done, but the suite's teardown has yet to run on some cluster.
+    /// Whether no further group will run, but the suite's teardown has yet to run on some cluster.
     pub(crate) fn may_need_teardown_session(&self) -> bool {
-        self.are_all_groups_done()
-            && !self.unfinished_suites.clusters.is_empty()
-            && !self.has_given_up()
+        let is_over = match &self.halt {
+            None => self.are_all_groups_done(),
+            Some(halt) => *halt == (HaltMode::Drain, NotRunCause::FailFast),
+        };
+        is_over && self.ended.is_none() && !self.unfinished_suites.clusters.is_empty()
     }
 
-    fn has_given_up(&self) -> bool {
+    /// Whether a group gets no further attempt, although it has no result.
+    pub(crate) fn has_given_up(&self) -> bool {
         self.groups.values().any(|group| matches!(group.end, Some(GroupEnd::GivenUp { .. })))
     }
 

@@ -62,6 +62,7 @@ impl Run {
             expected,
             limit,
             timed_out: false,
+            has_failed: false,
         };
         if let Some(process) = self.process_mut(id) {
             process.start_attempt(running);
@@ -111,8 +112,15 @@ impl Run {
             // The spec was probably interrupted, so its failure is not meaningful.
             target.worsen_verdict(Verdict::Incomplete);
         }
-        if failed && self.fail_fast {
-            target.stop(HaltMode::Drain, NotRunCause::FailFast);
+        if failed {
+            self.apply_fail_fast(attempt.target);
+        }
+    }
+
+    /// With `failFast`, stops a target in which a spec has failed.
+    pub(super) fn apply_fail_fast(&mut self, target: TargetId) {
+        if self.fail_fast {
+            self.target_mut(target).stop(HaltMode::Drain, NotRunCause::FailFast);
             self.pass_schedule.needs_full_pass = true;
         }
     }

@@ -40,15 +40,22 @@ impl Run {
     /// Opens a session if the target has work for the cluster. Returns whether the target claims the cluster: either a
     /// session was opened, or one will be once the ledger has confirmed the target's lost attempts.
     fn open_session(&mut self, target: TargetId, cluster: ClusterId) -> bool {
-        if !self.can_serve_target(target, cluster) {
+        let runs_groups = self.can_serve_target(target, cluster);
+        if !runs_groups && !self.needs_teardown_session(target, cluster) {
             return false;
         }
         let free_slots = self.free_slots(target, cluster);
         if free_slots.is_empty() {
             return false;
         }
-        let serial_share = self.choose_serial_share(target, cluster);
-        let parallel_groups = self.count_unclaimed_groups(target, cluster);
+        let (serial_share, parallel_groups) = if runs_groups {
+            (
+                self.choose_serial_share(target, cluster),
+                self.count_unclaimed_groups(target, cluster),
+            )
+        } else {
+            Default::default()
+        };
         if serial_share.is_empty()
             && parallel_groups == 0
             && !self.needs_teardown_session(target, cluster)

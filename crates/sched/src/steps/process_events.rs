@@ -71,6 +71,11 @@ impl Run {
                 {
                     running.last_report = now;
                     running.timed_out |= is_timeout(state, &message);
+                    running.has_failed |= state.is_failure();
+                }
+                // Do not wait for the end of an Ordered container, which may be late or never come.
+                if state.is_failure() && self.live_process(attempt).is_some() {
+                    self.apply_fail_fast(attempt.target);
                 }
             }
             ProcessEvent::Sealed { attempt, failed } => {

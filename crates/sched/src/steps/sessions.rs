@@ -73,6 +73,18 @@ impl Run {
             // new process 1, which runs only the remaining groups.
             return self.stop_process(process, StopMode::Interrupt, StopReason::SessionUnusable);
         }
+        // In a suite of only serial specs, a process 1 without a share runs one of them again, or Ginkgo would skip the
+        // suite nodes. That must not be a spec that was given up, or one after a `failFast`.
+        let state = &self.targets[&target];
+        if !is_stopped
+            && state.parallel_group_count == 0
+            && session.serial_share.is_empty()
+            && (state.halt_mode().is_some() || state.has_given_up())
+        {
+            // The exit of a stopped process is not counted, so an after-suite that dies would be tried for ever.
+            self.sessions.entry(id).and_modify(|session| session.unproductive_exits += 1);
+            return self.stop_process(process, StopMode::Interrupt, StopReason::SessionUnusable);
+        }
         let mut attempts = Vec::new();
         let mut decisions = Vec::new();
         if runs_share {

@@ -86,7 +86,9 @@ impl Run {
             {
                 let is_between_groups = process.has_no_attempts()
                     && (process.has_requested_group() || process.is_released());
-                let is_serial = session.phase == Phase::Serial;
+                // A container with a failed step finishes first, or its next step would fail too.
+                let is_serial = session.phase == Phase::Serial
+                    && !process.running_attempts().iter().any(|running| running.has_failed);
                 (is_between_groups || is_serial)
                     .then_some((StopMode::Interrupt, StopReason::TargetStops))
             }

@@ -130,7 +130,7 @@ impl Run {
                 }
             }
         }
-        let has_failed = target.groups.values().any(|group| group.has_failed);
+        let has_failed = target.had_failure || target.groups.values().any(|group| group.has_failed);
         let live = Vec::from_iter(target.groups.iter().flat_map(|(&group, state)| {
             state.live_attempts.iter().map(move |live| {
                 (AttemptId { target: id, group, number: live.number }, live.process)
@@ -312,6 +312,7 @@ fn running_attempt(target: &Target, listed: &ListedAttempt, now: Moment) -> Runn
         expected: plan.map_or(Default::default(), |plan| plan.expected),
         limit: plan.and_then(|plan| plan.limit),
         timed_out: false,
+        has_failed: false,
     }
 }
 

@@ -34,10 +34,14 @@ impl Run {
     /// complete there, or if the suite still has to complete somewhere and the affected clusters are unavailable.
     pub(super) fn needs_teardown_session(&self, id: TargetId, cluster: ClusterId) -> bool {
         self.target(id).filter(|target| target.may_need_teardown_session()).is_some_and(|target| {
-            target.unfinished_suites.clusters.contains(&cluster)
-                || target.unfinished_suites.needs_completion
+            let needs_any_cluster = || {
+                target.is_active()
+                    && !target.is_finished()
                     && !self.awaits_teardown_session(id)
                     && self.sessions_of(id).next().is_none()
+            };
+            self.can_use_cluster(id, cluster)
+                && (target.unfinished_suites.clusters.contains(&cluster) || needs_any_cluster())
         })
     }
 
@@ -47,7 +51,7 @@ impl Run {
         self.target(id).filter(|target| target.may_need_teardown_session()).is_some_and(|target| {
             self.workers.values().any(|worker| {
                 target.unfinished_suites.clusters.contains(&worker.cluster)
-                    && self.can_serve_target(id, worker.cluster)
+                    && self.can_use_cluster(id, worker.cluster)
                     && (worker.prepared_targets.contains(&id)
                         || self.now < worker.joined_at + PREPARE_TIMEOUT)
             })

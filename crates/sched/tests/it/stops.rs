@@ -138,8 +138,9 @@ fn a_hung_spec_is_stopped_and_not_tried_again() {
         "give up 0",
         "clean up s1p1",
         "close s1",
-        "end t0 incomplete",
-        "end of run incomplete",
+        // This session only runs the after-suite.
+        "open s2 t0 c0",
+        "start s2p1 on w total 2",
     ]);
 }
 

@@ -6,6 +6,7 @@ use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
 use multibeam_results::expected::{ExpectedResults, ExpectedTarget};
 use multibeam_results::run_json::SpecsJson;
+use multibeam_results::summary::Interruption;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_text::{count, join_with_and};
 
@@ -81,6 +82,12 @@ impl MergedSummary {
         let used = Vec::from_iter(joined.used.iter().map(|index| &target.parts[*index]));
         let suite = joined.suite.as_ref();
         let first = used.first().and_then(|part| part.target_summary());
+        // As in any run, a target that a stop has interrupted has not ended.
+        let was_stopped =
+            used.iter().filter_map(|part| part.summary.as_ref().ok()).any(|(run, source)| {
+                Interruption::from_run_json(run, source).may_have_occurred()
+                    && run.cancelled_by.is_none()
+            });
         let mut merged = TargetJson {
             name: target.name.clone(),
             dir: target.dir.clone(),
@@ -91,7 +98,7 @@ impl MergedSummary {
             ended: suite
                 .map(|suite| suite.end_time)
                 .or_else(|| first?.ended)
-                .filter(|end| !end.is_zero()),
+                .filter(|end| !end.is_zero() && !was_stopped),
             suite: first.and_then(|target| target.suite.clone()),
             specs: suite.map(|suite| SpecsJson {
                 total: u32::try_from(suite.pre_run_stats.total_specs).unwrap_or_default(),

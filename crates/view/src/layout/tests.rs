@@ -366,13 +366,14 @@ fn the_cluster_that_serial_specs_wait_for_is_shown() {
 }
 
 #[test]
-fn interrupted_specs_are_not_counted_as_failed() {
+fn interrupted_specs_are_not_counted_as_failed_after_a_cancel() {
     let mut script = ScriptedRun::new(&[("t", &["a"])]);
     script.prepared(0, 10, 0, 600).session(1, 0, 0, 2).pass(1, 3);
     script.done(1, "was cut short", SpecState::Interrupted, "interrupted by the user");
-    let text = render(&script.status(), at(60.0), 100, 20, Style::PLAIN).join("\n");
+    let mut status = script.status();
+    status.cancelling = true;
+    let text = render(&status, at(60.0), 100, 20, Style::PLAIN).join("\n");
     assert!(text.contains("3/10  1 interrupted") && !text.contains("failed"), "{text}");
-    script.done(1, "is broken", SpecState::Panicked, "no");
     let text = render(&script.status(), at(60.0), 100, 20, Style::PLAIN).join("\n");
     assert!(text.contains("1 failed"), "{text}");
 }

@@ -7,6 +7,7 @@ mod gather_reports;
 mod hang_detection;
 pub(super) mod idle_waits;
 mod interrupt;
+pub(super) mod last_report;
 mod observe;
 mod outputs;
 mod polls;
@@ -52,6 +53,8 @@ pub(super) enum TaskOutcome {
     GracePeriodEnded,
     /// The timer for the current step of interrupting the process has expired.
     InterruptTimer,
+    /// A process whose last report is awaited needs another interrupt.
+    NextInterruptDue,
     /// The process was paused before its next spec (see [`idle_waits`]), and may continue.
     PauseEnded,
     /// The aggregators refuse this worker's reports.
@@ -125,6 +128,7 @@ pub(super) async fn start_and_supervise(
         killed: false,
         has_dropped_uploads: false,
         interrupted: false,
+        awaits_last_report: false,
         is_aborting: false,
         suite_started: false,
         hang_detector: HangDetector::new(),
@@ -178,6 +182,8 @@ pub(super) struct ProcessSupervisor {
     pub(super) has_dropped_uploads: bool,
     /// Whether the process was interrupted, or is about to be. A second interrupt would abort its clean-up.
     interrupted: bool,
+    /// Whether the process is killed as soon as it has reported its spec (see [`last_report`]).
+    awaits_last_report: bool,
     /// Whether the process is being stopped by answering Ginkgo's abort poll. Unlike a signal, an abort does not
     /// interrupt a clean-up in progress.
     is_aborting: bool,
@@ -231,7 +237,7 @@ impl ProcessSupervisor {
                 biased;
                 Some(incoming) = started.requests.recv() => {
                     let Some(incoming) = self.polls.hold_if_idle_poll(incoming) else { continue };
-                    let Some(incoming) = self.filter_hung_spec_report(incoming).await else { continue };
+                    let Some(incoming) = self.filter_last_report(incoming).await else { continue };
                     match &incoming.request {
                         Request::DidRun(report) => self.observe_report(report),
                         Request::SuiteWillBegin(_) => self.on_suite_start(),
@@ -293,7 +299,7 @@ impl ProcessSupervisor {
                     Some(ProcessMessage::Order(order, contexts)) => {
                         self.spans.on_order(&order, contexts);
                         self.context.probes.had_parallel_group |= matches!(order, ProcessOrder::HandOut { .. });
-                        self.apply_stop_order(&order).await;
+                        self.apply_stop_order(&order, &driver).await;
                         Input::Order(order)
                     }
                     Some(ProcessMessage::BeforeSuiteResult(before_suite_result)) => Input::Fact(before_suite_result),
@@ -318,7 +324,7 @@ impl ProcessSupervisor {
                     self.unblock_if_shutting_down(&driver).await;
                     self.interrupt_if_signal_missed(&driver).await;
                     self.probe_if_spec_overdue(&driver);
-                    let Some(input) = self.stop_if_hung(&driver).await else { continue };
+                    let Some(input) = self.stop_if_hung(&mut driver).await else { continue };
                     input
                 }
                 Ok(()) = self.context.lease_deadline.changed() => {

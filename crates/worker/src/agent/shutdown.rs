@@ -14,6 +14,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::link::LinkEvent;
+use super::process::last_report::LAST_REPORT_TIME;
 use super::runs::ActiveRuns;
 use super::start_queue::ProcessMessage;
 use super::teardown::TeardownTracker;
@@ -48,7 +49,7 @@ impl Agent {
         if processes > 0 {
             tracing::info!(processes, "interrupting suite processes");
         }
-        let max_wait = self.runs.interrupt_all() + UPLOAD_GRACE;
+        let max_wait = self.runs.interrupt_all() + LAST_REPORT_TIME + UPLOAD_GRACE;
         if !self.wait_for_processes(Instant::now() + max_wait, outgoing, received).await {
             tracing::warn!("suite processes did not end in time");
             return;

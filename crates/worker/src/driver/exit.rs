@@ -3,7 +3,7 @@
 //!
 //! A process that crashes by itself has hit a bug. Its spec fails, because running it again could hide the bug.
 
-use multibeam_ginkgo::compat::{SKIPPED_AFTER_CRASH_MESSAGE, crash_message};
+use multibeam_ginkgo::compat::{HELD_BACK_MESSAGE, SKIPPED_AFTER_CRASH_MESSAGE, crash_message};
 use multibeam_ginkgo::protocol;
 use multibeam_ginkgo::report::{FailedProcess, GoTime, SpecReport, SyntheticOutcome, last_lines};
 use multibeam_ginkgo::spec as ginkgo;
@@ -52,7 +52,9 @@ impl Driver {
                 ended: GoTime::from_unix_nanos(at.0),
             };
             let mut not_started = self.serial.unreported_attempts();
-            match self.running_group().filter(|_| has_crashed).map(|running| running.attempt) {
+            let crashed =
+                self.running_group().filter(|running| has_crashed && running.spec().is_some());
+            match crashed.map(|running| running.attempt) {
                 Some(attempt) => {
                     not_started.retain(|other| *other != attempt);
                     self.fail_spec(ticket, &failed, out);
@@ -63,6 +65,18 @@ impl Driver {
             // the next serial group had started when the previous one ended.
             for attempt in not_started.into_iter().filter(|_| has_crashed) {
                 self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
+            }
+        } else if let Some(running) = self.running_group()
+            && self.interruption.has_ended_spec
+            && !self.has_mismatch
+        {
+            // The process was killed after the report of its interrupted spec, so the next one has not started.
+            let attempt = running.attempt;
+            if self.interruption.held_back == Some(attempt) {
+                let skip = self.skip_outcome(HELD_BACK_MESSAGE, GoTime::from_unix_nanos(at.0));
+                self.complete_group(ticket, &skip, &skip, out);
+            } else {
+                self.give_back(attempt, out);
             }
         } else if self.is_shutting_down && !self.has_mismatch && self.suite_end.is_none() {
             self.report_killed_spec(ticket, GoTime::from_unix_nanos(at.0), out);
@@ -78,36 +92,47 @@ impl Driver {
         self.output_queue.emit(ProcessEvent::Ended { end, complete, last_output }, out);
     }
 
-    /// Uploads reports for the rest of the running group: the crashed spec as failed, and later specs as skipped. The
-    /// reports get consecutive tickets, starting at `ticket`.
+    /// Reports the running spec as crashed, and the later specs of its group as skipped.
     fn fail_spec(&mut self, ticket: Ticket, crash: &FailedProcess, out: &mut Vec<Output>) {
+        let (printed, panic) = split_at_crash(&crash.output);
+        let description = crash_message(crash);
+        let skip = self.skip_outcome(SKIPPED_AFTER_CRASH_MESSAGE, crash.ended);
+        let failure = SyntheticOutcome {
+            state: ginkgo::SpecState::Failed,
+            message: match panic.trim_end() {
+                "" => FailedProcess::message(&description, printed),
+                panic => format!("{description}\n{panic}"),
+            },
+            output: printed.to_owned(),
+            ..skip.clone()
+        };
+        self.complete_group(ticket, &failure, &skip, out);
+    }
+
+    /// Uploads reports for the rest of the running group, which has failed: `first` for the next selected spec, and
+    /// `later` for the others. The reports get consecutive tickets, starting at `ticket`.
+    fn complete_group(
+        &mut self,
+        ticket: Ticket,
+        first: &SyntheticOutcome,
+        later: &SyntheticOutcome,
+        out: &mut Vec<Output>,
+    ) {
         let Some(running) = self.running_group() else { return };
-        let (attempt, crashed_spec) = (running.attempt, running.spec.spec);
+        let (attempt, first_spec) = (running.attempt, running.spec().map(|first| first.spec));
         let remaining_specs = Vec::from_iter(
             (running.reported_count as u32..).zip(running.unreported.iter().cloned()),
         );
         self.parallel.mark_failed(attempt);
         self.serial.mark_failed(attempt);
-        let (printed, panic) = split_at_crash(&crash.output);
+        let unselected = self.skip_outcome("", later.end_time);
         for (ticket, (ordinal, spec)) in (ticket.0..).map(Ticket).zip(remaining_specs) {
-            let mut outcome = SyntheticOutcome {
-                state: ginkgo::SpecState::Skipped,
-                message: if spec.selected { SKIPPED_AFTER_CRASH_MESSAGE } else { "" }.to_owned(),
-                start_time: crash.ended,
-                end_time: crash.ended,
-                parallel_process: crash.process.into(),
-                output: String::new(),
+            let outcome = match spec.selected {
+                true if Some(spec.spec) == first_spec => first,
+                true => later,
+                false => &unselected,
             };
-            if spec.spec == crashed_spec {
-                outcome.state = ginkgo::SpecState::Failed;
-                outcome.output = printed.to_owned();
-                let description = crash_message(crash);
-                outcome.message = match panic.trim_end() {
-                    "" => FailedProcess::message(&description, printed),
-                    panic => format!("{description}\n{panic}"),
-                };
-            }
-            if let Some(report) = self.descriptions.substitute_report(&spec, &outcome) {
+            if let Some(report) = self.descriptions.substitute_report(&spec, outcome) {
                 self.handle_spec_report(ticket, attempt, ordinal, spec, &report, out);
             }
         }

@@ -8,7 +8,6 @@ use multibeam_ginkgo::protocol::{Answer, NO_MORE_GROUPS};
 use multibeam_ginkgo::spec::SpecHeader;
 use multibeam_model::{AttemptId, GroupId};
 
-use super::convert::is_non_interrupt_failure;
 use super::reports::{ReportMatch, RunningGroup};
 use super::{ExpectedSpec, Output, SuiteMap, Ticket};
 
@@ -30,9 +29,6 @@ struct CurrentGroup {
     /// Whether a spec of the group has started. The sign is Ginkgo's abort poll, which precedes each spec that runs.
     has_started_spec: bool,
     failed: bool,
-    /// Whether a spec has failed for a reason other than an interrupt. The group's results then count even if Ginkgo
-    /// skips its remaining specs.
-    keeps_results: bool,
     /// Whether the group's remaining reports are ignored, because a selected spec was skipped or the cluster became
     /// unreachable.
     is_discarded: bool,
@@ -176,8 +172,12 @@ impl ParallelGroups {
         self.queue.drain(..).collect()
     }
 
-    /// Matches a spec report to the next expected spec, and advances.
-    pub(super) fn match_report(&mut self, header: &SpecHeader) -> ReportMatch {
+    /// Matches a spec report to the next expected spec, and advances. A failure explains the skips in `held_back`.
+    pub(super) fn match_report(
+        &mut self,
+        header: &SpecHeader,
+        held_back: Option<AttemptId>,
+    ) -> ReportMatch {
         if self.is_at_unselected && self.current.is_none() {
             let mut markers = self
                 .invariant_markers
@@ -227,10 +227,9 @@ impl ParallelGroups {
         {
             return mismatch;
         }
-        current.keeps_results |= is_non_interrupt_failure(header);
-        if expected.selected && header.was_skipped_without_running() && !current.keeps_results {
+        if expected.selected && header.was_skipped_without_running() && held_back != Some(attempt) {
             current.is_discarded = true;
-            return ReportMatch::NotRun { attempt, ordinal };
+            return ReportMatch::NotRun { attempt };
         }
         ReportMatch::Report { attempt, ordinal, expected: expected.clone() }
     }
@@ -259,7 +258,6 @@ impl ParallelGroups {
             reported: 0,
             has_started_spec: false,
             failed: false,
-            keeps_results: false,
             is_discarded: false,
         });
         self.has_requested_group = true;

@@ -6,6 +6,7 @@ use multibeam_ginkgo::protocol::{Answer, SpecReport};
 use multibeam_ginkgo::report::{FailedProcess, GoTime};
 use multibeam_ginkgo::spec::SpecHeader;
 use multibeam_model::command::{Reply, Report, SuiteNode};
+use multibeam_model::ending::{InterruptCause, SpecEnding};
 use multibeam_model::link::{ProcessEvent, SessionFact, StopMode};
 use multibeam_model::outcome::LossCause;
 use multibeam_model::spec_text::is_disruptive;
@@ -23,7 +24,7 @@ pub(super) enum ReportMatch {
     /// The report belongs to this attempt.
     Report { attempt: AttemptId, ordinal: u32, expected: ExpectedSpec },
     /// The suite skipped a selected spec, so its group did not run. Returned at most once per attempt.
-    NotRun { attempt: AttemptId, ordinal: u32 },
+    NotRun { attempt: AttemptId },
     /// The spec is pending or not selected. Only reporting nodes have run for it.
     Unselected,
     /// The report does not count: it is for another process's serial spec, or for the rest of a lost group.
@@ -54,24 +55,22 @@ pub(super) struct RunningGroup<'a> {
     pub(super) reported_count: usize,
     /// The specs without a report.
     pub(super) unreported: &'a [ExpectedSpec],
-    /// The first selected spec in `unreported`.
-    pub(super) spec: &'a ExpectedSpec,
 }
 
 impl<'a> RunningGroup<'a> {
-    /// `None` if no selected spec of the group is left.
+    /// `None` if all specs of the group have a report.
     pub(super) fn new(
         attempt: AttemptId,
         group: &'a [ExpectedSpec],
         reported: usize,
     ) -> Option<Self> {
-        let unreported = group.get(reported..)?;
-        Some(Self {
-            attempt,
-            reported_count: reported,
-            unreported,
-            spec: unreported.iter().find(|spec| spec.selected)?,
-        })
+        let unreported = group.get(reported..).filter(|specs| !specs.is_empty())?;
+        Some(Self { attempt, reported_count: reported, unreported })
+    }
+
+    /// The first selected spec without a report.
+    pub(super) fn spec(&self) -> Option<&'a ExpectedSpec> {
+        self.unreported.iter().find(|spec| spec.selected)
     }
 }
 
@@ -93,23 +92,29 @@ impl Driver {
             return self.handle_node_report(ticket, report, out);
         }
         self.report_data_race(&report, out);
+        let held_back = self.interruption.held_back;
         let report_match = if self.serial.has_started() {
-            self.serial.match_report(&report.header, self.stop_mode.is_some())
+            self.serial.match_report(&report.header, held_back, self.stop_mode.is_some())
         } else {
-            self.parallel.match_report(&report.header)
+            self.parallel.match_report(&report.header, held_back)
         };
-        // Specs that a worker shutdown interrupts run again elsewhere. Earlier failures still count.
-        let interrupted = matches!(
-            from_ginkgo_state(report.header.state),
-            SpecState::Interrupted | SpecState::Aborted
-        ) || report.header.was_skipped_without_running();
-        if self.is_shutting_down
-            && (interrupted || matches!(report_match, ReportMatch::Mismatch(_)))
-        {
-            return self.return_interrupted_attempt(ticket, &report_match, &report, out);
-        }
         self.retirement.on_report(self.is_between_groups());
         match report_match {
+            // Specs that a worker shutdown interrupts run again elsewhere. Earlier failures still count.
+            ReportMatch::Report { attempt, ordinal, expected }
+                if self.ending_of(expected.spec, &report.header)
+                    == SpecEnding::Interrupted(InterruptCause::Stop) =>
+            {
+                self.upload_interrupted(ticket, (attempt, ordinal, expected.spec), &report, out);
+                self.give_back(attempt, out);
+            }
+            ReportMatch::NotRun { attempt } if self.is_shutting_down => {
+                self.give_back(attempt, out);
+                out.push(Output::Answer(ticket, Answer::Ok));
+            }
+            ReportMatch::Mismatch(_) if self.is_shutting_down => {
+                out.push(Output::Answer(ticket, Answer::Ok));
+            }
             ReportMatch::Report { expected, .. }
                 if expected.selected
                     && from_ginkgo_state(report.header.state) == SpecState::Pending =>
@@ -122,9 +127,10 @@ impl Driver {
                 out.push(Output::Answer(ticket, Answer::Ok));
             }
             ReportMatch::Report { attempt, ordinal, expected } => {
+                let report = self.explain_ending(attempt, &expected, report);
                 self.handle_spec_report(ticket, attempt, ordinal, expected, &report, out);
             }
-            ReportMatch::NotRun { attempt, .. } => {
+            ReportMatch::NotRun { attempt } => {
                 self.on_spec_not_run(&report.header, out);
                 self.emit_next_serial_start(out);
                 self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
@@ -189,7 +195,7 @@ impl Driver {
             run_time_us: u64::try_from(header.run_time / 1000).unwrap_or(0),
             message: shorten_failure_message(message),
         };
-        let report = Report {
+        let mut report = Report {
             attempt,
             ordinal,
             spec: expected.spec,
@@ -200,6 +206,9 @@ impl Driver {
             cluster_lost: false,
             payload: report.raw.to_vec(),
         };
+        if let SpecEnding::Interrupted(cause) = self.ending_of(expected.spec, header) {
+            report = report.interrupted_by(cause);
+        }
         if self.has_cluster
             && self.stop_mode.is_none()
             && !self.has_exited

@@ -41,12 +41,12 @@ impl Driver {
 
     /// The spec that the process runs, or is about to.
     pub(crate) fn running_spec(&self) -> Option<&ExpectedSpec> {
-        self.running_group().map(|running| running.spec)
+        self.running_group()?.spec()
     }
 
     /// The serial spec that the process runs, or is about to.
     pub(crate) fn running_serial_spec(&self) -> Option<&ExpectedSpec> {
-        self.serial.running_group().map(|running| running.spec)
+        self.serial.running_group()?.spec()
     }
 
     /// Whether the process must be told to abort. An interrupted process must not, or it would skip its clean-up.

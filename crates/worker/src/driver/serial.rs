@@ -36,9 +36,6 @@ pub(super) struct SerialGroups {
 struct AssignedGroup {
     attempt: AttemptId,
     failed: bool,
-    /// Whether a spec has failed for a reason other than an interrupt. The group's results then count even if Ginkgo
-    /// skips its remaining specs.
-    keeps_results: bool,
     /// Whether nothing of the group counts, because a selected spec was skipped.
     is_discarded: bool,
 }
@@ -61,10 +58,7 @@ impl SerialGroups {
     pub(super) fn assign(&mut self, attempts: Vec<AttemptId>) {
         let groups = attempts.into_iter().filter_map(|attempt| {
             let index = self.suite_map.serial_index(attempt.group)?;
-            Some((
-                index,
-                AssignedGroup { attempt, failed: false, keeps_results: false, is_discarded: false },
-            ))
+            Some((index, AssignedGroup { attempt, failed: false, is_discarded: false }))
         });
         self.share = Some(groups.collect());
     }
@@ -129,8 +123,13 @@ impl SerialGroups {
             .collect()
     }
 
-    /// Matches a spec report to the next expected spec, and advances.
-    pub(super) fn match_report(&mut self, header: &SpecHeader, is_stopped: bool) -> ReportMatch {
+    /// Matches a spec report to the next expected spec, and advances. A failure explains the skips in `held_back`.
+    pub(super) fn match_report(
+        &mut self,
+        header: &SpecHeader,
+        held_back: Option<AttemptId>,
+        is_stopped: bool,
+    ) -> ReportMatch {
         let (group, spec_index) = self.cursor;
         let Some(expected) =
             self.suite_map.serial.get(group).and_then(|specs| specs.get(spec_index))
@@ -182,10 +181,12 @@ impl SerialGroups {
             return ReportMatch::Ignored;
         }
         let ordinal = u32::try_from(spec_index).expect("a group has fewer than 2^32 specs");
-        share.keeps_results |= is_non_interrupt_failure(header);
-        if expected.selected && header.was_skipped_without_running() && !share.keeps_results {
+        if expected.selected
+            && header.was_skipped_without_running()
+            && held_back != Some(share.attempt)
+        {
             share.is_discarded = true;
-            return ReportMatch::NotRun { attempt: share.attempt, ordinal };
+            return ReportMatch::NotRun { attempt: share.attempt };
         }
         ReportMatch::Report { attempt: share.attempt, ordinal, expected: expected.clone() }
     }

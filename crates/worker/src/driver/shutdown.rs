@@ -9,7 +9,6 @@ use multibeam_model::link::ProcessEvent;
 use multibeam_model::{AttemptId, SpecIndex};
 
 use super::convert::is_non_interrupt_failure;
-use super::reports::ReportMatch;
 use super::{Driver, LedgerUpload, Output, PendingRequest, Ticket};
 
 /// Ginkgo's message for a suite node that is told not to wait for the other processes.
@@ -103,39 +102,20 @@ impl Driver {
         }
     }
 
-    /// Gives the attempt (one execution of a spec group) of an interrupted spec back to the coordinator, so that it
-    /// does not use up one of the group's allowed attempts. If earlier specs of the group already have results, the
-    /// attempt instead stays open until the coordinator declares it lost.
-    pub(super) fn return_interrupted_attempt(
-        &mut self,
-        ticket: Ticket,
-        report_match: &ReportMatch,
-        report: &SpecReport,
-        out: &mut Vec<Output>,
-    ) {
-        match report_match {
-            ReportMatch::Report { attempt, ordinal, expected }
-                if report.header.state == SpecState::Interrupted =>
-            {
-                self.upload_interrupted(ticket, (*attempt, *ordinal, expected.spec), report, out);
-            }
-            _ => out.push(Output::Answer(ticket, Answer::Ok)),
-        }
-        if let ReportMatch::Report { attempt, ordinal, .. }
-        | ReportMatch::NotRun { attempt, ordinal } = *report_match
-        {
-            self.parallel.discard_current(attempt);
-            self.serial.discard(attempt);
-            if ordinal == 0 {
-                self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
-            }
-        }
+    /// Gives an interrupted attempt (one execution of a spec group) back to the coordinator, so that it does not use up
+    /// one of the group's allowed attempts.
+    pub(super) fn give_back(&mut self, attempt: AttemptId, out: &mut Vec<Output>) {
+        self.parallel.discard_current(attempt);
+        self.serial.discard(attempt);
+        self.interruption.has_ended_spec = true;
+        self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
     }
 
     /// Makes a report for the spec that was still cleaning up when its process ended.
     pub(super) fn report_killed_spec(&mut self, ticket: Ticket, at: GoTime, out: &mut Vec<Output>) {
         let Some(running) = self.running_group() else { return };
-        let (attempt, spec) = (running.attempt, running.spec.clone());
+        let Some(spec) = running.spec().cloned() else { return };
+        let attempt = running.attempt;
         let ordinal = running.reported_count
             + running.unreported.iter().take_while(|spec| !spec.selected).count();
         let progress = self.progress_at_interrupt.take();
@@ -152,7 +132,7 @@ impl Driver {
         }
     }
 
-    fn upload_interrupted(
+    pub(super) fn upload_interrupted(
         &mut self,
         ticket: Ticket,
         (attempt, ordinal, spec): (AttemptId, u32, SpecIndex),

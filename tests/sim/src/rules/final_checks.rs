@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_ledger::merge::{MergedEntry, merge_target_reports};
+use multibeam_ledger::merge::{MergedEntry, PlannedGroup, merge_target_reports};
 use multibeam_model::command::{Change, Command};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::record::{AttemptState, RunRecord};
@@ -98,14 +98,25 @@ impl World {
         let Some(end) = record.targets.get(&target).and_then(|target| target.end.clone()) else {
             return self.rules.record_violation(format!("target {target} has not ended"));
         };
-        if merged.not_run > 0 {
+        // The steps after a lost one do not run either.
+        let is_lost = |group: &&PlannedGroup| {
+            let unfinished =
+                |stored| record.unfinished_attempt(&record.targets[&target], stored, false);
+            record
+                .group(target, group.id)
+                .and_then(unfinished)
+                .is_some_and(|last| !last.was_stopped())
+        };
+        let lost = Vec::from_iter(planned.iter().filter(is_lost).flat_map(|group| &group.selected));
+        let is_left_out = |item: &&MergedEntry| matches!(item, MergedEntry::NotRun { spec, .. } if !lost.contains(&spec));
+        let count = merged.items.iter().filter(is_left_out).count();
+        if count > 0 {
             let excused = match end.cause {
                 Some(NotRunCause::NoCluster(_)) => !self.setting.is_calm(),
                 Some(NotRunCause::Cancelled) => self.cancelled,
                 _ => false,
             };
             if !excused {
-                let count = merged.not_run;
                 let violation =
                     format!("{count} specs of target {target} were not run: {:?}", end.cause);
                 self.rules.record_violation(violation);

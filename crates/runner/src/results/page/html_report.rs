@@ -9,12 +9,14 @@ use multibeam_reader::roster::OmittedSpecs;
 use multibeam_report::causes::{RecognizedCause, group_failures_by_cause};
 use multibeam_report::clusters::ClusterBreakdown;
 use multibeam_report::input::Run;
+use multibeam_report::page::TargetDetails;
 use multibeam_report::reading::Failure;
+use multibeam_report::reading::ReportedResults;
 use multibeam_results::TargetJson;
 use multibeam_results::layout::RUN_JSON;
 use serde::{Deserialize, Serialize};
 
-use super::run_data::{read_target_report, with_skips_per_cluster};
+use super::run_data::{read_target_report, with_other_attempts};
 use crate::results::certification::{CertificationAnswer, read_certification_answers};
 use crate::results::runs::read::RunResults;
 use crate::support::files::read_limited;
@@ -67,7 +69,7 @@ impl HtmlReport {
     /// Extracts the findings from the data that the report was rendered from.
     pub(super) fn new(
         run: Run,
-        omissions: Vec<OmittedSpecs>,
+        details: TargetDetails,
         certification: Vec<CertificationAnswer>,
         html_path: PathBuf,
     ) -> Self {
@@ -78,25 +80,31 @@ impl HtmlReport {
         });
         let (causes, directory) =
             (known_causes.collect(), html_path.parent().unwrap_or(&html_path));
-        let by_cluster = with_skips_per_cluster(run.cluster_breakdowns(), &run.summary, directory);
+        let by_cluster =
+            with_other_attempts(run.cluster_breakdowns(), &run.summary, &details, directory);
+        let omissions = details.omissions;
         let failures = run.targets.into_iter().map(|target| target.reported.failures).collect();
         Self { page: Some(html_path), causes, failures, omissions, by_cluster, certification }
     }
 
     /// Reads the findings from a run's files. An unreadable target report is treated as empty.
     pub(super) fn read(results: &RunResults, html_path: Option<PathBuf>) -> Self {
-        let reports = results
-            .summary
-            .targets
-            .iter()
-            .map(|target| read_target_report(results, target).unwrap_or_default());
-        let (reports, omissions): (Vec<_>, _) = reports.unzip();
+        let mut details = TargetDetails::default();
+        let reports = Vec::from_iter(results.summary.targets.iter().map(|target| {
+            read_target_report(results, target, &mut details).unwrap_or_else(|_| {
+                details.omissions.push(OmittedSpecs::default());
+                details.further_failures.push(Vec::new());
+                ReportedResults::default()
+            })
+        }));
         let by_cluster = ClusterBreakdown::for_run(
             &results.summary,
             reports.iter().map(|report| &report.ran[..]),
         );
         let failures = reports.into_iter().map(|reported| reported.failures).collect();
-        let by_cluster = with_skips_per_cluster(by_cluster, &results.summary, &results.directory);
+        let by_cluster =
+            with_other_attempts(by_cluster, &results.summary, &details, &results.directory);
+        let omissions = details.omissions;
         let run_json = read_limited(&results.directory.join(RUN_JSON), MAX_SUMMARY_BYTES as usize)
             .unwrap_or_default();
         let Causes { causes } = serde_json::from_slice(&run_json).unwrap_or_default();

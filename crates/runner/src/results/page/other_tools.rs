@@ -48,7 +48,14 @@ pub(super) fn load_report_data(
         required_list_names.push(list_name.unwrap_or_default());
         target.tag = target.version.as_deref().and_then(upstream_release);
     }
-    Ok((run, TargetDetails { omissions, required_test_lists: required_list_names }))
+    Ok((
+        run,
+        TargetDetails {
+            omissions,
+            required_test_lists: required_list_names,
+            ..TargetDetails::default()
+        },
+    ))
 }
 
 fn has_conformance_tests(target: &Target) -> bool {

@@ -11,13 +11,12 @@ use multibeam_model::outcome::{SUITE_PROCESS, SpecState};
 use multibeam_model::status::{Failure, RunStatus};
 use multibeam_reader::into_run_outcomes;
 use multibeam_reader::plugins::{read_plugin_records, read_tests_and_status};
-use multibeam_reader::roster::{OmittedSpecs, SpecRoster};
 use multibeam_report::clusters::ClusterBreakdown;
 use multibeam_report::foreign::add_tests;
 use multibeam_report::input::{Commands, Run, Target};
 use multibeam_report::omissions::find_omissions;
 use multibeam_report::page::{TargetDetails, render_report};
-use multibeam_report::reading::{ReportedResults, read_with_roster};
+use multibeam_report::reading::{ReportExtras, ReportedResults, read_with_extras};
 use multibeam_results::layout::REPORT_JSON;
 use multibeam_results::summary::RunState;
 use multibeam_results::{RunJson, TargetJson};
@@ -68,10 +67,9 @@ pub(super) fn load(
             .iter()
             .find(|dir| dir.join(EVIDENCE_DIR).is_dir())
             .unwrap_or(&target_dirs[0]);
-        let (report, omissions) = read_target_report(&run_results, target)?;
+        let report = read_target_report(&run_results, target, &mut details)?;
         let (certificate, verification) =
             certification_section(&suite_summary, without_plugins, &run_results.directory)?.unzip();
-        details.omissions.push(omissions);
         details.required_test_lists.push(
             verification
                 .as_ref()
@@ -125,18 +123,24 @@ pub(super) fn render_html(report_data: &ReportData, directory: &Path, is_running
         (state, _) => state,
     };
     let summary = summarize_best_effort(&run_results, state, &RunStatus::default());
-    let by_cluster = with_skips_per_cluster(run.cluster_breakdowns(), &run.summary, directory);
+    let by_cluster =
+        with_other_attempts(run.cluster_breakdowns(), &run.summary, details, directory);
     render_report(run, &plugins.collect::<Vec<_>>(), &summary, details, &by_cluster)
 }
 
-/// A spec that skips itself on one cluster is tried on the target's other clusters, but reported only once. This counts
-/// the skip for each cluster that tried the spec. A merged run is left unchanged, because the clusters of the other CI
-/// jobs never tried the spec.
-pub(super) fn with_skips_per_cluster(
+/// A spec is reported only once, but may have failed or skipped itself on several clusters. This counts it for each of
+/// them. The skips of a merged run are left unchanged, because the clusters of the other CI jobs never tried the spec.
+pub(super) fn with_other_attempts(
     mut targets: Vec<ClusterBreakdown>,
     summary: &RunJson,
+    details: &TargetDetails,
     directory: &Path,
 ) -> Vec<ClusterBreakdown> {
+    for (target, failures) in summary.targets.iter().zip(&details.further_failures) {
+        if let Some(rows) = targets.iter_mut().find(|rows| rows.target == target.name) {
+            rows.count_further_failures(target, failures);
+        }
+    }
     if !targets.is_empty() && !is_merged(directory) {
         let unchecked = triage_file::read_triage(directory).unwrap_or_default().skips_unchecked;
         targets
@@ -146,17 +150,20 @@ pub(super) fn with_skips_per_cluster(
     targets
 }
 
-/// Reads the report of a target, and the results of its plugins.
+/// Reads the report of a target, and the results of its plugins. Adds the target's `details` unless that fails.
 pub(super) fn read_target_report(
     run_results: &RunResults,
     target: &TargetJson,
-) -> Result<(ReportedResults, OmittedSpecs), Error> {
-    let (mut report, all_specs) = read_suite_report(run_results, target)?;
+    details: &mut TargetDetails,
+) -> Result<ReportedResults, Error> {
+    let (mut report, extras) = read_suite_report(run_results, target)?;
     add_tests(
         &mut report,
         read_tests_and_status(&run_results.summary, &run_results.directory.join(&target.dir))?.0,
     );
-    Ok((report, find_omissions(&run_results.summary, target, &all_specs)))
+    details.omissions.push(find_omissions(&run_results.summary, target, &extras.roster));
+    details.further_failures.push(extras.further_failures);
+    Ok(report)
 }
 
 /// The failed suite-level Ginkgo nodes of a target, such as `BeforeSuite`. Empty if the target's report cannot be read.
@@ -178,18 +185,18 @@ pub(crate) fn failed_suite_nodes(run_results: &RunResults, target: &TargetJson) 
     nodes.collect()
 }
 
-/// Reads a target's Ginkgo report. Returns the results, and the list of specs from which omitted specs are determined.
+/// Reads a target's Ginkgo report.
 fn read_suite_report(
     run_results: &RunResults,
     target: &TargetJson,
-) -> Result<(ReportedResults, SpecRoster), Error> {
+) -> Result<(ReportedResults, ReportExtras), Error> {
     let file = match run_results.open_target_file(target, REPORT_JSON) {
         Ok((file, _)) => file,
         // The target's suite never started, so it has no report.
         Err(_) if target.suite.is_none() => return Ok(Default::default()),
         Err(error) => return Err(error.into()),
     };
-    read_with_roster(BufReader::new(file)).map_err(|error| {
+    read_with_extras(BufReader::new(file)).map_err(|error| {
         let context = format!("in the report of target {}", target.name);
         Error::from_source(ErrorKind::Input, error).with_context(context)
     })

@@ -16,6 +16,7 @@ fn group(since: Moment, timed_out: bool) -> RunningAttempt {
         expected,
         limit: None,
         timed_out,
+        has_failed: false,
     }
 }
 

@@ -22,6 +22,7 @@ fn running(group: u32) -> RunningAttempt {
         expected,
         limit: None,
         timed_out: false,
+        has_failed: false,
     }
 }
 

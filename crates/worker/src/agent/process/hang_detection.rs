@@ -2,10 +2,6 @@
 //!
 //! The coordinator orders the interrupt, but its information may be stale. So the worker times the running spec too,
 //! and interrupts it only after seeing it exceed its time limit.
-//!
-//! Ginkgo reports a spec only after its clean-up. If a spec fails and then hangs in its clean-up, killing the process
-//! would lose that failure. Instead, further interrupts make Ginkgo skip the clean-up. The process is killed when the
-//! report arrives, and the report counts only if the spec had failed before it was interrupted.
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -16,9 +12,8 @@ use multibeam_rt::clock::Stopwatch;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until};
 
 use super::ProcessSupervisor;
-use crate::driver::{Driver, Input, Ticket, is_non_interrupt_failure};
+use crate::driver::{Driver, Input, Ticket};
 use crate::guard::wire::Signal;
-use crate::suite::server::IncomingRequest;
 
 /// How often the running spec's elapsed time is checked.
 const HANG_CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -29,10 +24,6 @@ const PROGRESS_REPORT_WAIT: Duration = Duration::from_secs(2);
 /// How long a signal may take to arrive. If the spec ends within this time, the process is kept waiting, so that the
 /// signal cannot hit the next spec.
 const SIGNAL_TIME: Duration = Duration::from_secs(1);
-
-/// How long to wait for a hung spec's report after its grace period. Ginkgo needs up to two more interrupts before it
-/// sends the report.
-const LAST_REPORT_TIME: Duration = Duration::from_secs(5);
 
 /// Times the running spec, and tracks the steps of stopping it if it hangs.
 #[derive(Debug)]
@@ -51,10 +42,8 @@ enum HangStage {
     /// The spec was asked for its progress after it had run for this long.
     ProgressRequested(Duration),
     Interrupted(Instant),
-    /// The spec has ended within its grace period.
+    /// The interrupted spec has ended.
     Ended,
-    /// The spec has outlasted its grace period, and is interrupted again at each tick.
-    Forced,
 }
 
 /// The timer for checking the running spec. All processes tick at the same moments, so the worker wakes up only once
@@ -89,8 +78,7 @@ impl HangDetector {
                     sleep_until(at + SIGNAL_TIME).await;
                     self.stage = HangStage::Ended;
                 }
-                HangStage::Normal | HangStage::Suspected | HangStage::Ended | HangStage::Forced => {
-                }
+                HangStage::Normal | HangStage::Suspected | HangStage::Ended => {}
             }
         }
     }
@@ -124,55 +112,26 @@ impl HangDetector {
                 self.stage = HangStage::Interrupted(Instant::now());
                 Some(Signal::Interrupt)
             }
-            HangStage::Forced => Some(Signal::Interrupt),
             _ => None,
         }
     }
 }
 
 impl ProcessSupervisor {
-    /// Sends the signal that is due. For the first interrupt, returns the input that notifies the driver.
-    pub(super) async fn stop_if_hung(&mut self, driver: &Driver) -> Option<Input> {
-        let target = &self.context.target;
-        let signal =
-            self.hang_detector.due_signal(|| target.timeout_for(driver.running_spec()?))?;
-        if signal == Signal::Progress || self.hang_detector.stage == HangStage::Forced {
+    /// Sends the signal that is due. For the interrupt, returns the input that notifies the driver.
+    pub(super) async fn stop_if_hung(&mut self, driver: &mut Driver) -> Option<Input> {
+        let limit = || self.context.target.timeout_for(driver.running_spec()?);
+        let signal = self.hang_detector.due_signal(limit)?;
+        if signal == Signal::Progress {
             self.guard_control.signal(signal).await;
             return None;
+        }
+        if let Some(limit) = limit() {
+            driver.on_spec_timeout(limit);
         }
         self.interrupt();
         self.kill_after(self.context.target.limits.grace);
         Some(Input::Order(ProcessOrder::Stop(StopMode::Hung)))
-    }
-
-    /// Kills a process whose grace period is over, unless its hung spec still has to be reported.
-    pub(super) async fn on_grace_period_end(&mut self) {
-        if let HangStage::Interrupted(_) = self.hang_detector.stage {
-            self.hang_detector.stage = HangStage::Forced;
-            self.kill_after(LAST_REPORT_TIME);
-        } else {
-            self.guard_control.kill().await;
-        }
-    }
-
-    /// Kills the process when a repeatedly interrupted spec finally sends its report. Returns `None` to discard that
-    /// report if the interrupt is the spec's only failure. All other requests are passed through.
-    pub(super) async fn filter_hung_spec_report(
-        &mut self,
-        incoming: IncomingRequest,
-    ) -> Option<IncomingRequest> {
-        if let (HangStage::Forced, Request::DidRun(report)) =
-            (self.hang_detector.stage, &incoming.request)
-        {
-            self.guard_control.kill().await;
-            if !is_non_interrupt_failure(&report.header) {
-                // Withhold the answer, so that the process cannot continue before it dies.
-                let ticket = self.next_ticket();
-                self.replies.insert(ticket, incoming.reply);
-                return None;
-            }
-        }
-        Some(incoming)
     }
 }
 

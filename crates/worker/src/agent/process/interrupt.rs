@@ -144,8 +144,8 @@ impl ProcessSupervisor {
                 if let Some(report) =
                     report.filter(|report| report.message.contains(FIRST_INTERRUPT_MESSAGE))
                 {
-                    (*stage, driver.progress_at_interrupt) =
-                        (InterruptStage::Received, Some(report));
+                    *stage = InterruptStage::Received;
+                    driver.on_first_interrupt(report);
                     return self.signal_reaches_worker(inbox).await;
                 }
             }

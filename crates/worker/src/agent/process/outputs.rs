@@ -5,6 +5,7 @@ use std::time::Duration;
 use multibeam_model::link::ProcessEvent;
 use tracing::Instrument as _;
 
+use super::last_report::LAST_REPORT_TIME;
 use super::{ProcessSupervisor, TaskOutcome, send_event};
 use crate::agent::cluster::Outage;
 use crate::driver::{Driver, Input, Output};
@@ -29,7 +30,11 @@ impl ProcessSupervisor {
                 Some(Input::ClusterChecked { ticket, unreachable: outage.is_some() })
             }
             Ok(TaskOutcome::GracePeriodEnded) => {
-                self.on_grace_period_end().await;
+                self.kill_after_last_report(driver, LAST_REPORT_TIME).await;
+                None
+            }
+            Ok(TaskOutcome::NextInterruptDue) => {
+                self.interrupt_again().await;
                 None
             }
             Ok(TaskOutcome::UploadRefused(message)) => {

@@ -7,12 +7,13 @@ use std::time::Duration;
 use multibeam_ginkgo::protocol::{Answer, MessageError, Request};
 use multibeam_model::link::{ProcessEvent, ProcessOrder, StopMode};
 
+use super::last_report::URGENT_REPORT_TIME;
 use super::{ProcessInbox, ProcessMessage, ProcessSupervisor, TaskOutcome, send_event};
 use crate::driver::{Driver, Input, Output, TeardownPermission};
 
 impl ProcessSupervisor {
     /// Sends the signals that an order requires.
-    pub(super) async fn apply_stop_order(&mut self, order: &ProcessOrder) {
+    pub(super) async fn apply_stop_order(&mut self, order: &ProcessOrder, driver: &Driver) {
         if let ProcessOrder::SerialPhase { attempts } = order
             && !self.interrupted
         {
@@ -30,7 +31,7 @@ impl ProcessSupervisor {
             StopMode::Kill => {
                 // During worker shutdown, leave `killed` unset, so that the running spec still gets a report.
                 self.killed = !self.is_shutting_down;
-                self.guard_control.kill().await;
+                self.kill_after_last_report(driver, URGENT_REPORT_TIME).await;
             }
         }
     }
