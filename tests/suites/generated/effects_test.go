@@ -193,6 +193,16 @@ func act(ctx SpecContext, does string, id int) {
 		if os.Mkdir(statePath(perCluster(fmt.Sprint("done-", id))), 0o755) != nil {
 			act(ctx, value, id)
 		}
+	case "once":
+		if os.Mkdir(statePath(perCluster(fmt.Sprint("once-", id))), 0o755) == nil {
+			act(ctx, value, id)
+		}
+	case "stick":
+		DeferCleanup(func(SpecContext) {
+			must(os.WriteFile(statePath("paused"), nil, 0o644))
+			time.Sleep(time.Hour)
+		})
+		act(ctx, "fail", id)
 	case "kill":
 		must(syscall.Kill(os.Getpid(), syscall.SIGKILL))
 		time.Sleep(time.Hour)

@@ -207,3 +207,36 @@ fn specs_that_skip_everywhere_single_out_no_cluster() {
     assert!(!output.contains("were on cluster") && !output.contains("set aside"), "{output}");
     assert!(!suite.results().read("index.html").contains("were on cluster"));
 }
+
+#[test]
+fn a_try_that_skips_itself_has_not_passed() {
+    let suite = on_two_clusters(
+        &[specs("volume", 2, "pass"), vec![it("allocates a device", &["on=b:skip+fail"])]].concat(),
+    );
+    let output = suite.output("run -f run.yaml --confirm-failures", 1);
+    assert!(output.contains("try on b skipped: allocates a device"), "{output}");
+}
+
+/// A container of 50 serial specs. `text` gets the number of a spec.
+fn long_serial_names(container: &str, text: impl Fn(usize) -> String) -> GeneratedSuite {
+    let specs = Vec::from_iter((0..50).map(|number| it(&text(number), &["pass"])));
+    on_two_clusters(&[marked(
+        "Serial",
+        json!({"kind": "Describe", "text": container, "children": specs}),
+    )])
+}
+
+#[test]
+fn slow_serial_specs_can_have_more_text_than_the_arguments_of_a_process() {
+    let suite = long_serial_names(&"volume ".repeat(13_000), |number| number.to_string());
+    suite.output("run -f run.yaml", 0);
+    assert_eq!((states(&suite), suite.runs_of("It").len()), (json!({"passed": 50}), 50));
+}
+
+#[test]
+fn slow_serial_names_without_a_common_beginning_have_a_limit() {
+    let suite = long_serial_names("volume", |number| format!("{number:02} ").repeat(17_000));
+    let output = suite.output("run -f run.yaml", 4);
+    assert!(output.contains("expected at most 1900000 bytes of names"), "{output}");
+    assert!(!output.contains("--resume") && suite.runs_of("It").is_empty(), "{output}");
+}

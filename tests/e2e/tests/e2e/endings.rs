@@ -14,6 +14,7 @@ use crate::nightly_runs::assert_has;
 use crate::support::generated::{GeneratedSuite, it, marked};
 use crate::support::processes::wait_for_suites_to_exit;
 use crate::support::storage::Storage;
+use crate::support::system::System;
 
 const RUN: &str = "run -f run.yaml --notes known.txt";
 
@@ -386,6 +387,48 @@ fn still_running() {
     check_everywhere(&suite, RUNNING);
     suite.unpause();
     PASSED.check_summary(&run.wait().expect(0).stdout);
+}
+
+/// Runs a suite on services, and checks what the commands say that read it from there or from its downloaded files.
+fn check_on_services(behavior: &str, expected: ExpectedSummary) {
+    let suite = suite(behavior, "");
+    let system = System::without_workers(&suite.scratch);
+    let mut worker = system.worker("a", "a", "data");
+    let run = system.submit(suite.file().target("t", &["a"]));
+    if expected.state == "cancelled" {
+        assert!(suite.wait_for_pause(&mut worker));
+        let _ = system.run(&["cancel", &run]).expect(0);
+    }
+    let attach = system.run(&["attach", "--plain", &run]).expect(expected.exit_status());
+    assert_has(
+        &attach.stdout,
+        &[&format!("{} in ", expected.outcome()), &format!("{}/2", expected.finished())],
+    );
+    let listed = system.run(&["runs"]).expect(0).stdout;
+    let row = format!("{run} {} {} ", expected.state, expected.verdict.unwrap());
+    assert_has(&Vec::from_iter(listed.split_whitespace()).join(" "), &[&row]);
+    let json: Value = serde_json::from_str(&system.run(&["runs", "--json"]).stdout).unwrap();
+    assert_eq!(json[0]["state"], "ended");
+    let status = system.status(&run);
+    let counts = ["passed", "failed", "interrupted", "notRun"].map(|key| &status["counts"][key]);
+    assert_eq!(json!([status["state"], counts]), json!([expected.state, expected.counts]));
+    assert_eq!(status["conclusion"]["passed"], expected.passes);
+    expected.check_summary(&system.run(&["results", &run, "--to", "fetched/run"]).stdout);
+    suite.output("report fetched/run --output report.html", 0);
+    assert_has(&suite.read("report.html"), &[&format!(">{}</span> ", expected.outcome())]);
+    let merge = suite.output("merge fetched --results merged", expected.exit_status());
+    expected.check_table(&merge);
+}
+
+#[test]
+fn slow_passed_and_failed_on_services() {
+    check_on_services("pass", PASSED);
+    check_on_services("fail", FAILED);
+}
+
+#[test]
+fn cancelled_on_services() {
+    check_on_services("pause", ExpectedSummary { state: "cancelled", ..STOPPED });
 }
 
 /// The ledger stores a result a moment after the spec has ended.

@@ -32,6 +32,7 @@ mod history;
 mod idle_waits;
 mod in_cluster;
 mod input;
+mod interrupted_steps;
 mod jobs;
 mod large_selections;
 mod library;

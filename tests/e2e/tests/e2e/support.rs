@@ -6,6 +6,7 @@ pub(crate) mod collector;
 pub(crate) mod disk;
 pub(crate) mod generated;
 pub(crate) mod github;
+pub(crate) mod interrupted;
 pub(crate) mod lab;
 pub(crate) mod matrix;
 pub(crate) mod netns;

@@ -5,6 +5,7 @@ mod clusters;
 mod damage;
 mod gate;
 mod ginkgo;
+mod interruptions;
 mod options;
 mod secrets;
 mod services;
