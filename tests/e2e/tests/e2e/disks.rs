@@ -16,10 +16,18 @@ use crate::support::processes::wait_for_suites_to_exit;
 
 /// A suite with a teardown, whose first spec pauses once, and the command that runs it on the disk.
 fn paused_suite(settings: &[([&str; 2], &str)]) -> (GeneratedSuite, Disk, String) {
+    paused_suite_with("pass", settings)
+}
+
+/// Like [`paused_suite`], with the action of another spec.
+fn paused_suite_with(
+    action: &str,
+    settings: &[([&str; 2], &str)],
+) -> (GeneratedSuite, Disk, String) {
     let suite = GeneratedSuite::new(&[
         synchronized("SynchronizedBeforeSuite", &[], &[]),
         it("waits", &["pause"]),
-        it("reads", &[]),
+        it("reads", &[action]),
         it("writes", &[]),
         synchronized("SynchronizedAfterSuite", &["step=teardown"], &[]),
     ]);
@@ -59,14 +67,16 @@ fn slow_a_run_outlasts_a_stall_that_is_longer_than_all_its_limits() {
 
 /// Starts a run whose output goes to a file on its disk, and stalls that disk during a spec.
 fn start_with_stalled_log() -> (GeneratedSuite, Disk, Program) {
-    let (suite, disk, line) =
-        paused_suite(&[(["limits", "lease"], "15s"), (["limits", "heartbeat"], "1s")]);
+    let settings = [(["limits", "lease"], "15s"), (["limits", "heartbeat"], "1s")];
+    let (suite, disk, line) = paused_suite_with("meet=stall", &settings);
     let log = File::create(suite.scratch.path().join("run.log")).unwrap();
     // With one thread, any task that waits for the log holds up all others.
     let command = suite.command(&format!("DISK=log TOKIO_WORKER_THREADS=1 {line}"));
     let mut run = Program::start_into(command, log);
     assert!(suite.wait_for_pause(&mut run));
     disk.stall();
+    // The run notices the stall only when it has a result to store, and then says so in its log.
+    suite.scratch.write("suite/here-stall", "");
     disk.wait_until_felt();
     (suite, disk, run)
 }
