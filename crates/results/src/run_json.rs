@@ -408,8 +408,10 @@ impl TargetJson {
         let attempts = self.lost_attempts.iter().filter(|lost| lost.last);
         let specs = attempts.flat_map(|lost| lost.specs.iter().map(move |spec| (spec, lost)));
         specs.filter_map(move |(spec, lost)| {
-            let is_reported = lost.reported.iter().any(|reported| reported.spec == *spec);
-            (with_cause.contains(spec) && !is_reported).then_some((spec.as_str(), lost))
+            // Steps may have the same text.
+            let reports = lost.reported.iter().filter(|reported| reported.spec == *spec).count();
+            let lacks_report = reports < lost.specs.iter().filter(|other| *other == spec).count();
+            (with_cause.contains(spec) && lacks_report).then_some((spec.as_str(), lost))
         })
     }
 

@@ -226,14 +226,15 @@ fn spec_counts_and_failures(
     let failed = |item: &MergedEntry| match item {
         MergedEntry::Spec { spec, attempt, state, .. } if state.is_failure() => {
             let report = record.attempt(*attempt).and_then(|attempt| attempt.report_of(*spec));
-            let has_timed_out = report.map(ReportRecord::ending)
-                == Some(SpecEnding::Interrupted(InterruptCause::SpecTimeout));
-            Some(SpecStateJson {
-                spec: spec_text(catalog, *spec),
-                state: *state,
-                cause: timeout_cause(incidents, *attempt, *spec)
-                    .or_else(|| has_timed_out.then(|| spec_timeout_message(None))),
-            })
+            let limit = timeout_cause(incidents, *attempt, *spec);
+            let cause = match report.map(ReportRecord::ending) {
+                Some(SpecEnding::Interrupted(InterruptCause::Stop)) => None,
+                Some(SpecEnding::Interrupted(InterruptCause::SpecTimeout)) => {
+                    Some(limit.unwrap_or_else(|| spec_timeout_message(None)))
+                }
+                _ => limit,
+            };
+            Some(SpecStateJson { spec: spec_text(catalog, *spec), state: *state, cause })
         }
         MergedEntry::Interrupted { spec, cause, .. } => Some(SpecStateJson {
             spec: spec_text(catalog, *spec),

@@ -121,3 +121,17 @@ fn slow_fail_fast_does_not_interrupt_the_next_step_of_a_serial_container() {
     suite.output("run -f run.yaml", 1);
     assert_eq!(suite.results().target("t")["specs"]["states"], json!({"passed": 1, "failed": 1}));
 }
+
+#[test]
+fn slow_a_known_failure_that_hangs_in_its_clean_up_is_not_excused() {
+    let suite = GeneratedSuite::new(&[it("keeps its data", &["stick"])]);
+    suite.run_file(|file| {
+        file.target("t", &["a"])
+            .set(&["specTimeout", "default"], "1s")
+            .set(&["limits", "grace"], "1s")
+    });
+    suite.scratch.write("known.txt", "known keeps its data\n");
+    suite.output("run -f run.yaml --notes known.txt", 1);
+    let gate = suite.start("grid results --gate --strict").wait();
+    assert_ne!(gate.code(), 0, "{gate:?}");
+}

@@ -220,8 +220,14 @@ fn unexcused_problems(
     if target.verdict != Some(Verdict::Failed) {
         return Ok(problems);
     }
+    // A spec that fails, and then reaches its `specTimeout` in its clean-up, has the report of an ordinary failure.
+    let timed_out = target.failures.iter().filter(|failure| failure.cause.is_some());
+    let timed_out =
+        BTreeSet::from_iter(timed_out.map(|failure| collapse_white_space(&failure.spec)));
     for (index, spec) in report.specs.iter().enumerate() {
+        let has_timed_out = || timed_out.contains(&collapse_white_space(spec.id.text()));
         let kind = match spec.outcome {
+            SpecDisposition::Failed if has_timed_out() => ProblemKind::CutShort,
             SpecDisposition::Crashed => ProblemKind::Crash,
             SpecDisposition::CutShort => ProblemKind::CutShort,
             SpecDisposition::Failed if !noted_indexes.contains(&index) => ProblemKind::Failure,
