@@ -242,8 +242,10 @@ impl Case {
             failures > 0,
             "{context}"
         );
-        assert_eq!(output.stdout.contains(" failed\n"), failures > 0, "{context}");
+        let title = format!("\n{failures} spec{plural} failed");
+        assert!(output.stdout.contains(&title) || failures == 0, "{context}");
         if failures == 0 {
+            assert!(!output.stdout.contains("spec failed"), "{context}");
             assert_eq!(results.target("t")["lostAttempts"], json!([]), "{context}");
             let grid = suite.output(&format!("grid {directory} --gate"), 2);
             assert!(!grid.contains("Interrupted by User"), "{grid}\n{context}");
