@@ -235,6 +235,10 @@ impl Case {
         let counts = ENDINGS.map(|label| status["counts"][label.replace(" r", "R")].clone());
         assert_eq!(json!(counts), json!(ENDINGS.map(count)), "{context}");
 
+        // An abort can hit the before-suite of another process, which is then one more failure.
+        if self.event == Event::Abort && results.target("t")["specs"]["failedSuiteNodes"] != 0 {
+            return;
+        }
         let failures = count("failed") + count("lost");
         let (page, plural) = (results.read("index.html"), if failures == 1 { "" } else { "s" });
         assert_eq!(
