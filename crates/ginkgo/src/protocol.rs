@@ -252,6 +252,13 @@ impl BeforeSuite {
         Ok(Self { state: fields.state.unwrap_or_default(), raw })
     }
 
+    /// The result of a before-suite that was interrupted.
+    #[doc(hidden)]
+    pub fn interrupted() -> Self {
+        let raw = Bytes::from_static(br#"{"Data":null,"State":"interrupted"}"#);
+        Self { state: SpecState::Interrupted, raw }
+    }
+
     /// The answer for the other processes.
     pub fn answer(&self) -> Answer {
         Answer::Json(self.raw.clone())

@@ -49,7 +49,7 @@ pub(crate) use convert::is_non_interrupt_failure;
 use convert::{from_ginkgo_state, to_ginkgo_state};
 use deadline::SuiteDeadline;
 use descriptions::SpecDescriptions;
-use endings::Interruption;
+use endings::InterruptState;
 use failure::SuiteEnd;
 pub use message::{Input, LedgerUpload, Output, ProcessExitEvent, Ticket};
 use output_queue::OutputQueue;
@@ -106,7 +106,7 @@ pub struct Driver {
     /// The state of a recall: an order to give up the remaining serial specs.
     recall: SerialRecall,
     stop_mode: Option<StopMode>,
-    interruption: Interruption,
+    interruption: InterruptState,
     /// Whether the worker shuts down. Specs that it interrupts run again elsewhere.
     is_shutting_down: bool,
     teardown: TeardownPermission,
@@ -163,7 +163,7 @@ impl Driver {
             postponed_request: None,
             recall: SerialRecall::NotOrdered,
             stop_mode: None,
-            interruption: Interruption::default(),
+            interruption: InterruptState::default(),
             is_shutting_down: false,
             teardown: TeardownPermission::Denied,
             progress_at_interrupt: None,
@@ -312,8 +312,10 @@ impl Driver {
                 None => Answer::TooEarly,
             },
             Request::BeforeSuiteState => match &self.before_suite {
-                _ if self.stop_mode.is_some() => Answer::Gone,
+                _ if self.is_shutting_down => Answer::Gone,
                 Some(raw) => Answer::Json(raw.clone()),
+                // This is what process 1 announces if the same interrupt hits its before-suite.
+                None if self.stop_mode.is_some() => BeforeSuite::interrupted().answer(),
                 None => Answer::TooEarly,
             },
             Request::Counter if self.has_mismatch || self.is_shutting_down => {

@@ -19,7 +19,7 @@ use super::{Driver, ExpectedSpec};
 
 /// What the driver knows about the interruption of its process.
 #[derive(Debug, Default)]
-pub(super) struct Interruption {
+pub(super) struct InterruptState {
     /// The spec that has reached its `specTimeout`, and that limit.
     timed_out: Option<(SpecIndex, Duration)>,
     /// The attempt whose remaining specs are held back if Ginkgo skips them.

@@ -5,7 +5,7 @@ mod suite;
 
 use std::sync::Arc;
 
-use multibeam_ginkgo::protocol::{Answer, Request, SpecReport};
+use multibeam_ginkgo::protocol::{Answer, BeforeSuite, Request, SpecReport};
 use multibeam_ginkgo::spec::{CodeLocation, SpecKey};
 use multibeam_model::command::Reply;
 use multibeam_model::link::{ProcessEvent, ProcessOrder, SessionFact, StopMode};
@@ -418,7 +418,18 @@ fn a_stop_returns_unstarted_groups_and_lets_the_process_exit() {
     assert_eq!(harness.expect_answer(Request::Counter), Answer::counter(NO_MORE_GROUPS));
     let out = harness.order(ProcessOrder::HandOut { attempt: attempt(1) });
     assert_eq!(process_events(&out), [&ProcessEvent::NotRun { attempt: attempt(1) }], "too late");
-    assert_eq!(harness.expect_answer(Request::BeforeSuiteState), Answer::Gone);
+}
+
+#[test]
+fn a_process_that_is_stopped_while_it_starts_is_not_told_that_process_1_has_died() {
+    let mut harness = DriverHarness::new(2, None);
+    harness.order(ProcessOrder::Stop(StopMode::Interrupt));
+    let answer = harness.expect_answer(Request::BeforeSuiteState).into_body();
+    assert_eq!(BeforeSuite::parse(answer).unwrap().state.as_str(), "interrupted");
+
+    let data = Some(b"result".to_vec());
+    harness.input(Input::Fact(SessionFact::BeforeSuite { state: SpecState::Passed, data }));
+    assert_eq!(harness.expect_answer(Request::BeforeSuiteState), Answer::Json("result".into()));
 }
 
 #[test]

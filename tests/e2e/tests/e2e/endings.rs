@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use crate::nightly_runs::assert_has;
 use crate::support::generated::{GeneratedSuite, it, marked};
+use crate::support::interrupted::first_target_counts;
 use crate::support::processes::wait_for_suites_to_exit;
 use crate::support::storage::Storage;
 use crate::support::system::System;
@@ -59,9 +60,7 @@ impl ExpectedSummary {
     /// Checks a summary with the table of targets.
     #[track_caller]
     fn check_table(self, text: &str) {
-        let row = text.lines().skip_while(|line| !line.starts_with("target ")).nth(1).expect(text);
-        let numbers = row.split_whitespace().filter_map(|word| word.parse::<u32>().ok());
-        assert_eq!(Vec::from_iter(numbers), self.row(), "{text}");
+        assert_eq!(first_target_counts::<u32>(text), self.row(), "{text}");
     }
 
     #[track_caller]

@@ -224,29 +224,25 @@ impl Case {
         let columns = ENDINGS.map(count).into_iter().enumerate();
         let row =
             Vec::from_iter(columns.filter_map(|(column, n)| (column < 2 || n > 0).then_some(n)));
-        let table = output.stdout.lines().skip_while(|line| !line.starts_with("target ")).nth(1);
-        let numbers =
-            table.expect(&context).split_whitespace().filter_map(|word| word.parse().ok());
         // The last column may count lost attempts.
-        assert!(Vec::<usize>::from_iter(numbers).starts_with(&row), "{row:?}: {context}");
+        assert!(first_target_counts(&output.stdout).starts_with(&row), "{row:?}: {context}");
         let directory = results.path().parent().unwrap().display();
         let status = suite.start(&format!("status --json --results {directory}")).wait().expect(0);
         let status: Value = serde_json::from_str(&status.stdout).unwrap();
         let counts = ENDINGS.map(|label| status["counts"][label.replace(" r", "R")].clone());
         assert_eq!(json!(counts), json!(ENDINGS.map(count)), "{context}");
 
-        // An abort can hit the before-suite of another process, which is then one more failure.
-        if self.event == Event::Abort && results.target("t")["specs"]["failedSuiteNodes"] != 0 {
-            return;
-        }
+        // An abort can interrupt the before-suite of another process, which is then one more failure.
+        let nodes = results.target("t")["specs"]["failedSuiteNodes"].as_u64().unwrap() as usize;
+        assert!(nodes == 0 || matches!(self.event, Event::Abort | Event::Cancel), "{context}");
+        assert!(!log.contains("Process #1 disappeared"), "{context}");
+        let nodes = if self.event == Event::Abort { nodes } else { 0 };
         let failures = count("failed") + count("lost");
-        let (page, plural) = (results.read("index.html"), if failures == 1 { "" } else { "s" });
-        assert_eq!(
-            page.contains(&format!(">{failures} failure{plural}<")),
-            failures > 0,
-            "{context}"
-        );
-        let title = format!("\n{failures} spec{plural} failed");
+        let page = results.read("index.html");
+        let headline = format!(">{}<", counted(failures + nodes, "failure"));
+        assert_eq!(page.contains(&headline), failures > 0, "{context}");
+        let also = if nodes > 0 { "," } else { " failed" };
+        let title = format!("\n{}{also}", counted(failures, "spec"));
         assert!(output.stdout.contains(&title) || failures == 0, "{context}");
         if failures == 0 {
             assert!(!output.stdout.contains("spec failed"), "{context}");
@@ -298,6 +294,17 @@ impl Case {
             assert_eq!(report.spec(&name).state, expected.spec(&name).state, "{name}: {self:?}");
         }
     }
+}
+
+/// The numbers in the first row of a summary's table of targets.
+#[track_caller]
+pub(crate) fn first_target_counts<N: std::str::FromStr>(summary: &str) -> Vec<N> {
+    let row = summary.lines().skip_while(|line| !line.starts_with("target ")).nth(1);
+    Vec::from_iter(row.expect(summary).split_whitespace().filter_map(|word| word.parse().ok()))
+}
+
+fn counted(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 fn step(index: usize) -> String {
