@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_model::cleanup;
 use multibeam_model::event::{Event, EventKind, Phase};
 use multibeam_model::ids::{ClusterId, GroupId, SessionId, TargetId};
-use multibeam_model::outcome::{ProcessEnd, Verdict};
+use multibeam_model::outcome::{ProcessEnd, SpecState, Verdict};
 use multibeam_model::status::{QueueReason, RunStatus, TargetStatus, UnresponsivePeriod};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::{precise_duration, short_duration};
@@ -222,6 +222,7 @@ impl Narrator {
                 let text = format!("{state}: {spec} ({cluster}, {})", precise_duration(*run_time));
                 let subject = status.target_name(attempt.target);
                 let target = status.targets.get(attempt.target.0 as usize);
+                let target = target.filter(|_| *state == SpecState::Interrupted);
                 let interruption =
                     target.map(|target| Interruption::from_live_status(status, target));
                 if interruption.is_some_and(|known| known.was_merely_interrupted(spec, *state)) {

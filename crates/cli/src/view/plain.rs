@@ -8,9 +8,10 @@ use multibeam_model::event::{Event, EventKind};
 use multibeam_model::ids::TargetId;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
+use multibeam_results::summary::SpecResultCounts;
 use multibeam_text::count;
 use multibeam_view::eta;
-use multibeam_view::narrator::{Narrator, Note, queue_wait_text, spec_counts_text};
+use multibeam_view::narrator::{Narrator, Note, queue_wait_text};
 
 use super::run_view::{View, stop_message};
 use crate::terminal::{Line, Role, Style, elapsed_between, format_elapsed, sanitize_line, width};
@@ -70,7 +71,7 @@ impl<W: Write> PlainView<W> {
             return None;
         }
         self.last_progress.insert(id, at);
-        let mut text = spec_counts_text(target);
+        let mut text = SpecResultCounts::within_run(status, target).to_string();
         if target.lost_attempts > 0 {
             text += &format!(", {}", count(target.lost_attempts as usize, "lost attempt"));
         }

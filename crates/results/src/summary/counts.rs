@@ -41,7 +41,14 @@ impl SpecResultCounts {
     /// The counts of a target (one cluster configuration under test), from its live status.
     #[must_use]
     pub fn from_live_status(target: &TargetStatus) -> Self {
-        Self::from_status(target, &Interruption::from_live_status(&RunStatus::default(), target))
+        Self::within_run(&RunStatus::default(), target)
+    }
+
+    /// The counts of one of the targets of a run that may still be under way.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn within_run(run: &RunStatus, target: &TargetStatus) -> Self {
+        Self::from_status(target, &Interruption::from_live_status(run, target))
     }
 
     /// Counts a target's specs. Those in Ginkgo's `interrupted` state are split three ways: `interrupted` if a stop or
