@@ -10,11 +10,9 @@ use std::collections::BTreeMap;
 
 use multibeam_model::command::SuiteNode;
 use multibeam_model::ending::SpecEnding;
-use multibeam_model::outcome::Verdict;
 pub use multibeam_model::plan::PlannedGroup;
 use multibeam_model::record::{
-    AttemptRecord, AttemptState, EndedSpec, PayloadRef, ReportRecord, RunRecord, TargetEnd,
-    TargetRecord,
+    AttemptRecord, AttemptState, EndedSpec, PayloadRef, ReportRecord, RunRecord, TargetRecord,
 };
 use multibeam_model::{
     AttemptId, LossCause, NotRunCause, ProcessId, SpecIndex, SpecState, TargetId,
@@ -148,8 +146,7 @@ fn merge_with(
 ) -> MergedTargetReport {
     let empty = TargetRecord::default();
     let record = run.targets.get(&target).unwrap_or(&empty);
-    let shows_provisional =
-        record.end.as_ref().map_or(is_for_files, |end| end.verdict > Verdict::Failed);
+    let shows_provisional = !record.is_complete() && (is_for_files || record.end.is_some());
     let mut reported = BTreeMap::new();
     add_suite_nodes(run, target, &mut reported);
     if shows_provisional {
@@ -202,8 +199,7 @@ fn merge_with(
 /// Whether `BeforeSuite` skipped the whole suite, so that its specs count as skipped rather than not run. Only in that
 /// case does a target have both a cause for ending early and a verdict of passed or failed.
 fn has_skipped_itself(target: &TargetRecord) -> bool {
-    let skipped = |end: &TargetEnd| end.verdict <= Verdict::Failed && end.cause.is_some();
-    target.end.as_ref().is_some_and(skipped)
+    target.is_complete() && target.end.as_ref().is_some_and(|end| end.cause.is_some())
 }
 
 fn not_run_cause(run: &RunRecord, target: &TargetRecord) -> Option<NotRunCause> {

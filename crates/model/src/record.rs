@@ -411,11 +411,4 @@ impl GroupRecord {
             _ => None,
         })
     }
-
-    /// The newest attempt that may have started. Returned attempts are ignored.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn last_started_attempt(&self) -> Option<&AttemptRecord> {
-        self.attempts.iter().rev().find(|attempt| attempt.state != AttemptState::Returned)
-    }
 }

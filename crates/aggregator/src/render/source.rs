@@ -39,7 +39,7 @@ pub struct TargetReport {
 #[derive(Clone, Debug)]
 enum ReportOrigin {
     /// A process sent the report. The spec's failures in other attempts are added to it.
-    Received(PayloadRef, Vec<FurtherFailure>),
+    Received(PayloadRef, Vec<FailedAttempt>),
     /// The spec was not selected; the dry run describes it.
     Unselected(CatalogIndex),
     /// The spec was selected, but left no report.
@@ -48,7 +48,7 @@ enum ReportOrigin {
 
 /// A failure of a spec in another attempt than the one whose report is shown.
 #[derive(Clone, Debug)]
-struct FurtherFailure {
+struct FailedAttempt {
     payload: PayloadRef,
     cluster: String,
     /// Its session's number, minus that of the report that is shown.
@@ -160,7 +160,7 @@ impl TargetReport {
         match origin {
             ReportOrigin::Received(reference, further) => {
                 further.iter().try_fold(read_payload(&self.ledger, *reference)?, |report, other| {
-                    let FurtherFailure { payload, cluster, session_offset } = other;
+                    let FailedAttempt { payload, cluster, session_offset } = other;
                     let other = read_payload(&self.ledger, *payload)?;
                     with_further_failure(&report, &other, cluster, *session_offset)
                         .map_err(|source| PayloadError::Report { index: payload.index, source })
@@ -204,9 +204,10 @@ impl ReportSource for TargetReport {
     }
 }
 
-fn further_failures(record: &RunRecord, run: &RunSpec, shown: &MergedEntry) -> Vec<FurtherFailure> {
+fn further_failures(record: &RunRecord, run: &RunSpec, shown: &MergedEntry) -> Vec<FailedAttempt> {
     let MergedEntry::Spec { spec, attempt, process, .. } = shown else { return Vec::new() };
-    let group = record.group(attempt.target, attempt.group).into_iter();
+    let group = record.group(attempt.target, attempt.group);
+    let group = group.into_iter().filter(|group| group.attempts.len() > 1);
     let others = group.flat_map(|group| group.failures_of(*spec));
     // An interrupt says nothing about the spec, unless it has timed out.
     let others = others.filter(|(other, report)| {
@@ -214,7 +215,7 @@ fn further_failures(record: &RunRecord, run: &RunSpec, shown: &MergedEntry) -> V
             && report.ending() != SpecEnding::Interrupted(InterruptCause::Other)
     });
     Vec::from_iter(others.filter_map(|(other, report)| {
-        Some(FurtherFailure {
+        Some(FailedAttempt {
             payload: report.payload,
             cluster: cluster_name(run, record.cluster_of(other)?),
             session_offset: i64::from(other.process.session.0) - i64::from(process.session.0),

@@ -7,7 +7,6 @@ use multibeam_ginkgo::compat::UNFINISHED_SUITE_REASON;
 use multibeam_ginkgo::report::{GoTime, SuiteConfig, SuiteHeader, parse_reports};
 use multibeam_ledger::merge::MergedTargetReport;
 use multibeam_model::Timestamp;
-use multibeam_model::outcome::Verdict;
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
 use multibeam_model::{ClusterId, ProcessNumber, TargetId, idle_waits};
@@ -37,8 +36,7 @@ pub(super) fn build_suite_header(
     let start = stored_catalog.map_or_else(GoTime::zero, |catalog| go_time(catalog.at));
     let has_times = !start.is_zero() && !end.is_zero();
     // A run can be stopped when every spec has a result, for example before its after-suite.
-    let target_end = record.targets.get(&target).and_then(|target| target.end.as_ref());
-    let is_unfinished = target_end.is_none_or(|end| end.verdict > Verdict::Failed);
+    let is_unfinished = !record.targets.get(&target).is_some_and(|target| target.is_complete());
     let mut reasons = merged.reasons.clone();
     reasons
         .extend((is_unfinished && merged.succeeded()).then(|| UNFINISHED_SUITE_REASON.to_owned()));

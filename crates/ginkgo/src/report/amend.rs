@@ -16,7 +16,7 @@ const FURTHER_FAILURE_ENTRY: &str = "multibeam.dev/further-failure";
 /// The keys of a JSON object. The values that are not changed keep their text.
 type Fields = BTreeMap<String, Box<RawValue>>;
 
-fn amend(
+pub(super) fn amend(
     report: &[u8],
     change: impl FnOnce(&mut Fields) -> serde_json::Result<()>,
 ) -> Result<Vec<u8>, ReportError> {
@@ -27,7 +27,7 @@ fn amend(
     amended.map_err(|source| ReportError::Spec { bytes: report.len(), source })
 }
 
-fn get(fields: &Fields, key: &str) -> serde_json::Result<Value> {
+pub(super) fn get(fields: &Fields, key: &str) -> serde_json::Result<Value> {
     fields.get(key).map_or(Ok(Value::Null), |raw| serde_json::from_str(raw.get()))
 }
 

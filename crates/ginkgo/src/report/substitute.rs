@@ -1,10 +1,8 @@
 //! Synthesizes Ginkgo reports for specs that have none, because their process was lost or they never started.
 
-use std::collections::BTreeMap;
-
-use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
+use super::amend::{amend, get};
 use super::{GoTime, ReportError};
 use crate::spec::SpecState;
 
@@ -34,49 +32,42 @@ impl SyntheticOutcome {
     /// # Errors
     /// If `dry_run` is not a spec report.
     pub fn report(&self, dry_run: &[u8]) -> Result<Vec<u8>, ReportError> {
-        let error = |source| ReportError::Spec { bytes: dry_run.len(), source };
-        let mut fields: BTreeMap<String, Box<RawValue>> =
-            serde_json::from_slice(dry_run).map_err(error)?;
-        let location = match fields.get("LeafNodeLocation") {
-            Some(raw) => serde_json::from_str(raw.get()).map_err(error)?,
-            None => Value::Null,
-        };
-        let node_type = match fields.get("LeafNodeType") {
-            Some(raw) => serde_json::from_str(raw.get()).map_err(error)?,
-            None => Value::Null,
-        };
-        let ran = !self.start_time.is_zero() && !self.end_time.is_zero();
-        let run_time = if ran { self.end_time.since(&self.start_time) } else { 0 };
-        let mut outcome = json!({
-            "State": self.state.as_str(),
-            "StartTime": self.start_time,
-            "EndTime": self.end_time,
-            "RunTime": run_time,
-            "ParallelProcess": self.parallel_process,
-            "NumAttempts": i64::from(ran),
-            "CapturedStdOutErr": self.output,
-        });
-        if !self.message.is_empty() {
-            outcome["Failure"] = json!({
-                "Message": self.message,
-                "Location": location,
-                "TimelineLocation": {"Time": self.end_time},
-                "FailureNodeContext": "leaf-node",
-                "FailureNodeType": node_type,
-                "FailureNodeLocation": location,
+        amend(dry_run, |fields| {
+            let (location, node_type) =
+                (get(fields, "LeafNodeLocation")?, get(fields, "LeafNodeType")?);
+            let ran = !self.start_time.is_zero() && !self.end_time.is_zero();
+            let run_time = if ran { self.end_time.since(&self.start_time) } else { 0 };
+            let mut outcome = json!({
+                "State": self.state.as_str(),
+                "StartTime": self.start_time,
+                "EndTime": self.end_time,
+                "RunTime": run_time,
+                "ParallelProcess": self.parallel_process,
+                "NumAttempts": i64::from(ran),
+                "CapturedStdOutErr": self.output,
             });
-        }
-        for field in ["ReportEntries", "ProgressReports", "AdditionalFailures", "SpecEvents"] {
-            fields.remove(field);
-        }
-        fields.remove("CapturedGinkgoWriterOutput");
-        fields.remove(crate::priority::INFERRED_PRIORITY_KEY);
-        if let Value::Object(outcome) = outcome {
-            for (key, value) in outcome {
-                fields.insert(key, serde_json::value::to_raw_value(&value).map_err(error)?);
+            if !self.message.is_empty() {
+                outcome["Failure"] = json!({
+                    "Message": self.message,
+                    "Location": location,
+                    "TimelineLocation": {"Time": self.end_time},
+                    "FailureNodeContext": "leaf-node",
+                    "FailureNodeType": node_type,
+                    "FailureNodeLocation": location,
+                });
             }
-        }
-        serde_json::to_vec(&fields).map_err(error)
+            for field in ["ReportEntries", "ProgressReports", "AdditionalFailures", "SpecEvents"] {
+                fields.remove(field);
+            }
+            fields.remove("CapturedGinkgoWriterOutput");
+            fields.remove(crate::priority::INFERRED_PRIORITY_KEY);
+            if let Value::Object(outcome) = outcome {
+                for (key, value) in outcome {
+                    fields.insert(key, serde_json::value::to_raw_value(&value)?);
+                }
+            }
+            Ok(())
+        })
     }
 }
 

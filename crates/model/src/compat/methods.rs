@@ -62,6 +62,16 @@ impl GroupRecord {
     pub fn last_begun(&self) -> Option<&AttemptRecord> {
         self.last_started_attempt()
     }
+
+    /// The same as [`Self::last_begun`].
+    #[must_use]
+    #[doc(hidden)]
+    pub fn last_started_attempt(&self) -> Option<&AttemptRecord> {
+        self.attempts
+            .iter()
+            .rev()
+            .find(|attempt| attempt.state != crate::record::AttemptState::Returned)
+    }
 }
 
 impl RunStatus {

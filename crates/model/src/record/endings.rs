@@ -47,6 +47,15 @@ impl AttemptRecord {
     }
 }
 
+impl TargetRecord {
+    /// Whether the target has ended with everything run.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.end.as_ref().is_some_and(|end| end.verdict <= Verdict::Failed)
+    }
+}
+
 impl RunRecord {
     /// The last attempt that has started, and could have given the group a result that it still lacks. `None` if
     /// another attempt may follow, unless `shows_stops` is set and that attempt [was stopped](AttemptRecord::was_stopped).
@@ -65,8 +74,7 @@ impl RunRecord {
         });
         let last = if group.attempts.iter().any(AttemptRecord::counts_as_result) {
             // Only a skip is not final yet. It is, if the target has ended with everything run.
-            let is_complete = target.end.as_ref().is_some_and(|end| end.verdict <= Verdict::Failed);
-            if is_complete || group.unresolved_skips().is_empty() {
+            if target.is_complete() || group.unresolved_skips().is_empty() {
                 return None;
             }
             let with_result = self.clusters_with_result(group);

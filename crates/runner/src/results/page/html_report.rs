@@ -11,7 +11,6 @@ use multibeam_report::clusters::ClusterBreakdown;
 use multibeam_report::input::Run;
 use multibeam_report::page::TargetDetails;
 use multibeam_report::reading::Failure;
-use multibeam_report::reading::ReportedResults;
 use multibeam_results::TargetJson;
 use multibeam_results::layout::RUN_JSON;
 use serde::{Deserialize, Serialize};
@@ -89,14 +88,10 @@ impl HtmlReport {
 
     /// Reads the findings from a run's files. An unreadable target report is treated as empty.
     pub(super) fn read(results: &RunResults, html_path: Option<PathBuf>) -> Self {
-        let mut details = TargetDetails::default();
-        let reports = Vec::from_iter(results.summary.targets.iter().map(|target| {
-            read_target_report(results, target, &mut details).unwrap_or_else(|_| {
-                details.omissions.push(OmittedSpecs::default());
-                details.further_failures.push(Vec::new());
-                ReportedResults::default()
-            })
-        }));
+        let targets = results.summary.targets.iter();
+        let (reports, omissions, further_failures): (Vec<_>, _, _) =
+            targets.map(|target| read_target_report(results, target).unwrap_or_default()).collect();
+        let details = TargetDetails { omissions, further_failures, ..TargetDetails::default() };
         let by_cluster = ClusterBreakdown::for_run(
             &results.summary,
             reports.iter().map(|report| &report.ran[..]),

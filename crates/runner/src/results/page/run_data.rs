@@ -11,7 +11,8 @@ use multibeam_model::outcome::{SUITE_PROCESS, SpecState};
 use multibeam_model::status::{Failure, RunStatus};
 use multibeam_reader::into_run_outcomes;
 use multibeam_reader::plugins::{read_plugin_records, read_tests_and_status};
-use multibeam_report::clusters::ClusterBreakdown;
+use multibeam_reader::roster::OmittedSpecs;
+use multibeam_report::clusters::{ClusterBreakdown, FurtherFailure};
 use multibeam_report::foreign::add_tests;
 use multibeam_report::input::{Commands, Run, Target};
 use multibeam_report::omissions::find_omissions;
@@ -67,7 +68,9 @@ pub(super) fn load(
             .iter()
             .find(|dir| dir.join(EVIDENCE_DIR).is_dir())
             .unwrap_or(&target_dirs[0]);
-        let report = read_target_report(&run_results, target, &mut details)?;
+        let (report, omissions, further_failures) = read_target_report(&run_results, target)?;
+        details.omissions.push(omissions);
+        details.further_failures.push(further_failures);
         let (certificate, verification) =
             certification_section(&suite_summary, without_plugins, &run_results.directory)?.unzip();
         details.required_test_lists.push(
@@ -150,20 +153,18 @@ pub(super) fn with_other_attempts(
     targets
 }
 
-/// Reads the report of a target, and the results of its plugins. Adds the target's `details` unless that fails.
+/// Reads the report of a target, and the results of its plugins.
 pub(super) fn read_target_report(
     run_results: &RunResults,
     target: &TargetJson,
-    details: &mut TargetDetails,
-) -> Result<ReportedResults, Error> {
+) -> Result<(ReportedResults, OmittedSpecs, Vec<FurtherFailure>), Error> {
     let (mut report, extras) = read_suite_report(run_results, target)?;
     add_tests(
         &mut report,
         read_tests_and_status(&run_results.summary, &run_results.directory.join(&target.dir))?.0,
     );
-    details.omissions.push(find_omissions(&run_results.summary, target, &extras.roster));
-    details.further_failures.push(extras.further_failures);
-    Ok(report)
+    let omissions = find_omissions(&run_results.summary, target, &extras.roster);
+    Ok((report, omissions, extras.further_failures))
 }
 
 /// The failed suite-level Ginkgo nodes of a target, such as `BeforeSuite`. Empty if the target's report cannot be read.
