@@ -47,26 +47,52 @@ impl SuiteCache {
         LockedTempDir::new(&self.dir)
     }
 
-    /// Finds a cached suite by image name.
-    pub(crate) fn by_name(&self, name: &str) -> Option<PathBuf> {
-        let entries = fs::read_dir(&self.dir).ok()?.flatten();
-        let mut candidates = entries.filter(|entry| {
+    /// The image names of all cached suites, each with its directory.
+    pub(crate) fn names(&self) -> Vec<(String, PathBuf)> {
+        let entries = fs::read_dir(&self.dir).into_iter().flatten().flatten();
+        let entries = entries.filter(|entry| {
             entry.file_name().to_str().is_some_and(|name| name.starts_with(&self.prefix))
         });
-        let has_name = |dir: &PathBuf| {
+        let names_in = |dir: PathBuf| {
             let names = fs::read_to_string(dir.join(NAMES_FILE)).unwrap_or_default();
-            names.lines().any(|line| line == name)
+            Vec::from_iter(names.lines().map(|name| (name.to_owned(), dir.clone())))
         };
-        candidates.find_map(|entry| Some(entry.path()).filter(has_name))
+        entries.flat_map(|entry| names_in(entry.path())).collect()
     }
 
-    /// Finds a cached suite by digest, and records `name` as another name for it.
+    /// Finds a cached suite by image name.
+    pub(crate) fn by_name(&self, name: &str) -> Option<PathBuf> {
+        self.names().into_iter().find_map(|(other, dir)| (other == name).then_some(dir))
+    }
+
+    /// Finds a cached suite by digest, and moves `name` to it.
     pub(crate) fn by_digest(&self, digest: &Digest, name: &str) -> Option<PathBuf> {
-        let dir = self.entry_path(digest);
-        let names = File::options().append(true).open(dir.join(NAMES_FILE));
-        // A failed write is harmless: the next lookup by this name misses, and resolves the digest again.
-        let _ = names.ok()?.write_all(format!("{name}\n").as_bytes());
+        let dir = Some(self.entry_path(digest)).filter(|dir| dir.join(NAMES_FILE).is_file())?;
+        // A name is needed only without a connection, so a cache that cannot be written still works.
+        let _ = self.move_name(name, &dir);
         Some(dir)
+    }
+
+    /// Makes `name` a name of the suite in `dir`, and of no other one. A tag can be pushed again.
+    fn move_name(&self, name: &str, dir: &Path) -> io::Result<()> {
+        let names = self.names();
+        if !names.iter().any(|(other, other_dir)| other == name && other_dir == dir) {
+            File::options()
+                .append(true)
+                .open(dir.join(NAMES_FILE))?
+                .write_all(format!("{name}\n").as_bytes())?;
+        }
+        for (_, outdated) in
+            names.iter().filter(|(other, other_dir)| other == name && other_dir != dir)
+        {
+            let kept =
+                names.iter().filter(|(other, other_dir)| other != name && other_dir == outdated);
+            fs::write(
+                outdated.join(NAMES_FILE),
+                String::from_iter(kept.map(|(name, _)| format!("{name}\n"))),
+            )?;
+        }
+        Ok(())
     }
 
     /// Atomically moves a directory with a complete suite into the cache.
@@ -91,6 +117,7 @@ impl SuiteCache {
             }
         };
         commit().map_err(ImageError::writing(&destination))?;
+        let _ = self.move_name(name, &destination);
         Ok(destination)
     }
 

@@ -52,5 +52,7 @@ pub mod internal {
     pub use crate::names::{OFFICIAL_REGISTRY, conformance_image_name, conformance_image_tag};
     pub use crate::registry::web::download_small_file;
     pub use crate::scratch::LockedTempDir;
-    pub use crate::suite::{binaries_dir, fallback_patch_release, suite_image_name};
+    pub use crate::suite::{
+        binaries_dir, fallback_patch_release, fetch_current_suite, suite_image_name,
+    };
 }

@@ -2,6 +2,7 @@
 
 mod copy;
 mod layout_writer;
+mod platforms;
 mod remote;
 mod sources;
 mod target;
@@ -30,7 +31,7 @@ pub struct MirrorRequest<'a> {
     pub from: Option<&'a Path>,
     /// The destination.
     pub to: &'a MirrorTarget,
-    /// The platforms to copy, such as `linux/amd64`. Empty means all.
+    /// The platforms to copy, such as `linux/amd64`. Empty means all. The destination keeps its other platforms.
     pub platforms: &'a [String],
     /// A directory for temporary copies of blobs.
     pub cache: &'a Path,

@@ -3,8 +3,10 @@
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
+use std::time::Duration;
 
 use multibeam_text::version::ClusterVersion;
+use oci_spec::distribution::Reference;
 
 use crate::cache::E2E_TEST;
 use crate::cache::SuiteFiles;
@@ -24,10 +26,14 @@ use crate::store::ImageReader;
 /// How many releases to suggest if the requested one does not exist.
 const MAX_SUGGESTED_RELEASES: usize = 3;
 
+/// How long a registry may take to say whether a cached suite is current.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Gets the suite of a release, such as v1.36.2, for this machine. If no image has that tag, a vendor's build of the
 /// release is taken, such as v1.36.2-acme.1.
 ///
-/// The binaries are cached in `cache`. Once the given tag is cached, no network is used.
+/// The binaries are cached in `cache`. Kubernetes' own registry never changes a tag, so it is asked only once. Any other
+/// is asked whether the cached suite is current; if it does not answer, that suite is used.
 ///
 /// # Errors
 /// If the image does not exist or cannot be read, or the disk fails. No partial files are left behind.
@@ -52,6 +58,24 @@ pub async fn fetch_suite_files_with(
     cache: &Path,
     progress: impl Fn(SuiteFetchProgress) + Send + Sync,
 ) -> Result<SuiteFiles, ImageError> {
+    fetch_current_suite(access, source, release, cache, progress, |warning| {
+        tracing::warn!("{warning}")
+    })
+    .await
+}
+
+/// Like [`fetch_suite_files_with`]. Calls `warn` if a cached suite may be outdated.
+///
+/// # Errors
+/// As for [`fetch_suite_files`].
+pub async fn fetch_current_suite(
+    access: &RegistryAccess,
+    source: &SuiteSource,
+    release: &str,
+    cache: &Path,
+    progress: impl Fn(SuiteFetchProgress) + Send + Sync,
+    warn: impl Fn(String) + Send + Sync,
+) -> Result<SuiteFiles, ImageError> {
     let requested =
         release_from_tag(release).ok_or_else(|| ImageError::Release(release.to_owned()))?;
     if let Some(dir) = binaries_dir(source) {
@@ -59,27 +83,50 @@ pub async fn fetch_suite_files_with(
     }
     let cache = SuiteCache::new(cache, requested);
     let (mut name, mut key) = name_and_cache_key(source, release)?;
-    if let Some(dir) = cache.by_name(&key) {
+    let is_mirror =
+        matches!(source, SuiteSource::Registry(registry) if registry != names::OFFICIAL_REGISTRY);
+    if let Some(dir) = cache.by_name(&key).filter(|_| !is_mirror) {
         return Ok(suite_files_in(&dir, name, true));
     }
     progress(SuiteFetchProgress::Looking);
+    if let Some(cached) = cached_from_registry(source, release, &cache) {
+        let check = async {
+            let (registry, reference, manifest) =
+                find_in_registry(&access.clone().pausing_with(drop), source, release, requested)
+                    .await?;
+            let (name, _) = name_and_cache_key(source, reference.tag().unwrap_or(release))?;
+            let manifest =
+                host_manifest(&ImageReader::Remote(&registry, reference), &name, manifest).await?;
+            Ok::<_, ImageError>(
+                cache
+                    .by_digest(&manifest.digest, &name)
+                    .map(|dir| suite_files_in(&dir, name, true)),
+            )
+        };
+        let reason = match tokio::time::timeout(CHECK_TIMEOUT, check).await {
+            Ok(Ok(Some(current))) => return Ok(current),
+            Ok(Ok(None)) => None,
+            Ok(Err(error)) => Some(error.to_string()),
+            Err(_) => {
+                Some(format!("its registry gave no answer within {} s", CHECK_TIMEOUT.as_secs()))
+            }
+        };
+        if let Some(reason) = reason {
+            warn(format!(
+                "using the cached suite of {}, which may be outdated: {reason}",
+                cached.image
+            ));
+            return Ok(cached);
+        }
+    }
     let scratch = cache.create_scratch_dir()?;
     let (registry, layout);
     let (image, manifest) = match source {
         SuiteSource::Registry(_) => {
-            let mut reference = names::parse_image(&name)?;
-            registry = Registry::open(access, &reference).await?;
-            let (mut manifest, mut tags) = (registry.manifest(&reference).await?, Vec::new());
-            if manifest.is_none() {
-                tags = registry.tags(&reference).await?;
-            }
-            if let Some((tag, ())) = choose_tag(release, tags.iter().map(|tag| (&**tag, ()))) {
-                (name, key) = name_and_cache_key(source, tag)?;
-                reference = names::parse_image(&name)?;
-                manifest = registry.manifest(&reference).await?;
-            }
-            let manifest =
-                manifest.ok_or_else(|| missing_release_error(&name, requested, &tags))?;
+            let (reference, manifest);
+            (registry, reference, manifest) =
+                find_in_registry(access, source, release, requested).await?;
+            (name, key) = name_and_cache_key(source, reference.tag().unwrap_or(release))?;
             (ImageReader::Remote(&registry, reference), manifest)
         }
         SuiteSource::Archive(path) | SuiteSource::Directory(path) => {
@@ -95,13 +142,51 @@ pub async fn fetch_suite_files_with(
         }
     };
     let manifest = host_manifest(&image, &name, manifest).await?;
-    if let Some(dir) = cache.by_name(&key).or_else(|| cache.by_digest(&manifest.digest, &key)) {
+    if let Some(dir) = cache.by_digest(&manifest.digest, &key) {
         return Ok(suite_files_in(&dir, name, true));
     }
     let staged = scratch.path().join("suite");
     extract_binaries(&image, &name, &manifest, scratch.path(), &staged, &progress).await?;
     let dir = cache.insert(&staged, &manifest.digest, &key)?;
     Ok(suite_files_in(&dir, name, false))
+}
+
+/// Finds the conformance image of a release, or else of a vendor's build of it, in the registry `source`.
+async fn find_in_registry(
+    access: &RegistryAccess,
+    source: &SuiteSource,
+    release: &str,
+    requested: Release,
+) -> Result<(Registry, Reference, Manifest), ImageError> {
+    let (mut name, _) = name_and_cache_key(source, release)?;
+    let mut reference = names::parse_image(&name)?;
+    let registry = Registry::open(access, &reference).await?;
+    let (mut manifest, mut tags) = (registry.manifest(&reference).await?, Vec::new());
+    if manifest.is_none() {
+        tags = registry.tags(&reference).await?;
+    }
+    if let Some((tag, ())) = choose_tag(release, tags.iter().map(|tag| (&**tag, ()))) {
+        (name, _) = name_and_cache_key(source, tag)?;
+        reference = names::parse_image(&name)?;
+        manifest = registry.manifest(&reference).await?;
+    }
+    let manifest = manifest.ok_or_else(|| missing_release_error(&name, requested, &tags))?;
+    Ok((registry, reference, manifest))
+}
+
+/// The suite that the registry `source` had for a release when it was last asked.
+fn cached_from_registry(
+    source: &SuiteSource,
+    release: &str,
+    cache: &SuiteCache,
+) -> Option<SuiteFiles> {
+    let SuiteSource::Registry(_) = source else { return None };
+    let cached = cache.names();
+    let tags = cached.iter().filter_map(|entry| {
+        let tag = names::conformance_image_tag(&entry.0)?;
+        (name_and_cache_key(source, tag).ok()?.1 == entry.0).then_some((tag, entry))
+    });
+    choose_tag(release, tags).map(|(_, (name, dir))| suite_files_in(dir, name.clone(), true))
 }
 
 /// Returns the newest patch release that `source` has for the cluster's minor version. Returns `None` if there is none,

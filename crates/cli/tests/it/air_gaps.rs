@@ -13,8 +13,13 @@ use crate::common::{multibeam, run};
 /// The registry in the names of images. It refuses every connection.
 const ORIGIN: &str = "localhost:1";
 
-/// Writes an OCI layout from pairs of image name and suite version. Each fake suite lists one image, tagged with its
-/// version.
+const HOST_ARCHITECTURE: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
+
+/// A platform that no test host has.
+const OTHER_PLATFORM: &str = "linux/s390x";
+
+/// Writes an OCI layout from pairs of image name and suite version, for this host and for [`OTHER_PLATFORM`]. Each fake
+/// suite lists one image, tagged with its version.
 fn write_layout(dir: &Path, images: &[(String, &str)]) {
     fs::create_dir_all(dir.join("blobs/sha256")).unwrap();
     let put = |kind: &str, content: &[u8]| -> Value {
@@ -36,14 +41,20 @@ fn write_layout(dir: &Path, images: &[(String, &str)]) {
             layer.append_data(&mut header, path, script.as_bytes()).unwrap();
         }
         let layer = put("layer.v1.tar", &layer.into_inner().unwrap());
-        let machine = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
         let rootfs = json!({"type": "layers", "diff_ids": [layer["digest"]]});
-        let config = json!({"architecture": machine, "os": "linux", "rootfs": rootfs});
-        let config = put("config.v1+json", config.to_string().as_bytes());
-        let kind = "application/vnd.oci.image.manifest.v1+json";
-        let manifest =
-            json!({"schemaVersion": 2, "mediaType": kind, "config": config, "layers": [layer]});
-        let mut entry = put("manifest.v1+json", manifest.to_string().as_bytes());
+        let platforms = [HOST_ARCHITECTURE, "s390x"].map(|machine| {
+            let config = json!({"architecture": machine, "os": "linux", "rootfs": rootfs});
+            let config = put("config.v1+json", config.to_string().as_bytes());
+            let kind = "application/vnd.oci.image.manifest.v1+json";
+            let manifest =
+                json!({"schemaVersion": 2, "mediaType": kind, "config": config, "layers": [layer]});
+            let mut entry = put("manifest.v1+json", manifest.to_string().as_bytes());
+            entry["platform"] = json!({"architecture": machine, "os": "linux"});
+            entry
+        });
+        let kind = "application/vnd.oci.image.index.v1+json";
+        let index = json!({"schemaVersion": 2, "mediaType": kind, "manifests": platforms});
+        let mut entry = put("index.v1+json", index.to_string().as_bytes());
         entry["annotations"] = json!({"org.opencontainers.image.ref.name": name});
         entry
     };
@@ -93,13 +104,42 @@ fn slow_releases_are_copied_between_directories_archives_and_registries() {
             images(dir, &["mirror", "--from", name, source], 0);
         }
         for to in locations(&format!("lab{number}")) {
-            for (name, _) in releases {
-                images(dir, &["mirror", "--release", name, "--registry", source, &to], 0);
-            }
-            for (name, tag) in releases {
-                assert_serves(dir, &to, name, tag);
-                // This needs the image that the suite lists, too.
-                images(dir, &["mirror", "--release", name, "--registry", &to, "./check"], 0);
+            // The first copy is for other machines only, and the second must not remove it.
+            for platform in [OTHER_PLATFORM, &format!("linux/{HOST_ARCHITECTURE}")] {
+                for (name, _) in releases {
+                    images(
+                        dir,
+                        &[
+                            "mirror",
+                            "--release",
+                            name,
+                            "--registry",
+                            source,
+                            "--platform",
+                            platform,
+                            &to,
+                        ],
+                        0,
+                    );
+                }
+                for (name, tag) in releases {
+                    assert_serves(dir, &to, name, tag);
+                    // This needs the image that the suite lists, too.
+                    images(
+                        dir,
+                        &[
+                            "mirror",
+                            "--release",
+                            name,
+                            "--registry",
+                            &to,
+                            "--platform",
+                            OTHER_PLATFORM,
+                            "./check",
+                        ],
+                        0,
+                    );
+                }
             }
         }
     }

@@ -7,19 +7,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::{TryStreamExt as _, stream};
 use oci_spec::distribution::Reference;
-use serde_json::Value;
 
+use super::platforms::{filter_platforms, keep_other_platforms};
 use super::target::MirrorWriter;
 use crate::error::ImageError;
 use crate::limits::{MAX_PLATFORMS, MAX_TOTAL_JSON_BYTES};
-use crate::manifest::{Descriptor, Digest, Manifest, ManifestContent, Platform, platform_error};
+use crate::manifest::{Descriptor, Digest, Manifest, ManifestContent, Platform};
 use crate::store::ImageReader;
 use crate::unpack::limit_exceeded;
 
 const MAX_CONCURRENT_BLOBS: usize = 4;
-
-/// The annotation that links an attestation to its image.
-const SUBJECT_ANNOTATION: &str = "vnd.docker.reference.digest";
 
 /// Copies an image, and returns how many bytes were sent. The tag is written last, so it never points to an incomplete
 /// image.
@@ -39,7 +36,8 @@ pub(super) async fn copy_image(
     {
         return Err(limit_error(format!("at most {MAX_PLATFORMS} platforms")));
     }
-    let root_manifest = filter_platforms(&image.whole(), root_manifest, platforms)?;
+    let whole_image = root_manifest;
+    let root_manifest = filter_platforms(&image.whole(), whole_image.clone(), platforms)?;
     let mut children: Vec<Manifest> = Vec::new();
     if let ManifestContent::Index(images) = &root_manifest.content {
         for entry in images {
@@ -100,6 +98,8 @@ pub(super) async fn copy_image(
     for child in &children {
         target.put_manifest(image, child, false).await?;
     }
+    let root_manifest =
+        keep_other_platforms(image, root_manifest, &whole_image, target, scratch).await?;
     target.put_manifest(image, &root_manifest, true).await?;
     Ok(sent)
 }
@@ -109,46 +109,4 @@ pub(super) async fn copy_image(
 fn as_deltas(on_delta: &(impl Fn(u64) + Sync)) -> impl Fn(u64) + Send + Sync {
     let last = AtomicU64::new(0);
     move |total| on_delta(total.wrapping_sub(last.swap(total, Ordering::Relaxed)))
-}
-
-/// Removes the entries for other platforms from an index, and leaves the rest unchanged.
-fn filter_platforms(
-    image: &str,
-    root_manifest: Manifest,
-    requested: &[Platform],
-) -> Result<Manifest, ImageError> {
-    let ManifestContent::Index(entries) = &root_manifest.content else { return Ok(root_manifest) };
-    if requested.is_empty() {
-        return Ok(root_manifest);
-    }
-    let fits = |entry: &&Descriptor| {
-        let platform = entry.platform.as_ref();
-        platform.is_some_and(|available| {
-            requested.iter().any(|requested| available.is_compatible_with(requested))
-        })
-    };
-    let chosen: Vec<&str> =
-        entries.iter().filter(fits).map(|entry| entry.digest.as_str()).collect();
-    let is_missing = |requested: &&Platform| {
-        !entries.iter().any(|entry| {
-            entry.platform.as_ref().is_some_and(|available| available.is_compatible_with(requested))
-        })
-    };
-    if let Some(missing) = requested.iter().find(is_missing) {
-        let available = entries
-            .iter()
-            .filter_map(|entry| entry.platform.as_ref())
-            .filter(|available| available.is_known());
-        let available: Vec<String> = available.map(ToString::to_string).collect();
-        return Err(platform_error(image, missing, &available));
-    }
-    let mut index: Value = serde_json::from_slice(&root_manifest.bytes)
-        .map_err(|error| ImageError::malformed(image, error))?;
-    if let Some(images) = index["manifests"].as_array_mut() {
-        images.retain(|entry| {
-            let digests = [&entry["digest"], &entry["annotations"][SUBJECT_ANNOTATION]];
-            digests.into_iter().filter_map(Value::as_str).any(|digest| chosen.contains(&digest))
-        });
-    }
-    Manifest::parse(image, index.to_string().into())
 }

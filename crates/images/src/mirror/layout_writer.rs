@@ -10,11 +10,11 @@ use oci_spec::distribution::Reference;
 use serde_json::{Value, json};
 
 use crate::error::ImageError;
-use crate::files::{FileTree, read_small_file};
+use crate::files::{FileSlice, FileTree, read_small_file};
 use crate::layout::{
     FULL_NAME_ANNOTATION, INDEX_FILE, ImageLayout, REF_NAME_ANNOTATION, blob_path,
 };
-use crate::limits::MAX_ARCHIVE_BYTES;
+use crate::limits::{MAX_ARCHIVE_BYTES, MAX_JSON_BYTES};
 use crate::manifest::{Digest, Manifest, OCI_INDEX};
 use crate::scratch::LockedTempDir;
 
@@ -77,8 +77,28 @@ impl LayoutWriter {
 
     /// Whether a blob exists and matches its digest.
     pub(super) fn has_blob(&self, digest: &Digest) -> bool {
-        let blob = FileTree::Directory(self.path.clone()).open(&blob_path(digest));
-        blob.and_then(|blob| blob.digest()).is_ok_and(|actual| actual == *digest)
+        self.open_blob(digest).is_some()
+    }
+
+    /// Opens a blob, unless it is missing or does not match its digest.
+    pub(super) fn open_blob(&self, digest: &Digest) -> Option<FileSlice> {
+        let blob = FileTree::Directory(self.path.clone()).open(&blob_path(digest)).ok()?;
+        (blob.digest().ok()? == *digest).then_some(blob)
+    }
+
+    /// The manifest that [`Self::add_to_index`] would replace, unless it is damaged.
+    pub(super) fn tagged_manifest(&self, image: &Reference) -> Option<Manifest> {
+        let index: Value =
+            serde_json::from_slice(&read_small_file(&self.path.join(INDEX_FILE)).ok()?).ok()?;
+        let named = json!({"annotations": {FULL_NAME_ANNOTATION: image.whole()}});
+        let entry =
+            index["manifests"].as_array()?.iter().rfind(|entry| is_same_entry(entry, &named))?;
+        let blob = self.open_blob(&serde_json::from_value(entry["digest"].clone()).ok()?)?;
+        Manifest::parse(
+            &image.whole(),
+            blob.check_size(MAX_JSON_BYTES).ok()?.read_to_vec().ok()?.into(),
+        )
+        .ok()
     }
 
     pub(super) fn put_blob(

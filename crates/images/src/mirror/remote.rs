@@ -24,7 +24,7 @@ impl RegistryWriter {
         Self { access: access.clone(), registry: OnceCell::new(), mount_sources: Mutex::default() }
     }
 
-    async fn registry(&self, image: &Reference) -> Result<&Registry, ImageError> {
+    pub(super) async fn registry(&self, image: &Reference) -> Result<&Registry, ImageError> {
         self.registry.get_or_try_init(|| Registry::open(&self.access, image)).await
     }
 

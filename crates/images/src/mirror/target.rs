@@ -9,10 +9,12 @@ use super::remote::RegistryWriter;
 use super::staging_dir;
 use crate::error::ImageError;
 use crate::files::FileSlice;
+use crate::limits::MAX_JSON_BYTES;
 use crate::manifest::{Descriptor, Manifest};
 use crate::names;
 use crate::registry::RegistryAccess;
 use crate::source::is_explicit_path;
+use crate::store::ImageReader;
 
 /// A destination for mirrored images.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,6 +110,48 @@ impl MirrorWriter {
             Self::Registry(remote) => remote.has_or_mount_blob(image, blob, from).await,
             Self::Directory(writer) | Self::Archive(writer, _) => Ok(writer.has_blob(&blob.digest)),
         }
+    }
+
+    /// The manifest to which the image's tag points so far; `None` if there is none, or it is damaged.
+    pub(super) async fn tagged_manifest(
+        &self,
+        image: &Reference,
+    ) -> Result<Option<Manifest>, ImageError> {
+        let manifest = match self {
+            _ if image.tag().is_none() || image.digest().is_some() => return Ok(None),
+            Self::Registry(remote) => remote.registry(image).await?.manifest(image).await,
+            Self::Directory(writer) | Self::Archive(writer, _) => {
+                return Ok(writer.tagged_manifest(image));
+            }
+        };
+        match manifest {
+            // Some registries refuse requests for a repository that does not exist yet.
+            Err(
+                ImageError::Refused { .. }
+                | ImageError::Malformed { .. }
+                | ImageError::Digest { .. },
+            ) => Ok(None),
+            manifest => manifest,
+        }
+    }
+
+    /// Reads the configuration of an image in the mirror. It is empty if it is missing or too large.
+    pub(super) async fn read_config(
+        &self,
+        image: &Reference,
+        config: &Descriptor,
+        scratch: &Path,
+    ) -> Result<Vec<u8>, ImageError> {
+        let blob = match self {
+            _ if config.size > MAX_JSON_BYTES => None,
+            Self::Registry(remote) => {
+                let reader = ImageReader::Remote(remote.registry(image).await?, image.clone());
+                Some(reader.open_blob(config, scratch, &|_| ()).await?)
+            }
+            Self::Directory(writer) | Self::Archive(writer, _) => writer.open_blob(&config.digest),
+        };
+        let bytes = blob.and_then(|blob| blob.check_size(MAX_JSON_BYTES).ok()?.read_to_vec().ok());
+        Ok(bytes.unwrap_or_default())
     }
 
     /// Writes a blob. `on_bytes` receives the number of bytes sent.

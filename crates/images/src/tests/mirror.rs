@@ -12,7 +12,7 @@ use crate::mirror::{
     MirrorOutcome, MirrorRequest, MirrorTarget, images_in, mirror_with, plan_copies,
 };
 use crate::source::SuiteSource;
-use crate::tests::build::{Image, architectures};
+use crate::tests::build::{Image, architectures, digest};
 use crate::tests::server::without_pauses;
 
 const CONFORMANCE: &str = "registry.k8s.io/conformance:v1.36.2";
@@ -144,6 +144,63 @@ async fn only_the_chosen_platforms_are_copied() {
     let copied = copy(&names, Some(&to), path_of("none").to_str().unwrap(), &platforms).await;
     let error = copied[0].result.as_ref().unwrap_err().to_string();
     assert!(error.ends_with(&format!("only for linux/{architecture}")), "{error}");
+}
+
+/// The platforms that a mirror has of the image agnhost. Checks that their blobs are there.
+async fn mirrored_architectures(mirror: &str) -> Vec<&'static str> {
+    let to = MirrorTarget::parse(mirror).unwrap();
+    let names = [plan_copies(&images(&[AGNHOST]), &to).unwrap().remove(0).to];
+    let from = (!matches!(to, MirrorTarget::Registry(_))).then_some(Path::new(mirror));
+    let mut found = Vec::new();
+    for architecture in ["amd64", "arm64", "s390x"] {
+        let check = tempdir().unwrap();
+        let copied =
+            copy(&names, from, check.path().to_str().unwrap(), &[format!("linux/{architecture}")])
+                .await;
+        match &copied[0].result {
+            Ok(_) => found.push(architecture),
+            Err(error) => assert!(matches!(error, ImageError::Platform { .. }), "{error}"),
+        }
+    }
+    found
+}
+
+#[tokio::test]
+async fn a_mirror_keeps_the_platforms_that_it_has() {
+    let directory = tempdir().unwrap();
+    let path_of = |name: &str| directory.path().join(name);
+    let registry = ImageRegistry::start(directory.path());
+    let image = |architecture| (architecture, Image::conformance(architecture, "v1.36.2"));
+    let both = Image::index(vec![image("amd64"), image("arm64")]);
+    Image::write_layout(&[(AGNHOST, &both)], &path_of("both"));
+    Image::write_layout(&[(AGNHOST, &image("s390x").1)], &path_of("single"));
+    let (amd64, arm64, all) = (("both", "linux/amd64"), ("both", "linux/arm64"), ("both", ""));
+    for (number, (copies, expected)) in [
+        (&[amd64, arm64][..], &["amd64", "arm64"][..]),
+        (&[all, arm64], &["amd64", "arm64"]),
+        (&[arm64, ("single", "")], &["arm64", "s390x"]),
+        (&[("single", ""), amd64, all], &["amd64", "arm64", "s390x"]),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let local = ["", ".tar"]
+            .map(|suffix| path_of(&format!("mirror{number}{suffix}")).display().to_string());
+        let remote =
+            registry.as_ref().map(|registry| format!("{}/mirror{number}", registry.address()));
+        for mirror in local.iter().chain(&remote) {
+            for (from, platform) in copies {
+                let platforms = Vec::from_iter(platform.split_terminator(' ').map(str::to_owned));
+                bytes_sent(
+                    &copy(&images(&[AGNHOST]), Some(&path_of(from)), mirror, &platforms).await,
+                );
+            }
+            assert_eq!(mirrored_architectures(mirror).await, expected, "{copies:?} to {mirror}");
+        }
+        // With all of its platforms, and no others, an image has the digest that it has at its source.
+        let index = fs::read_to_string(Path::new(&local[0]).join("index.json")).unwrap();
+        assert_eq!(index.contains(&digest(&both.manifest)), expected == ["amd64", "arm64"]);
+    }
 }
 
 #[test]

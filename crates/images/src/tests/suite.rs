@@ -298,3 +298,23 @@ async fn a_full_disk_is_reported_and_no_files_are_left() {
         assert_eq!(files_under(cache.path()), [""; 0]);
     }
 }
+
+#[tokio::test]
+async fn a_tag_that_is_pushed_again_gives_the_new_suite_also_without_a_connection() {
+    for tag in [RELEASE, "v1.36.2-acme.1"] {
+        let (server, cache) = (Server::start(), tempdir().unwrap());
+        let (source, (architecture, _)) = (registry(&server), architectures());
+        let mut last = None;
+        for (build, is_cached) in [("old", false), ("new", false), ("old", true), ("new", true)] {
+            server.add(tag, &Image::conformance(architecture, build));
+            let files = fetch_suite(&source, cache.path()).await.unwrap();
+            assert_eq!(
+                (output(&files.e2e_test), files.cached),
+                (format!("e2e.test {build} {architecture}\n"), is_cached)
+            );
+            last = Some(files);
+        }
+        drop(server);
+        assert_eq!(fetch_suite(&source, cache.path()).await.ok(), last, "{tag}");
+    }
+}

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use multibeam_conformance::MinorRelease;
 use multibeam_images::internal::{
     OFFICIAL_REGISTRY, binaries_dir, conformance_image_name, conformance_image_tag,
-    suite_image_name,
+    fetch_current_suite, suite_image_name,
 };
 use multibeam_images::{
-    ImageError, SuiteFetchProgress, SuiteFiles, SuiteSource, fetch_suite_files,
-    must_not_be_mirrored, upstream_release,
+    ImageError, RegistryAccess, SuiteFetchProgress, SuiteFiles, SuiteSource, must_not_be_mirrored,
+    upstream_release,
 };
 use multibeam_text::format_byte_size;
 use multibeam_text::sanitize_line;
@@ -76,7 +76,9 @@ pub async fn fetch_suite(
             SuiteFetchProgress::Unpacking => format!("unpacking the suite of {release}"),
         }));
     };
-    let files = fetch_suite_files(source, release, &cache::directory(notices), on_progress).await;
+    let (access, cache) = (RegistryAccess::from_environment(), cache::directory(notices));
+    let warn = |warning: String| notices.warn(sanitize_line(&warning));
+    let files = fetch_current_suite(&access, source, release, &cache, on_progress, warn).await;
     notices.send(Notice::ProgressEnded);
     let files = files?;
     if !files.cached {
