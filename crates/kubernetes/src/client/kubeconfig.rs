@@ -2,6 +2,7 @@
 
 #[doc(hidden)]
 pub mod for_pod;
+mod lenient;
 pub(crate) mod private;
 
 use std::path::{Path, PathBuf};
@@ -10,6 +11,7 @@ use std::{fmt, io};
 use kube::config::{AuthInfo, Cluster, Kubeconfig, KubeconfigError};
 use multibeam_model::run::ClusterSpec;
 pub use private::write_private_copy;
+use sha2::{Digest as _, Sha256};
 
 use super::bounded_file;
 use super::error::ClusterError;
@@ -26,7 +28,8 @@ pub struct ClusterAccess {
     pub context: Option<String>,
 }
 
-/// The API server endpoint of a context. Equal endpoints are the same cluster.
+/// The API server endpoint of a context. Equal endpoints are the same cluster. Different ones may be the same too: only
+/// its UID identifies a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Server {
     url: String,
@@ -35,6 +38,17 @@ pub struct Server {
     proxy: Option<String>,
     /// A gateway may distinguish clusters by the server name in the TLS handshake.
     tls_name: Option<String>,
+    /// Or by the credentials. This is a digest of them.
+    login: [u8; 32],
+}
+
+impl Server {
+    /// Whether the two differ at most in their credentials.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_address_of(&self, other: &Self) -> bool {
+        *self == Self { login: self.login, ..other.clone() }
+    }
 }
 
 impl fmt::Display for Server {
@@ -192,6 +206,10 @@ impl ClusterAccess {
         let context = kubeconfig.contexts[0]
             .context
             .clone()
+            .filter(|context| {
+                kubeconfig.clusters.iter().any(|named| named.name.is_empty())
+                    || !context.cluster.is_empty()
+            })
             .ok_or_else(|| incomplete("it names no cluster".to_owned()))?;
         kubeconfig.clusters.retain(|c| c.name == context.cluster);
         kubeconfig.clusters.truncate(1);
@@ -225,14 +243,19 @@ impl ClusterAccess {
 /// If the user's kubeconfig cannot be read, or lacks the context or a part of it.
 pub fn resolve_context(access: &ClusterAccess) -> Result<ResolvedContext, ClusterError> {
     let selected = access.load_context()?;
-    let Cluster { proxy_url: proxy, tls_server_name: tls_name, .. } = selected.cluster();
+    let Cluster { proxy_url: proxy, tls_server_name: tls_name, extensions, .. } =
+        selected.cluster();
+    // An exec plugin can get the extensions.
+    let mut login = serde_json::json!([selected.user(), extensions]);
+    login.sort_all_objects();
+    let login = Sha256::digest(login.to_string()).into();
     let url = selected.server.trim_end_matches('/').to_owned();
     let cluster = selected.kubeconfig.clusters.first().map(|named| named.name.clone());
     Ok(ResolvedContext {
         files: selected.files,
         context: selected.context,
         cluster: cluster.unwrap_or_default(),
-        server: Server { url, proxy, tls_name },
+        server: Server { url, proxy, tls_name, login },
     })
 }
 
@@ -249,7 +272,10 @@ pub fn resolve_server(access: &ClusterAccess) -> Result<Server, ClusterError> {
 fn read_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     let text = bounded_file::read_text(path);
     let text = text.map_err(|error| KubeconfigError::ReadConfig(error, path.to_owned()))?;
-    let mut kubeconfig = Kubeconfig::from_yaml(&text)?;
+    let mut kubeconfig =
+        Kubeconfig::from_yaml(&text).or_else(|error| lenient::parse(&text).ok_or(error))?;
+    // `kube` merges only files in which these are equal.
+    (kubeconfig.kind, kubeconfig.api_version) = (None, None);
     let clusters = kubeconfig.clusters.iter_mut().filter_map(|named| named.cluster.as_mut());
     let mut files: Vec<_> =
         clusters.map(|cluster| cluster.certificate_authority.as_mut()).collect();

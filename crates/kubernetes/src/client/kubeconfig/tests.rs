@@ -87,15 +87,17 @@ fn the_error_for_a_missing_context_lists_the_available_ones() {
 }
 
 #[test]
-fn servers_are_compared_by_url_and_proxy_but_not_by_user() {
+fn servers_are_compared_by_url_proxy_and_credentials() {
     let dir = tempfile::tempdir().unwrap();
     let server = |context| resolve_server(&access(dir.path(), Some(context))).unwrap();
-    assert_eq!(server("one"), server("anonymous"), "who asks makes no difference");
+    assert_eq!(server("two"), server("two"));
+    assert_ne!(server("one"), server("anonymous"), "a gateway may go by the credentials");
     assert_ne!(server("one"), server("two"));
     assert_eq!(server("one").to_string(), "https://one:6443");
     let file = dir.path().join("config");
     let proxied = SAMPLE_KUBECONFIG
-        .replace("'https://two:6443'", "'https://one:6443/', proxy-url: 'http://p'");
+        .replace("'https://two:6443'", "'https://one:6443/', proxy-url: 'http://p'")
+        .replace("user: u2}", "user: u1}");
     fs::write(&file, proxied).unwrap();
     let two = Some("two".into());
     let two = ClusterAccess { cluster: "lab".into(), kubeconfig: Some(file), context: two };
@@ -176,4 +178,27 @@ fn renewed_tokens_replace_old_ones_and_nothing_else() {
             .contains("exists")
     );
     assert!(replace_in_kubeconfigs(&files, &[("elsewhere", "x")]).is_err());
+}
+
+/// kubectl 1.34 uses the context `two` in each of these files.
+#[test]
+fn what_kubectl_reads_is_read_the_same_way() {
+    let dir = tempfile::tempdir().unwrap();
+    let access = access(dir.path(), None);
+    let chosen = SAMPLE_KUBECONFIG.replace("current-context: one", "current-context: two");
+    let with_user = |user: &str| format!("{chosen}- {user}\n");
+    for text in [
+        format!("{SAMPLE_KUBECONFIG}current-context: two\n"),
+        chosen.replace("{server: 'https://two:6443'}", "{server: old, server: 'https://two:6443'}"),
+        chosen.replace("contexts:\n", "contexts:\n- {name: later, context: {namespace: a}}\n-\n"),
+        chosen.replace("args: [a]", "interactiveMode: '', provideClusterInfo: null, args: [a]"),
+        with_user("{user: {exec: {interactiveMode: Sometimes, env: [{name: A, value: null}]}}}"),
+        with_user("{name: u3, user: {auth-provider: {config: null}, extensions: [{name: x}]}}"),
+        format!("{chosen}---\ncontexts: none\n"),
+    ] {
+        fs::write(dir.path().join("config"), &text).unwrap();
+        let selected = access.load_context().unwrap_or_else(|error| panic!("{error} in {text}"));
+        assert_eq!((&*selected.context, &*selected.server), ("two", "https://two:6443"), "{text}");
+        assert_eq!(selected.user().exec.unwrap().args.unwrap(), ["a"], "{text}");
+    }
 }

@@ -159,9 +159,8 @@ fn check_results(path: &Path) -> Result<(), Error> {
 struct SeenApiServers(BTreeMap<Server, (String, usize)>);
 
 impl SeenApiServers {
-    /// Adds a cluster's API server. Fails if another cluster has the same server, because the suite would then run on
-    /// it twice at once. One cluster with two different addresses is detected only later, when workers read its
-    /// identity.
+    /// Adds a cluster's API server. Fails if another cluster has the same server and credentials, because the suite
+    /// would then run on it twice at once. Other duplicates are detected when workers read their UIDs.
     fn add(&mut self, server: Server, cluster: &str, line: usize) -> Result<(), Error> {
         let Some((first, first_line)) = self.0.get(&server) else {
             self.0.insert(server, (cluster.to_owned(), line));
