@@ -4,6 +4,7 @@
 //! payloads (compressed spec reports), which are loaded one at a time. These functions read the disk, so call them from
 //! a thread that may block.
 
+mod builds;
 mod follow;
 mod incidents;
 mod processes;
@@ -31,6 +32,7 @@ use multibeam_results::required_tests;
 pub use crate::compat::render_names::*;
 use crate::error::LedgerError;
 use crate::handle::LedgerHandle;
+pub use builds::read_tested_clusters;
 
 pub use follow::LogFollower;
 #[doc(hidden)]

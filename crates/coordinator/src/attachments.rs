@@ -9,6 +9,7 @@ use multibeam_model::attachment::{
     ATTACHMENTS_FILE_NAME, Attachment, AttachmentKey, MAX_PAYLOAD_BYTES, RUN_ATTACHMENT_QUOTA,
 };
 use multibeam_model::command::{Refusal, Reply};
+use multibeam_model::tested_clusters::TestedClusters;
 use multibeam_model::timeline::Timeline;
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::MAX_FILE_BYTES;
@@ -55,14 +56,14 @@ impl Ledger {
         timeout(LEDGER_TIMEOUT, self.attach(run, content)).await.unwrap_or(AttachOutcome::NotStored)
     }
 
-    /// Stores an attachment, waiting until an aggregator answers. Does nothing if attachments are turned off, which
-    /// they are when no other coordinator could take over the run and read them.
+    /// Stores an attachment, waiting until an aggregator answers. If no other coordinator could take over the run, only
+    /// the identities of its clusters are stored: everything else is in the run's directory.
     pub(crate) async fn attach(
         &self,
         run: &RunId,
         content: UncompressedAttachment,
     ) -> AttachOutcome {
-        if !self.is_service {
+        if !self.is_service && content.subject != TestedClusters::KEY {
             return AttachOutcome::NotStored;
         }
         let UncompressedAttachment { subject, version, bytes } = content;
@@ -90,9 +91,24 @@ impl Ledger {
         run: &RunId,
         target: Option<TargetId>,
     ) -> Result<Vec<Attachment>, Status> {
-        if !self.is_service {
-            return Ok(Vec::new());
+        if self.is_service { self.read_attachments(run, target).await } else { Ok(Vec::new()) }
+    }
+
+    /// The identities that the run's clusters have had.
+    pub(crate) async fn tested_clusters(&self, run: &RunId) -> Result<TestedClusters, Status> {
+        let attachments = self.read_attachments(run, TestedClusters::KEY.target()).await?;
+        match attachments.iter().find(|attachment| attachment.key == TestedClusters::KEY) {
+            Some(stored) => TestedClusters::decode(&decompress_attachment(stored)?)
+                .map_err(attachment_read_error),
+            None => Ok(TestedClusters::default()),
         }
+    }
+
+    async fn read_attachments(
+        &self,
+        run: &RunId,
+        target: Option<TargetId>,
+    ) -> Result<Vec<Attachment>, Status> {
         let target = target.map(|target| target.0);
         let request =
             FetchRequest { run: run.0.clone(), target, file: ATTACHMENTS_FILE_NAME.to_owned() };

@@ -21,7 +21,7 @@ use crate::workers::ShutdownAck;
 pub(crate) struct Effect {
     /// Ledger commands that are sent first. Nothing depends on whether the ledger accepts them.
     pub(crate) best_effort_commands: Vec<Command>,
-    /// Attachments for the ledger. Nothing depends on whether it accepts them.
+    /// Attachments for the ledger, which are stored before the decisions. The run goes on if one is refused.
     pub(crate) attachments: Vec<UncompressedAttachment>,
     /// Decisions that must be durable before any message or event is released.
     pub(crate) decisions: Vec<Decision>,

@@ -4,6 +4,7 @@
 mod events;
 mod forecast;
 mod health;
+mod identities;
 mod incidents;
 mod ledger_counts;
 mod ledger_outages;
@@ -39,6 +40,7 @@ use multibeam_model::plan::TargetPlan;
 use multibeam_model::record::{CatalogRecord, RunRecord};
 use multibeam_model::run::RunSpec;
 use multibeam_model::status::RunStatus;
+use multibeam_model::tested_clusters::TestedClusters;
 use multibeam_model::{
     ClusterId, Moment, ProcessId, RunId, SessionId, TargetId, Timestamp, WorkerId,
 };
@@ -58,6 +60,7 @@ use crate::expected_durations::ExpectedDurations;
 use crate::plan::{assumed_load_conditions, forecast_scenario};
 
 pub(crate) use forecast::Forecast;
+use identities::ClusterIdentities;
 pub(crate) use subscription::RunSubscription;
 
 /// How many events a slow watcher may fall behind before it gets a new snapshot instead.
@@ -84,6 +87,8 @@ pub(crate) struct RunSetup {
     /// Catalogs (lists of specs) read from the ledger: every target's after a takeover, otherwise only the catalogs of
     /// targets that have ended.
     pub(crate) stored_catalogs: BTreeMap<TargetId, ReceivedCatalog>,
+    /// The identities that the clusters had before a resume or a takeover.
+    pub(crate) tested_clusters: TestedClusters,
     /// The holder name to write into the clusters' run locks.
     pub(crate) lock_holder: String,
 }
@@ -123,6 +128,7 @@ pub(crate) struct ActiveRun {
     disrupted_clusters: BTreeSet<ClusterId>,
     /// Maps each cluster UID to the first cluster that reported it.
     clusters_by_uid: BTreeMap<String, ClusterId>,
+    identities: ClusterIdentities,
     effects: EffectSender,
     outgoing_messages: Vec<(WorkerId, CoordinatorMessage)>,
     status: RunStatus,
@@ -209,6 +215,7 @@ impl ActiveRun {
             recovered,
             prior_record,
             stored_catalogs,
+            tested_clusters,
             lock_holder,
         } = setup;
         let warning = expected_durations.warning.clone();
@@ -269,6 +276,7 @@ impl ActiveRun {
             unready_workers: BTreeSet::new(),
             disrupted_clusters: BTreeSet::new(),
             clusters_by_uid: BTreeMap::new(),
+            identities: ClusterIdentities::new(tested_clusters, prior_record.as_deref()),
             effects,
             outgoing_messages: Vec::new(),
             status: RunStatus::default(),

@@ -20,6 +20,7 @@ use multibeam_model::link::WorkerMessage;
 use multibeam_model::load::Load;
 use multibeam_model::measurement::Measurement;
 use multibeam_model::run::SuiteSpec;
+use multibeam_model::tested_clusters::TestedClusters;
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::aggregator::v1::RunState;
 use multibeam_proto::coordinator::v1 as wire;
@@ -116,6 +117,7 @@ impl CoordinatorService {
             recovered: None,
             prior_record: None,
             stored_catalogs: BTreeMap::new(),
+            tested_clusters: TestedClusters::default(),
             lock_holder: self.host.clone(),
         })
         .await?;

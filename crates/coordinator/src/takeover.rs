@@ -147,6 +147,7 @@ async fn load_unfinished_run(
         created_at: record.created,
         resumed_at: record.resumed.last().copied(),
         stored_catalogs: catalogs,
+        tested_clusters: ledger.tested_clusters(run).await?,
         prior_record: Some(Arc::new(record)),
         recovered: Some(recovered),
         expected_durations,

@@ -80,6 +80,13 @@ impl Ledger {
         entries
     }
 
+    /// The log index of one attachment.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn attachment_log_index(&self, run: &RunId, key: AttachmentKey) -> Option<u64> {
+        self.attachment_slot(run, key).map(|slot| slot.index)
+    }
+
     /// The log indexes of all attachments of a run, unordered.
     pub(crate) fn all_attachment_log_indexes(&self, run: &RunId) -> impl Iterator<Item = u64> {
         self.attached_to(run).map(|(_, slot)| slot.index)

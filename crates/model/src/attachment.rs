@@ -1,5 +1,5 @@
-//! Attachments: the evidence, timeline, and suite files that the ledger stores alongside a run's results. No verdict
-//! depends on them, so each run has a fixed storage quota for them.
+//! Attachments: the evidence, timeline, suite files, and cluster identities that the ledger stores alongside a run's
+//! results. No verdict depends on them, so each run has a fixed storage quota for them.
 //!
 //! An attachment is a separate kind of Raft log entry, because a new variant of [`Command`](crate::command::Command)
 //! would break the public API.
@@ -86,7 +86,7 @@ pub enum AttachmentKey {
 /// A part of a run's attachment quota. The quota is split so that logs cannot crowd out the causes of later failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum QuotaCategory {
-    /// The timeline, and the lists of omitted files.
+    /// The timeline, the identities of clusters, and the lists of omitted files.
     Records,
     /// The summaries from which failure causes are derived.
     Causes,

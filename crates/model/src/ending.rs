@@ -48,6 +48,13 @@ impl Report {
 }
 
 impl ReportRecord {
+    /// Whether the spec has failed during an outage of its cluster, and so may run again.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_excused_failure(&self) -> bool {
+        self.cluster_lost && self.ending() == SpecEnding::Finished
+    }
+
     /// How the spec has ended in the attempt that sent this report.
     #[doc(hidden)]
     #[must_use]

@@ -40,6 +40,8 @@ pub mod secrets;
 pub mod spec_id;
 pub mod spec_text;
 pub mod status;
+#[doc(hidden)]
+pub mod tested_clusters;
 pub mod time;
 pub mod timeline;
 

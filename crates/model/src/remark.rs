@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 pub use crate::compat::remark_names::*;
 use crate::ids::{AttemptId, ProcessId, WorkerId};
+use crate::link::ClusterIdentity;
 use crate::load::HostId;
 
 /// The maximum size of a remark as JSON.
@@ -57,6 +58,8 @@ pub enum ClusterFinding {
     /// This worker of the cluster is shutting down, and has interrupted its processes.
     #[serde(rename = "leaving")]
     WorkerShuttingDown(WorkerId),
+    /// The cluster's UID or version has changed since the worker connected.
+    Identity(ClusterIdentity),
 }
 
 /// Describes what a running spec is waiting for.

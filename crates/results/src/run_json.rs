@@ -182,7 +182,8 @@ pub struct SpecStateJson {
     pub spec: String,
     /// The spec's final state.
     pub state: SpecState,
-    /// Why the spec ended, if it has timed out or was lost.
+    /// Why the spec ended, if it has timed out or was lost. In a lost attempt: the message of a failure that an outage
+    /// has excused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
 }
@@ -390,6 +391,19 @@ impl SpecStateJson {
     /// Whether the spec has timed out or was lost, so that no stop or cancel explains its failure.
     pub(crate) fn has_own_cause(&self) -> bool {
         self.cause.as_deref().is_some_and(|cause| !is_forced_stop(cause))
+    }
+}
+
+// === impl LostAttemptJson ===
+
+impl LostAttemptJson {
+    /// The spec that has failed during an outage of its cluster, and the message of its failure.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn excused_failure(&self) -> Option<(&str, &str)> {
+        self.reported
+            .iter()
+            .find_map(|report| Some((report.spec.as_str(), report.cause.as_deref()?)))
     }
 }
 

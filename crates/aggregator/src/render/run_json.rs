@@ -12,6 +12,7 @@ use multibeam_model::plan::InitialForecast;
 use multibeam_model::record::{AttemptState, ReportRecord, RunRecord};
 use multibeam_model::run::{RunMode, RunSpec, TargetSpec};
 use multibeam_model::secrets::redact_arguments;
+use multibeam_model::tested_clusters::SEVERAL_BUILDS_REASON;
 use multibeam_model::{
     ClusterId, LossCause, ProcessId, SessionId, SpecIndex, SpecState, TargetId, Timestamp,
     idle_waits,
@@ -23,13 +24,17 @@ use multibeam_results::run_json::{
 };
 use multibeam_shards::Shard;
 
+use super::builds::{TestedBuilds, read_tested_clusters};
 use super::incidents::{cluster_name, refused_workers, timeout_cause, truncated_outputs};
 use super::processes::failed_processes;
 use super::suite::go_time;
-use super::{FileError, read_stored_catalog};
+use super::{FileError, PayloadError, read_payload, read_stored_catalog};
 use crate::handle::LedgerHandle;
 
-/// Summarizes a run. From disk, it reads only the catalogs (lists of specs) and the reports of failed processes.
+/// How much of the message of a failure that an outage has excused is kept.
+const MAX_EXCUSED_FAILURE_BYTES: usize = 8 << 10;
+
+/// Summarizes a run. From disk, it reads only the catalogs (lists of specs) and the reports of failed processes and of excused failures.
 ///
 /// # Errors
 /// If a catalog or report cannot be read.
@@ -49,6 +54,7 @@ pub(super) fn summarize_run(
         not_certifiable.push(format!("it repeats the failures of run {other}"));
     }
     let incidents = ledger.read(|ledger| ledger.incidents(&record.run).to_vec());
+    let tested = read_tested_clusters(ledger, &record.run)?;
     let mut targets = Vec::new();
     for (number, target) in (0..).zip(&run_spec.targets) {
         let id = TargetId(number);
@@ -72,13 +78,30 @@ pub(super) fn summarize_run(
         }
         let hardcoded = catalog.iter().flat_map(|catalog| &catalog.own_settings);
         notes.extend(hardcoded.map(|setting| format!("{}: its suite {setting}", target.name)));
+        let merged = catalog
+            .as_ref()
+            .map(|catalog| merge_for_result_files(record, id, &catalog.planned_groups()));
+        if let Some(builds) = merged.as_ref().map(|merged| TestedBuilds::new(&tested, merged)) {
+            let named = |text| format!("{}: {text}", target.name);
+            notes.extend(builds.notes(run_spec).into_iter().map(named));
+            not_certifiable
+                .extend(builds.are_several().then(|| named(SEVERAL_BUILDS_REASON.to_owned())));
+        }
         let forecast = ledger.read(|ledger| ledger.initial_forecast(&record.run, id).copied());
         targets.push(TargetJson {
             planned: forecast.map(|forecast| forecast_json(forecast, record, id)),
             cut_output: truncated_outputs(&incidents, record, run_spec, id),
             refused_workers: refused_workers(&incidents, run_spec, id),
             failed_processes: failed_processes(ledger, record, run_spec, id)?,
-            ..summarize_target(record, run_spec, id, target, catalog.as_ref(), &incidents)
+            lost_attempts: lost_attempts(ledger, record, run_spec, id, catalog.as_ref())?,
+            ..summarize_target(
+                record,
+                run_spec,
+                id,
+                target,
+                catalog.as_ref().zip(merged.as_ref()),
+                &incidents,
+            )
         });
     }
     for target in targets.iter().filter(|target| target.verdict != Some(Verdict::Passed)) {
@@ -131,22 +154,21 @@ fn forecast_json(forecast: InitialForecast, record: &RunRecord, id: TargetId) ->
     }
 }
 
-/// Summarizes a target. The caller fills in the forecast, refused workers, truncated output, and failed processes. A
+/// Summarizes a target. The caller fills in the forecast, lost attempts, refused workers, cut output, and failed processes. A
 /// session is one Ginkgo run on one cluster; once it ends, its `closed` field holds whether it was lost.
 fn summarize_target(
     record: &RunRecord,
     run_spec: &RunSpec,
     id: TargetId,
     target: &TargetSpec,
-    catalog: Option<&Catalog>,
+    catalog_and_report: Option<(&Catalog, &MergedTargetReport)>,
     incidents: &[Incident],
 ) -> TargetJson {
+    let (catalog, merged) = catalog_and_report.unzip();
     let target_record = record.targets.get(&id);
     let end = target_record.and_then(|target| target.end.as_ref());
     let stored_catalog = target_record.and_then(|target| target.catalog.as_ref());
     let sessions = record.sessions.iter().filter(|(_, session)| session.target == id);
-    let merged =
-        catalog.map(|catalog| merge_for_result_files(record, id, &catalog.planned_groups()));
     let reports_from = |session: SessionId| {
         let items = merged.iter().flat_map(|merged| &merged.items);
         items
@@ -155,7 +177,6 @@ fn summarize_target(
             })
             .count()
     };
-    let catalog_and_report = catalog.zip(merged.as_ref());
     let (specs, failures) = catalog_and_report
         .map(|(catalog, merged)| spec_counts_and_failures(record, merged, catalog, incidents))
         .unzip();
@@ -188,7 +209,7 @@ fn summarize_target(
                 reports: catalog.map(|_| reports_from(*id)),
             })
             .collect(),
-        lost_attempts: lost_attempts(record, run_spec, id, catalog),
+        lost_attempts: Vec::new(),
         refused_workers: Vec::new(),
         cut_output: Vec::new(),
         failed_processes: Vec::new(),
@@ -248,46 +269,61 @@ fn spec_counts_and_failures(
 
 /// Lists a target's lost attempts (executions of a spec group). One is final if it decides how specs have ended.
 fn lost_attempts(
+    ledger: &LedgerHandle,
     record: &RunRecord,
     spec: &RunSpec,
     id: TargetId,
     catalog: Option<&Catalog>,
-) -> Vec<LostAttemptJson> {
+) -> Result<Vec<LostAttemptJson>, PayloadError> {
     let plan = catalog.map(Catalog::planned_groups).unwrap_or_default();
-    let texts = |specs: &[SpecIndex]| match catalog {
-        Some(catalog) => specs.iter().map(|spec| spec_text(catalog, *spec)).collect(),
-        None => Vec::new(),
+    let text =
+        |spec: SpecIndex| catalog.map(|catalog| spec_text(catalog, spec)).unwrap_or_default();
+    let reported = |report: &ReportRecord| {
+        let cause =
+            report.is_excused_failure().then(|| failure_text(ledger, report)).transpose()?;
+        Ok(SpecStateJson { spec: text(report.spec), state: report.state, cause })
     };
-    let attempts = record.attempts().filter(|(attempt, _)| attempt.target == id);
-    attempts
-        .filter_map(|(attempt, attempt_record)| {
-            let AttemptState::Lost(cause) = &attempt_record.state else { return None };
-            let group = record.group(id, attempt.group)?;
-            let planned = plan.iter().find(|planned| planned.id == attempt.group);
-            let session = record.sessions.get(&attempt_record.process.session);
-            let final_attempt = record
-                .unfinished_attempt(record.targets.get(&id)?, group, false)
-                .filter(|attempt| !attempt.was_stopped());
-            Some(LostAttemptJson {
-                attempt: attempt.to_string(),
-                specs: planned.map(|planned| texts(&planned.selected)).unwrap_or_default(),
-                process: attempt_record.process.to_string(),
-                worker: attempt_record.worker.to_string(),
-                cluster: session.map(|session| cluster_name(spec, session.cluster)),
-                cause: cause.to_string(),
-                reported: attempt_record
-                    .received
-                    .values()
-                    .zip(texts(
-                        &attempt_record.received.values().map(|r| r.spec).collect::<Vec<_>>(),
-                    ))
-                    .map(|(report, spec)| SpecStateJson { spec, state: report.state, cause: None })
-                    .collect(),
-                last: final_attempt
-                    .is_some_and(|final_attempt| final_attempt.number == attempt.number),
-            })
-        })
-        .collect()
+    let mut lost = Vec::new();
+    for (attempt, attempt_record) in record.attempts().filter(|(attempt, _)| attempt.target == id) {
+        let AttemptState::Lost(cause) = &attempt_record.state else { continue };
+        let planned = plan.iter().find(|planned| planned.id == attempt.group);
+        let final_attempt = (record.targets.get(&id).zip(record.group(id, attempt.group)))
+            .and_then(|(target, group)| record.unfinished_attempt(target, group, false))
+            .filter(|attempt| !attempt.was_stopped());
+        lost.push(LostAttemptJson {
+            attempt: attempt.to_string(),
+            specs: planned
+                .iter()
+                .flat_map(|planned| &planned.selected)
+                .copied()
+                .map(text)
+                .collect(),
+            process: attempt_record.process.to_string(),
+            worker: attempt_record.worker.to_string(),
+            cluster: record.cluster_of(attempt_record).map(|cluster| cluster_name(spec, cluster)),
+            cause: cause.to_string(),
+            reported: attempt_record
+                .received
+                .values()
+                .map(reported)
+                .collect::<Result<_, PayloadError>>()?,
+            last: final_attempt.is_some_and(|final_attempt| final_attempt.number == attempt.number),
+        });
+    }
+    Ok(lost)
+}
+
+/// The message of a failed spec, up to [`MAX_EXCUSED_FAILURE_BYTES`].
+fn failure_text(ledger: &LedgerHandle, report: &ReportRecord) -> Result<String, PayloadError> {
+    let report: serde_json::Value =
+        serde_json::from_slice(&read_payload(ledger, report.payload)?).unwrap_or_default();
+    let parts = ["Message", "ForwardedPanic"].map(|key| report["Failure"][key].as_str());
+    let text =
+        Vec::from_iter(parts.into_iter().flatten().filter(|part| !part.is_empty())).join("\n");
+    Ok(match text.floor_char_boundary(MAX_EXCUSED_FAILURE_BYTES) {
+        end if end < text.len() => format!("{}…", &text[..end]),
+        _ => text,
+    })
 }
 
 fn spec_text(catalog: &Catalog, spec: SpecIndex) -> String {

@@ -16,8 +16,10 @@ use multibeam_ledger::merge::{
 use multibeam_model::ending::{InterruptCause, SpecEnding};
 use multibeam_model::record::{PayloadRef, RunRecord};
 use multibeam_model::run::RunSpec;
+use multibeam_model::tested_clusters::SEVERAL_BUILDS_LABEL;
 use multibeam_model::{LossCause, TargetId};
 
+use super::builds::{TestedBuilds, read_tested_clusters};
 use super::incidents::cluster_name;
 use super::suite::go_time;
 use super::{
@@ -87,6 +89,9 @@ impl TargetReport {
         report.add_unselected()?;
         report.suite =
             suite::build_suite_header(record, spec, target, &report.discovery, &merged, end)?;
+        if TestedBuilds::new(&read_tested_clusters(ledger, &record.run)?, &merged).are_several() {
+            report.suite.suite_labels.push(SEVERAL_BUILDS_LABEL.to_owned());
+        }
         Ok(report)
     }
 

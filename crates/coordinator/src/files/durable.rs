@@ -97,7 +97,7 @@ pub(super) fn files_from_attachments(
 ) -> impl Iterator<Item = Result<TargetFile, Status>> {
     let stored_files = attachments
         .iter()
-        .filter(|attachment| matches!(attachment.key, AttachmentKey::File { .. }));
+        .filter(|attachment| matches!(attachment.key, AttachmentKey::File { category, .. } if category != QuotaCategory::Records));
     stored_files.map(decode_file).chain(lost_files_report(attachments, local_holder).transpose())
 }
 

@@ -228,6 +228,7 @@ fn run_setup(run: &str, clusters: &[&str]) -> RunSetup {
         recovered: None,
         prior_record: None,
         stored_catalogs: BTreeMap::new(),
+        tested_clusters: Default::default(),
         lock_holder: "h".into(),
     }
 }

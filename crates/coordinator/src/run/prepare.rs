@@ -96,6 +96,9 @@ impl ActiveRun {
         {
             return self.refuse_target(target, reason.to_string(), now);
         }
+        if let Some(identity) = prepared.cluster {
+            self.record_cluster_identity(cluster, identity);
+        }
         let Some(state) = self.target_mut(target) else { return };
         state.prepare_errors.remove(worker);
         let digests =

@@ -32,6 +32,7 @@ impl ActiveRun {
                             .map_or_else(String::new, |spec| spec.name.clone())
                     });
                 }
+                decisions.iter().for_each(|decision| self.track_session_identity(decision));
                 self.unconfirmed_losses.track_decisions(&decisions);
                 orders.iter().for_each(|order| self.show_serial_estimate(order));
                 let messages = orders.into_iter().map(|order| self.order_message(order)).collect();

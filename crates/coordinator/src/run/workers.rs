@@ -70,8 +70,10 @@ impl ActiveRun {
         else {
             return;
         };
-        if let ClusterFinding::Host(host) = &finding {
-            self.forecasts.set_host(cluster, host.clone());
+        match &finding {
+            ClusterFinding::Host(host) => self.forecasts.set_host(cluster, host.clone()),
+            ClusterFinding::Identity(found) => self.record_cluster_identity(cluster, found.clone()),
+            _ => {}
         }
         self.scheduler.note_finding(target, cluster, finding);
         self.feed_scheduler(Input::Tick, now);

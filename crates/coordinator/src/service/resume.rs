@@ -85,6 +85,7 @@ impl CoordinatorService {
             resumed_at: record.resumed.last().copied(),
             recovered: Some(RecoveredRun::from_record(&record)),
             stored_catalogs: catalogs,
+            tested_clusters: self.hub.ledger.tested_clusters(&run).await?,
             prior_record: Some(Arc::new(record)),
             lock_holder: self.host.clone(),
         })

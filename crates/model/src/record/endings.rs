@@ -108,9 +108,6 @@ impl GroupRecord {
         specs.iter().map(move |&spec| {
             let result = results.get(&spec).copied();
             let latest = unfinished.and_then(|attempt| Some((attempt, attempt.report_of(spec)?)));
-            let failed_in_outage = |(_, report): (_, &ReportRecord)| {
-                report.cluster_lost && report.ending() == SpecEnding::Finished
-            };
             let chosen = match result {
                 Some((_, report)) if report.state.is_failure() => result,
                 Some((_, report)) if report.state == SpecState::Passed && keeps_passes => result,
@@ -119,7 +116,7 @@ impl GroupRecord {
                     return EndedSpec { spec, ending, attempt: unfinished, report: None };
                 }
                 Some((_, report)) if report.is_self_skip() && unfinished.is_some() => latest,
-                _ if latest.is_some_and(failed_in_outage) => latest,
+                _ if latest.is_some_and(|(_, report)| report.is_excused_failure()) => latest,
                 _ => result.or(latest),
             };
             let (attempt, report) = chosen.unzip();

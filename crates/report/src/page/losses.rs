@@ -63,7 +63,12 @@ fn lost_attempts_table(run: &Run, target: &TargetJson) -> Markup {
                 td { @if let Some(loss) = run.timeline.lost_attempts.get(&lost.attempt) { (format_time(loss.to.0)) } }
                 td { (escape_unprintable(lost.cluster.as_deref().unwrap_or_default())) " " (escape_unprintable(&lost.process)) }
                 td { (escape_unprintable(&lost.worker)) }
-                td { (escape_unprintable(lost.cause.get(..lost.cause.floor_char_boundary(600)).unwrap_or_default())) }
+                td {
+                    (escape_unprintable(lost.cause.get(..lost.cause.floor_char_boundary(600)).unwrap_or_default()))
+                    @if let Some((_, message)) = lost.excused_failure() {
+                        details { summary { "The failure during the outage" } pre { @for line in message.lines() { (escape_unprintable(line)) "\n" } } }
+                    }
+                }
             }
         }
     };

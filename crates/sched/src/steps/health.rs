@@ -67,6 +67,7 @@ impl Run {
             ClusterFinding::WorkerShuttingDown(worker) => {
                 return self.note_worker_shutdown(id, &worker);
             }
+            ClusterFinding::Identity(_) => return,
             ClusterFinding::Healthy => Ok(()),
             ClusterFinding::Broken(error) => Err(error),
         };
