@@ -1,14 +1,17 @@
 //! Generates the README.md of a conformance submission: how the results were produced, and how to reproduce them.
 //!
+//! Each statement about the run comes from its summary or its files, and must hold after a stop, a resume, and a merge.
 //! The README also lists *lost attempts*: executions of specs that were cut short by the loss of their process, worker,
 //! or cluster.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use multibeam_conformance::catalog::CatalogOrigin;
 use multibeam_conformance::log::Component;
 use multibeam_conformance::{Evidence, Verdict, VerificationReport};
 use multibeam_ginkgo::report::GoTime;
+use multibeam_model::compat::is_worker_variable;
 use multibeam_model::markdown::{cell, code, code_block};
 use multibeam_model::status::RunStatus;
 use multibeam_results::compat::REQUIRED_TESTS_UNKNOWN_NOTE;
@@ -67,8 +70,7 @@ pub fn render_readme(
         write_run_details(&mut out, inputs, suite);
     }
     write_spec_distribution(&mut out, inputs);
-    let has_no_caveats = caveats(inputs.run, inputs.submission.target).next().is_none();
-    write_lost_attempts(&mut out, &inputs.submission.target.lost_attempts, has_no_caveats);
+    write_lost_attempts(&mut out, &inputs.submission.target.lost_attempts);
     write_clean_ups(&mut out, inputs);
     out.truncate(out.trim_end().len());
     out.push('\n');
@@ -128,8 +130,9 @@ fn write_run_instructions(
     let clusters = inputs.submission.target.clusters.len();
     let _ = writeln!(
         out,
-        "## The run\n\n{}\n\nOn each cluster, Multibeam starts the suite as the parallel processes \
-         of one Ginkgo run, and distributes the specs among them. It merges all reports into one \
+        "## The run\n\n{}\n\nMultibeam starts the suite as the parallel processes of a Ginkgo \
+         run on one cluster, called a session, and distributes the specs among them. It gives a \
+         serial spec its cluster to itself. It merges the reports of all sessions into one \
          `e2e.log` and one `junit_01.xml`.\n\nPut `e2e.test` and {} next to this `run.yaml`, with \
          any other file that it names. Some specs call `kubectl`, which must be {}.\n",
         provenance(suite, is_official),
@@ -160,7 +163,8 @@ fn write_run_instructions(
 
 /// Lists environment variables, whose values are not in the run file: they may be secrets.
 fn write_environment(out: &mut String, suite: &SuiteJson) {
-    let names: Vec<String> = suite.environment.iter().map(|name| code(name)).collect();
+    let names = suite.environment.iter().filter(|name| !is_worker_variable(name));
+    let names = Vec::from_iter(names.map(|name| code(name)));
     let (variables, values) = match names.len() {
         0 => return,
         1 => ("variable", "Its value is"),
@@ -180,27 +184,20 @@ fn write_run_details(out: &mut String, inputs: &ReadmeInputs<'_>, suite: &SuiteJ
     let mut row = |label: &str, value: String| {
         let _ = writeln!(out, "| {label} | {value} |");
     };
-    row("API server", versions(inputs.evidence, Component::ApiServer));
+    row("API server in the log", versions(inputs.evidence, Component::ApiServer));
     row("suite", cell(suite.version.as_deref().unwrap_or("unknown")));
     row("SHA-256 of the suite", cell(&suite.digest));
     row("Ginkgo", cell(&suite.ginkgo));
     if !inputs.run.multibeam.is_empty() {
-        row("Multibeam", cell(&inputs.run.multibeam));
+        row("Multibeam in `run.json`", cell(&inputs.run.multibeam));
     }
     row("run and target", format!("{}, {}", cell(&inputs.run.run), cell(&target.name)));
     for (key, value) in &target.labels {
         row(&cell(key), cell(&strip_directories_from_value(value)));
     }
     if let (Some(started), Some(ended)) = (&target.started, &target.ended) {
-        row(
-            "started and ended",
-            format!(
-                "{} and {}, {}",
-                format_time(started),
-                format_time(ended),
-                format_elapsed(started, ended)
-            ),
-        );
+        let times = format!("{} and {}", format_time(started), format_time(ended));
+        row("started and ended", format!("{times}, {} apart", format_elapsed(started, ended)));
     }
     if let Some(specs) = &target.specs {
         let run = RunJson { targets: vec![target.clone()], ..inputs.run.clone() };
@@ -218,45 +215,55 @@ fn write_run_details(out: &mut String, inputs: &ReadmeInputs<'_>, suite: &SuiteJ
 fn write_spec_distribution(out: &mut String, inputs: &ReadmeInputs<'_>) {
     let target = inputs.submission.target;
     out.push_str("## How the specs were distributed\n\n");
-    let clusters: Vec<String> = target.clusters.iter().map(|cluster| code(cluster)).collect();
+    let is_during_target = |time: &&GoTime| {
+        target.started.is_some_and(|started| started.cmp_instant(time).is_lt())
+            && target.ended.is_none_or(|ended| time.cmp_instant(&ended).is_lt())
+    };
+    let resumes = Vec::from_iter(inputs.run.resumed.iter().filter(is_during_target));
+    let sessions = target.sessions.iter().filter(|session| session.reports != Some(0));
+    let lost = target.lost_attempts.iter().filter_map(|lost| lost.cluster.as_ref());
+    let clusters = sessions.map(|session| &session.cluster).chain(lost);
+    let clusters = BTreeSet::from_iter(clusters.map(|name| code(name)));
+    // Another cluster may have had the same name. A note says so, except after a resume with an earlier release.
+    let are_names_reliable = resumes.is_empty() && caveats(inputs.run, target).next().is_none();
+    let _ = match Vec::from_iter(clusters).as_slice() {
+        [] => Ok(()),
+        [only_cluster] if are_names_reliable => {
+            writeln!(out, "All specs ran on one cluster, {only_cluster}.")
+        }
+        names => {
+            writeln!(out, "The suite ran on clusters with these names: {}.", names.join(", "))
+        }
+    };
     let processes =
         inputs.evidence.parsed_junit().and_then(|(_, junit)| junit.property("ParallelTotal"));
-    let processes = processes.map_or(String::new(), |(total, _)| {
-        format!(
-            ", with {} suite {}",
-            code(total),
-            if total == "1" { "process" } else { "processes in all" }
-        )
-    });
-    let _ = match clusters.as_slice() {
-        [only_cluster] => writeln!(out, "All specs ran on one cluster, {only_cluster}{processes}."),
-        all => writeln!(
-            out,
-            "Each spec ran on one of {} interchangeable clusters, {}{processes}.",
-            all.len(),
-            all.join(", ")
-        ),
-    };
-    out.push_str(
-        "On each cluster, the parallel specs ran first, and then the serial specs, each alone on \
-         its cluster. Every selected spec is in the report exactly once. Sessions are numbered \
-         over all targets of a run.\n\n",
-    );
-    out.push_str("| session | cluster | |\n|---:|---|---|\n");
-    for session in &target.sessions {
-        let status = match session.lost {
-            Some(false) => "complete",
-            Some(true) => "lost; its unfinished specs ran in another session",
-            None => "unfinished",
-        };
-        let _ = writeln!(out, "| {} | {} | {status} |", session.session, cell(&session.cluster));
+    if let Some((total, _)) = processes {
+        let _ =
+            writeln!(out, "The number of suite processes in the JUnit file is {}.", code(total));
     }
-    out.push('\n');
-    for resumed in &inputs.run.resumed {
+    out.push_str(
+        "Sessions are numbered over all targets of a run. Their reports include those of suite \
+         nodes, such as `BeforeSuite`.\n\n| session | cluster | reports | state |\n|---:|---|---:|---|\n",
+    );
+    for session in &target.sessions {
+        let state = match session.lost {
+            Some(false) => "closed",
+            Some(true) => "lost",
+            None => "open",
+        };
+        let reports = session.reports.map_or("unknown".to_owned(), |reports| reports.to_string());
         let _ = writeln!(
             out,
-            "The run was interrupted, and resumed at {}. Specs that had a result were not run \
-             again.\n",
+            "| {} | {} | {reports} | {state} |",
+            session.session,
+            cell(&session.cluster)
+        );
+    }
+    out.push('\n');
+    for resumed in resumes {
+        let _ = writeln!(
+            out,
+            "The run, or a job that was merged into it, was resumed at {}.\n",
             format_time(resumed)
         );
     }
@@ -269,18 +276,18 @@ fn write_spec_distribution(out: &mut String, inputs: &ReadmeInputs<'_>) {
     }
 }
 
-/// Lists the lost attempts. If there are none, the README also states that every spec ran once, but only if
-/// `has_no_caveats`: a caveat about the run may say that Ginkgo itself repeated specs.
-fn write_lost_attempts(out: &mut String, lost: &[LostAttemptJson], has_no_caveats: bool) {
-    out.push_str("## Lost attempts\n\n");
+/// Lists the lost attempts, and the failures that an outage has excused.
+fn write_lost_attempts(out: &mut String, lost: &[LostAttemptJson]) {
+    out.push_str(
+        "## Lost attempts\n\nAn attempt is lost with its process or worker, or if it fails during an \
+         outage of its cluster. Its specs may then run again, as they may after a stop, or after \
+         skipping themselves on one of several clusters. ",
+    );
     if lost.is_empty() {
-        out.push_str(if has_no_caveats { "None: every spec ran once.\n\n" } else { "None.\n\n" });
-        return;
+        return out.push_str("No attempt was lost.\n\n");
     }
     out.push_str(
-        "Multibeam runs a spec again only if its process, worker, or cluster was lost, never \
-         because it failed. What a lost attempt had reported counts only if it was the last \
-         one.\n\n| specs | cluster | cause | run again |\n|---|---|---|---|\n",
+        "These were lost:\n\n| specs | cluster | cause | last attempt |\n|---|---|---|---|\n",
     );
     for attempt in lost {
         let mut specs: Vec<String> =
@@ -291,11 +298,19 @@ fn write_lost_attempts(out: &mut String, lost: &[LostAttemptJson], has_no_caveat
         let cluster = attempt.cluster.as_deref().map_or("unknown".to_owned(), cell);
         let cause: String =
             without_directories(&attempt.cause).chars().take(MAX_CAUSE_CHARS).collect();
-        let was_rerun = if attempt.last { "no" } else { "yes" };
+        let is_last = if attempt.last { "yes" } else { "no" };
         let _ =
-            writeln!(out, "| {} | {cluster} | {} | {was_rerun} |", specs.join(", "), cell(&cause));
+            writeln!(out, "| {} | {cluster} | {} | {is_last} |", specs.join(", "), cell(&cause));
     }
     out.push('\n');
+    for (spec, message) in lost.iter().filter_map(LostAttemptJson::excused_failure) {
+        let message = code_block("text", &without_directories(message));
+        let _ = writeln!(
+            out,
+            "{} failed during an outage. Its message, with shortened paths:\n\n{message}",
+            code(spec)
+        );
+    }
 }
 
 fn write_clean_ups(out: &mut String, inputs: &ReadmeInputs<'_>) {
@@ -304,12 +319,12 @@ fn write_clean_ups(out: &mut String, inputs: &ReadmeInputs<'_>) {
     let cleaned: Vec<_> =
         inputs.run.cleaned.iter().filter(|cleaned| clusters.contains(&cleaned.cluster)).collect();
     if cleaned.iter().all(|cleaned| cleaned.removed.is_empty()) {
-        out.push_str("Multibeam removed nothing from the clusters.\n\n");
+        out.push_str("Multibeam removed nothing that specs had left in the clusters.\n\n");
         return;
     }
     out.push_str(
-        "Before the specs of a lost attempt ran again, Multibeam removed what they had left in the \
-         cluster:\n\n",
+        "Multibeam cleaned up these clusters after suite processes that had died, of any target of \
+         the run:\n\n",
     );
     for cleaned in cleaned {
         for object in &cleaned.removed {
@@ -325,7 +340,7 @@ fn caveats<'a>(run: &'a RunJson, target: &'a TargetJson) -> impl Iterator<Item =
     run.notes
         .iter()
         .filter_map(|note| target.strip_name_prefix(note))
-        .filter(|note| *note != REQUIRED_TESTS_UNKNOWN_NOTE)
+        .filter(|note| !note.starts_with(REQUIRED_TESTS_UNKNOWN_NOTE))
 }
 
 /// All versions of a component in the log.

@@ -82,6 +82,19 @@ impl Candidate<'_> {
     /// higher [`RunPurpose`], or the same purpose and a later start.
     fn replaces(&self, other: &Self, candidates: &[Self]) -> bool {
         let has_same_name = self.target.name == other.target.name;
+        // A target that never started is replaced only by a later one. Its release may be unknown.
+        if other.target.suite.is_none() {
+            if !self.is_later_than(other) || self.purpose < other.purpose {
+                return false;
+            }
+            let has_same_clusters =
+                other.destination.is_none() && self.target.clusters == other.target.clusters;
+            if (has_same_name || has_same_clusters)
+                && self.product_labels() == other.product_labels()
+            {
+                return true;
+            }
+        }
         if other.destination.is_none() {
             return has_same_name
                 && self.product_labels() == other.product_labels()
@@ -134,6 +147,15 @@ impl Candidate<'_> {
     }
 }
 
+/// The release of a target's suite or, if the suite never started, the one in the target's name or labels.
+fn intended_release(target: &TargetJson) -> Option<MinorRelease> {
+    if target.suite.is_some() {
+        return suite_release(target).map(|release| release.minor);
+    }
+    let texts = [&target.name].into_iter().chain(target.labels.values());
+    texts.filter(|text| text.starts_with("v1.")).find_map(|text| MinorRelease::parse(text))
+}
+
 /// Removes the targets that should not be submitted from `runs`, and returns a note for each. An empty
 /// `selected_targets` selects all.
 pub(crate) fn choose_targets(
@@ -148,7 +170,7 @@ pub(crate) fn choose_targets(
     });
     let mut candidates = Vec::from_iter(selected.map(|(run, target)| {
         let destination = |minor| (minor, product_file.product(minor, &target.name).directory);
-        let destination = suite_release(target).map(|release| destination(release.minor));
+        let destination = intended_release(target).map(destination);
         Candidate {
             run,
             target,

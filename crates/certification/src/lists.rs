@@ -148,7 +148,7 @@ pub fn load_list_by_name(name: &str, notices: &Notices) -> Result<Catalog, Sourc
     }
 }
 
-/// The test lists for these results. With `online`, missing lists are first fetched from their releases' suites.
+/// The test lists for these results. With `online`, missing and unofficial lists are first fetched from their releases' suites.
 pub fn test_lists_for_results(
     evidence: &[Evidence],
     request: &Request,
@@ -159,10 +159,14 @@ pub fn test_lists_for_results(
         evidence.iter().filter_map(|evidence| release_needing_list(evidence, request));
     let releases_needing_list = BTreeSet::from_iter(releases_needing_list);
     for &release in releases_needing_list.iter().filter(|_| online) {
-        if let Some(Err(error)) = required_test_lists()
-            .suite_version_to_query(release)
-            .map(|tag| from_suite(release, &tag, notices))
-        {
+        // A list from a mirror may be that of a fork.
+        let lists = required_test_lists();
+        let tag = lists.suite_version_to_query(release).or_else(|| {
+            let is_unofficial =
+                lists.get(release).is_some() && lists.official_list(release.minor).is_none();
+            is_unofficial.then(|| format!("{}.{}", release.minor, release.patch.unwrap_or(0)))
+        });
+        if let Some(Err(error)) = tag.map(|tag| from_suite(release, &tag, notices)) {
             notices.note(sanitize_line(&format_error_chain(&error)));
         }
     }

@@ -22,7 +22,7 @@ use serde::{Serialize, Serializer};
 pub use age::{OutdatedLists, outdated};
 pub use lists::KnownCatalogs;
 #[doc(hidden)]
-pub use lists::RequiredTests;
+pub use lists::{OFFICIAL_LIST_HINT, RequiredTests};
 pub use parse::CatalogError;
 pub use test::Test;
 pub(crate) use test::{CONFORMANCE_TAG, SIG_PREFIX};

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::catalog::{Catalog, CatalogOrigin, KnownCatalogs, OutdatedLists};
+use crate::catalog::{Catalog, CatalogOrigin, KnownCatalogs, OFFICIAL_LIST_HINT, OutdatedLists};
 use crate::evidence::{Evidence, EvidenceKind};
 use crate::log::Component;
 use crate::request::{ClaimSource, ClaimedRelease, Request};
@@ -189,12 +189,13 @@ impl VerificationReport {
         of_level.map(|outcome| outcome.findings().len()).sum()
     }
 
-    /// Whether the required tests come only from the suite's own list, in which case omitted tests cannot be detected.
+    /// Whether the required tests come from a suite that is not known to be official, and may omit tests.
     #[doc(hidden)]
     #[must_use]
     pub fn uses_suite_list(&self) -> bool {
         let is_dropped_rule_skipped = |outcome: &Outcome| {
-            outcome.rule == Rule::TestsDropped && matches!(outcome.status, Status::NotChecked(_))
+            outcome.rule == Rule::TestsDropped
+                && matches!(outcome.status, Status::NotChecked(_) | Status::CouldNotTell(_))
         };
         self.origin.is_some()
             && self.passed.is_some()
@@ -205,15 +206,21 @@ impl VerificationReport {
     #[doc(hidden)]
     #[must_use]
     pub fn describe_test_list(&self) -> Option<String> {
-        match self.origin.as_ref()? {
+        let release = self.claim.map_or("its release".to_owned(), |claim| claim.minor.to_string());
+        let list = match self.origin.as_ref()? {
             CatalogOrigin::BuiltIn(list_release) => {
                 return Some(CatalogOrigin::BuiltIn(list_release.minor.into()).to_string());
             }
             origin if !self.uses_suite_list() => return Some(origin.to_string()),
-            _ => {}
-        }
-        let release = self.claim.map_or("its release".to_owned(), |claim| claim.minor.to_string());
-        Some(format!("the suite's own list, because that of {release} is not known"))
+            origin @ CatalogOrigin::Binary(version)
+                if Release::parse(version)
+                    .is_some_and(|release| release.to_string() == *version) =>
+            {
+                format!("{origin}, which is not known to be official")
+            }
+            _ => format!("the suite's own list, because that of {release} is not known"),
+        };
+        Some(format!("{list} (hint: {OFFICIAL_LIST_HINT})"))
     }
 
     /// How many of the required tests passed, and according to which list.

@@ -28,12 +28,12 @@ fn the_readme_tells_how_to_reproduce_and_what_happened() {
         {"cluster": "b", "removed": ["namespace `x`"]}, {"cluster": "other", "removed": ["y"]},
     ]);
     run["targets"][0]["sessions"][1]["lost"] = json!(true);
-    run["targets"][0]["suite"]["environment"] = json!(["HTTPS_PROXY", "TOKEN"]);
+    run["targets"][0]["suite"]["environment"] = json!(["HTTPS_PROXY", "MULTIBEAM_PROBE", "TOKEN"]);
     let specs: Vec<String> = (1..=5).map(|n| format!("[sig-a] spec {n}")).collect();
     run["targets"][0]["lostAttempts"] = json!([{
         "attempt": "t0g1#1", "specs": specs, "process": "s0p1", "worker": "w", "cluster": "b",
-        "cause": "its suite process died (killed by signal 9); last output: a | b\nc", "reported": [],
-        "final": false,
+        "cause": "its suite process died (killed by signal 9); last output: a | b\nc", "final": false,
+        "reported": [{"spec": specs[4], "state": "failed", "cause": "```\n401 at /home/me/e2e.go"}],
     }]);
     let text = bundle(&run).text("README.md");
     for expected in [
@@ -44,15 +44,16 @@ fn the_readme_tells_how_to_reproduce_and_what_happened() {
         "environment variables `HTTPS_PROXY`, `TOKEN`. Their values are not shown here",
         "Sessions are numbered over all targets of a run.",
         "./e2e.test --kubeconfig=./cluster-1.kubeconfig --ginkgo.seed=7 '--ginkgo.focus=\\[Conformance\\]' --provider=skeleton",
-        "| API server | `v1.36.2` |",
+        "| API server in the log | `v1.36.2` |",
         "| suite | `v1.36.1` |",
         "| `cni` | `cilium` |",
-        "| started and ended | 2026-01-01T00:00:10Z and 2026-01-01T00:12:34Z, 12 min 24 s |",
+        "| started and ended | 2026-01-01T00:00:10Z and 2026-01-01T00:12:34Z, 12 min 24 s apart |",
         "466 in the suite, 446 selected: 446 passed",
-        "2 interchangeable clusters, `a`, `b`, with `4` suite processes in all",
-        "| 2 | `b` | lost; its unfinished specs ran in another session |",
+        "clusters with these names: `a`, `b`.\nThe number of suite processes in the JUnit file is `4`.",
+        "| 2 | `b` | unknown | lost |",
+        "`[sig-a] spec 5` failed during an outage. Its message, with shortened paths:\n\n````text\n```\n401 at ./e2e.go\n````",
         "resumed at 2026-01-01T00:05:00Z",
-        "| `[sig-a] spec 1`, `[sig-a] spec 2`, `[sig-a] spec 3`, and 2 more | `b` | `its suite process died (killed by signal 9); last output: a \\| b c` | yes |",
+        "| `[sig-a] spec 1`, `[sig-a] spec 2`, `[sig-a] spec 3`, and 2 more | `b` | `its suite process died (killed by signal 9); last output: a \\| b c` | no |",
         "- `b`: `` namespace `x` ``",
     ] {
         assert!(text.contains(expected), "{expected:?} in\n{text}");
@@ -68,7 +69,7 @@ fn the_readme_tells_how_to_reproduce_and_what_happened() {
         local["targets"][0]["suite"]["arguments"] = arguments;
         assert_eq!(bundle(&local).text("README.md"), quiet);
     }
-    assert!(quiet.contains("None: every spec ran once."), "{quiet}");
+    assert!(quiet.contains("No attempt was lost."), "{quiet}");
     assert!(!quiet.contains("environment variable"), "{quiet}");
     assert!(quiet.contains("removed nothing"), "{quiet}");
 }
@@ -105,11 +106,29 @@ fn the_readme_includes_the_notes_about_its_target() {
     run["targets"][0]["lostAttempts"] = json!([]);
     let text = bundle(&run).text("README.md");
     assert!(text.contains(&format!("Note: {note}.")) && !text.contains("something else"), "{text}");
-    assert!(!text.contains("every spec ran once"), "{text}");
     assert!(
         text.contains("certified: true") && text.contains("--ginkgo.flake-attempts=2"),
         "{text}"
     );
+}
+
+#[test]
+fn the_readme_claims_one_cluster_only_if_nothing_can_have_replaced_it() {
+    for (key, value, is_claimed) in [
+        ("resumed", json!([]), true),
+        ("resumed", json!(["2026-01-01T00:05:00Z"]), false),
+        // The target had ended by then.
+        ("resumed", json!(["2026-01-02T00:00:00Z"]), true),
+        ("notes", json!(["v1.36: cluster a changed during the run"]), false),
+    ] {
+        let mut run = run_json();
+        run["targets"][0]["name"] = json!("v1.36");
+        run["targets"][0]["sessions"][1]["reports"] = json!(0);
+        run[key] = value;
+        let text = bundle(&run).text("README.md");
+        assert_eq!(text.contains("All specs ran on one cluster, `a`."), is_claimed, "{text}");
+        assert_eq!(text.contains("resumed at"), key == "resumed" && !is_claimed, "{text}");
+    }
 }
 
 #[test]

@@ -116,7 +116,7 @@ fn three_releases_become_three_submissions() {
     assert_eq!(written.keys().cloned().collect::<Vec<_>>(), expected);
     let content = |name: &str| String::from_utf8(written[name].clone()).unwrap();
     assert!(content("v1.35/turbo/PRODUCT.yaml").contains("version: \"v1.6.9\"\n"));
-    assert!(content("v1.36/turbo/README.md").contains("| API server | `v1.36.1` |"));
+    assert!(content("v1.36/turbo/README.md").contains("| API server in the log | `v1.36.1` |"));
     assert_eq!(
         content("pull-requests/v1.37-turbo/title.txt"),
         "Conformance results for v1.37/turbo\n"

@@ -265,11 +265,20 @@ fn a_release_that_is_not_built_in_gets_its_list_from_its_suite() {
         let verify = ["verify", "e2e.log", "junit_01.xml"];
         assert_eq!(run(dir, &verify).0, 2, "without --online, nothing is fetched");
         let (status, _, stderr) = run(dir, first);
-        assert_eq!(status, 0, "{first:?}: {stderr}");
+        assert_eq!(status, if first[0] == "verify" { 2 } else { 0 }, "{first:?}: {stderr}");
 
         fs::remove_dir_all(dir.join("suite")).unwrap();
         let (status, stdout, _) = run(dir, &verify);
-        assert!(status == 0 && stdout.contains("the list of the suite v1.80.2"), "{stdout}");
+        assert!(
+            stdout.contains(
+                "1 of 1 required tests passed, according to the list of the suite v1.80.2"
+            ),
+            "{stdout}"
+        );
+        assert!(
+            status == 2 && stdout.contains("may be that of a fork"),
+            "it is from a mirror: {stdout}"
+        );
         assert_eq!(run(dir, &["conformance", "list"]).1, format!("v1.30   {TEST}\n"));
         let (_, stdout, stderr) = run(dir, &["conformance", "releases"]);
         assert_eq!(stdout, "v1.78\nv1.79\nv1.80\n");

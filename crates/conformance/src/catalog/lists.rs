@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use jiff::civil::Date;
 use multibeam_files::read_at_most;
 
+use super::diff::diff;
 use super::{Catalog, CatalogOrigin, OutdatedLists, age, built_in};
 use crate::limits::MAX_SMALL_FILE_BYTES;
 use crate::{MinorRelease, Release, text};
@@ -25,15 +26,23 @@ pub struct KnownCatalogs {
 /// The subdirectory for lists printed by upstream suite binaries. Other cached lists may come from a vendor's build.
 const OFFICIAL_DIR: &str = "official";
 
+/// The most tests that a minor release has dropped from the list of its predecessor, among the built-in lists.
+const MAX_DROPPED_PER_RELEASE: usize = 4;
+
+/// How to get the official list of a release.
+pub const OFFICIAL_LIST_HINT: &str = "`multibeam verify --online` without a mirror gets the official list, and `--required` takes it as a file";
+
 /// The list that decides whether results can be certified.
 #[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct RequiredTests {
     /// The tests.
     pub catalog: Catalog,
-    /// Whether the only available list was printed by the suite binary. Such a list does not reveal tests that a
-    /// vendor's build omits.
-    pub is_from_suite: bool,
+    /// Whether the list is built in, is from Kubernetes' own registry, or was given as a file. Any other list may be
+    /// that of a vendor's build that omits tests.
+    pub is_official: bool,
+    /// Why a list that is not official cannot decide, if it lacks too many tests of an earlier release.
+    pub doubt: Option<String>,
 }
 
 impl KnownCatalogs {
@@ -54,6 +63,7 @@ impl KnownCatalogs {
 
     /// Chooses the list that results are verified against. In order of preference: `user_list`, unless a suite binary
     /// printed it; the cached or built-in list of `minor`; a `user_list` that a suite binary printed; `suite_list`.
+    /// A list that lacks too many tests comes last.
     ///
     /// The CNCF's conformance bot has one list for each minor release, from the head of the release branch. So the
     /// patch number is ignored, and the newest official list wins. Among unofficial lists the longest wins, because a
@@ -66,24 +76,46 @@ impl KnownCatalogs {
         user_list: Option<&Catalog>,
         suite_list: Option<&Catalog>,
     ) -> Option<RequiredTests> {
-        let release_list = || {
-            let read =
-                |release: &Release| (Some(release.minor) == minor).then(|| self.read(*release))?;
-            (self.official.iter().rev().find_map(read))
-                .or_else(|| self.cached.iter().rev().filter_map(read).max_by_key(Catalog::len))
-                .or_else(|| Catalog::built_in(minor?))
-        };
-        match user_list
-            .filter(|user_list| !user_list.is_from_binary())
-            .cloned()
-            .or_else(release_list)
-        {
-            Some(catalog) => Some(RequiredTests { catalog, is_from_suite: false }),
-            None => Some(RequiredTests {
-                catalog: user_list.or(suite_list)?.clone(),
-                is_from_suite: true,
-            }),
+        let given_file = user_list.filter(|user_list| !user_list.is_from_binary()).cloned();
+        if let Some(catalog) = given_file.or_else(|| self.official_list(minor?)) {
+            return Some(RequiredTests { catalog, is_official: true, doubt: None });
         }
+        let cached = self.cached.iter().rev().filter(|release| Some(release.minor) == minor);
+        let longest = cached.filter_map(|release| self.read(*release)).max_by_key(Catalog::len);
+        let lists = longest.into_iter().chain(user_list.cloned()).chain(suite_list.cloned());
+        let lists = lists.map(|catalog| {
+            let doubt = minor.and_then(|minor| self.find_excess_drops(&catalog, minor));
+            RequiredTests { catalog, is_official: false, doubt }
+        });
+        lists.min_by_key(|list| list.doubt.is_some())
+    }
+
+    /// The built-in list of a release, or else the newest one from Kubernetes' own registry.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn official_list(&self, minor: MinorRelease) -> Option<Catalog> {
+        let mut cached = self.official.iter().rev().filter(|release| release.minor == minor);
+        cached.find_map(|release| self.read(*release)).or_else(|| Catalog::built_in(minor))
+    }
+
+    /// Compares a list with the last official one before it. Returns a reason if it lacks more tests than Kubernetes
+    /// has ever dropped in that many releases.
+    fn find_excess_drops(&self, list: &Catalog, minor: MinorRelease) -> Option<String> {
+        let known = self.official.iter().map(|release| release.minor);
+        let known = BTreeSet::from_iter(known.chain(built_in::minor_releases()));
+        let (earlier, earlier_list) = known
+            .range(..minor)
+            .rev()
+            .find_map(|earlier| Some((*earlier, self.official_list(*earlier)?)))?;
+        let lacking = count_dropped(&earlier_list, list, minor);
+        let limit =
+            MAX_DROPPED_PER_RELEASE * usize::from(minor.minor.saturating_sub(earlier.minor));
+        (lacking > limit).then(|| {
+            format!(
+                "this list of {minor} lacks {lacking} tests of {earlier}, but no release has dropped more than \
+                 {MAX_DROPPED_PER_RELEASE}, so it may be that of a fork (`verify --online` gets the official one)"
+            )
+        })
     }
 
     /// The cache path for the list that a suite of this version prints, and the list already cached there, if any.
@@ -186,6 +218,13 @@ impl KnownCatalogs {
     }
 }
 
+/// How many of the tests that `earlier` still requires are not required by `list`, the list of `minor`, under any name.
+fn count_dropped(earlier: &Catalog, list: &Catalog, minor: MinorRelease) -> usize {
+    let required = Catalog::new(list.origin.clone(), list.required_tests(Some(minor)).cloned());
+    let removed = diff(earlier, &required).removed;
+    removed.iter().filter(|change| earlier.dropped_by(&change.test).is_none()).count()
+}
+
 /// Parses `version` if its list may be cached: it must be a plain `vX.Y.Z`, and newer than the built-in lists.
 fn cacheable_release(version: &str) -> Option<Release> {
     let release = Release::parse(version)?;
@@ -198,6 +237,7 @@ mod tests {
     use jiff::civil::date;
 
     use super::*;
+    use crate::catalog::Test;
 
     fn write_cached_list(cache: &Path, version: &str, content: &str) {
         let path = KnownCatalogs::in_cache(cache).place_for(version).unwrap();
@@ -225,21 +265,54 @@ mod tests {
         let binary = list(CatalogOrigin::Binary("given.test".to_owned()));
         let beside = list(CatalogOrigin::File("beside.yaml".to_owned()));
         for (minor, given, expected) in [
-            (36, None, ("the built-in list of v1.36", false)),
-            (36, Some(&binary), ("the built-in list of v1.36", false)),
-            (36, Some(&file), ("given.yaml", false)),
+            (36, None, ("the built-in list of v1.36", true)),
+            (36, Some(&binary), ("the built-in list of v1.36", true)),
+            (36, Some(&file), ("given.yaml", true)),
             (80, Some(&binary), ("the list of the suite v1.80.2", false)),
-            (81, None, ("the list of the suite v1.81.10", false)),
-            (79, Some(&binary), ("the list of the suite given.test", true)),
-            (79, None, ("beside.yaml", true)),
+            (81, None, ("the list of the suite v1.81.10", true)),
+            (79, Some(&binary), ("the list of the suite given.test", false)),
+            (79, None, ("beside.yaml", false)),
         ] {
             let chosen = lists
                 .choose_authoritative(Some(MinorRelease::new(1, minor)), given, Some(&beside))
                 .unwrap();
-            assert_eq!((&*chosen.catalog.origin.to_string(), chosen.is_from_suite), expected);
+            assert_eq!((&*chosen.catalog.origin.to_string(), chosen.is_official), expected);
         }
         assert!(lists.choose_authoritative(Some(MinorRelease::new(1, 79)), None, None).is_none());
         assert!(lists.cache_entry("v1.81.10", false).is_none());
+    }
+
+    #[test]
+    fn the_limit_of_dropped_tests_is_that_of_real_releases() {
+        let list = |minor| Catalog::built_in(minor).unwrap();
+        let releases = built_in::minor_releases();
+        let dropped =
+            releases.windows(2).map(|pair| diff(&list(pair[0]), &list(pair[1])).removed.len());
+        assert_eq!(dropped.max(), Some(MAX_DROPPED_PER_RELEASE));
+    }
+
+    #[test]
+    fn a_list_that_is_not_official_may_lack_only_a_few_tests() {
+        let newest = built_in::newest_release();
+        let tests = Vec::from_iter(Catalog::built_in(newest).unwrap().tests().cloned());
+        let has_doubt = |minor, tests: &[Test]| {
+            let list = Catalog::new(CatalogOrigin::Binary("fork".to_owned()), tests.to_vec());
+            let chosen =
+                KnownCatalogs::default().choose_authoritative(Some(minor), None, Some(&list));
+            chosen.unwrap().doubt.is_some()
+        };
+        let (next, later) = (newest.next(), newest.next().next());
+        for (minor, lacking, expected) in
+            [(next, 4, false), (next, 5, true), (later, 8, false), (later, 9, true)]
+        {
+            assert_eq!(has_doubt(minor, &tests[lacking..]), expected, "{minor} lacks {lacking}");
+        }
+        let mut postponed = tests;
+        postponed[..5].iter_mut().for_each(|test| test.release = "v1.999".to_owned());
+        assert!(
+            has_doubt(next, &postponed),
+            "a test that is listed but not required is lacking too"
+        );
     }
 
     #[test]

@@ -174,7 +174,7 @@ rules! {
         "run without a skip: required tests must not be skipped, and other tests need not be";
     RunDry "run-dry" Error Instructions,
         "the results are those of one real and complete run",
-        "run all tests once and to their end, against a cluster and without --skip-idle-waits, and merge any shards";
+        "run all tests once and to their end, on one build of Kubernetes and without --skip-idle-waits, and merge any shards";
     LogReadable "log-readable" Error Instructions,
         "e2e.log is a text file",
         "submit the log as the run wrote it, in UTF-8";

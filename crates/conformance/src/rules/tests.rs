@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 
 use multibeam_model::spec_text::without_ginkgo_suffixes;
+use multibeam_model::tested_clusters::{SEVERAL_BUILDS_LABEL, SEVERAL_BUILDS_REASON};
 
 use super::context::RuleContext;
 use super::outcome::{Finding, OutcomeSink};
 use super::table::Rule;
-use crate::catalog::Test;
+use crate::catalog::{RequiredTests, Test};
 use crate::junit::{Case, CaseState, Header, Junit, JunitCaseCounts, SuiteFacts};
 
 /// Rules that need the content of the file.
@@ -74,17 +75,23 @@ fn check_required_tests(context: &RuleContext<'_>, file: &str, sink: &mut Outcom
         sink.mark_inconclusive(Rule::TestsRequired, &reason);
         return sink.mark_not_checked(&[Rule::TestsSkipped, Rule::TestsDropped], &reason);
     };
-    if context.test_list.is_some_and(|list| list.is_from_suite) {
-        let reason =
-            "only the suite's own list is known (`verify --online` gets that of its release)";
-        sink.mark_not_checked(&[Rule::TestsDropped], reason);
-    } else {
-        sink.check(Rule::TestsDropped, |findings| {
+    match context.test_list.filter(|list| !list.is_official) {
+        Some(RequiredTests { doubt: Some(doubt), .. }) => {
+            sink.mark_inconclusive(Rule::TestsDropped, doubt)
+        }
+        Some(_) => sink.mark_not_checked(
+            &[Rule::TestsDropped],
+            "the official list is not known (`verify --online` gets it)",
+        ),
+        None => sink.check(Rule::TestsDropped, |findings| {
             for (test, dropped_in) in context.missing_dropped_tests() {
-                let message = format!("missing, required before {dropped_in}: {}", test.text);
-                findings.push(Finding::at(file.to_owned(), None, message));
+                let line =
+                    context.cases.get(&test.text).and_then(|cases| Some(cases.first()?.line));
+                let state = if line.is_some() { "skipped" } else { "missing" };
+                let message = format!("{state}, required before {dropped_in}: {}", test.text);
+                findings.push(Finding::at(file.to_owned(), line, message));
             }
-        });
+        }),
     }
     sink.check(Rule::TestsRequired, |findings| {
         let mut missing = required.iter().filter(|test| !context.cases.contains_key(&test.text));
@@ -97,20 +104,17 @@ fn check_required_tests(context: &RuleContext<'_>, file: &str, sink: &mut Outcom
         let with_suffix: BTreeMap<&str, _> =
             with_suffix.filter(|(text, (name, _))| text != name).collect();
         for Test { text, .. } in std::iter::once(first).chain(missing) {
-            let (line, explanation) = match with_suffix.get(text.as_str()) {
+            let (line, message) = match with_suffix.get(text.as_str()) {
                 Some((name, cases)) => {
                     let suffix = name[text.len()..].trim();
-                    let explanation =
-                        format!(" (the bot does not recognise it with {suffix} after its name)");
-                    (cases.first().map(|case| case.line), explanation)
+                    let state = if cases.iter().any(|case| case.state.ran()) { "missing" } else { "skipped" };
+                    let message =
+                        format!("{state}: {text} (the bot does not recognise it with {suffix} after its name)");
+                    (cases.first().map(|case| case.line), message)
                 }
-                None => (None, String::new()),
+                None => (None, format!("missing: {text}")),
             };
-            findings.push(Finding::at(
-                file.to_owned(),
-                line,
-                format!("missing: {text}{explanation}"),
-            ));
+            findings.push(Finding::at(file.to_owned(), line, message));
         }
     });
     sink.check(Rule::TestsSkipped, |findings| {
@@ -260,7 +264,8 @@ fn check_skip_options(
     });
 }
 
-/// Rejects dry runs, and runs in which `--skip-idle-waits` put placeholder pods in place of cluster add-ons.
+/// Rejects dry runs, runs on several builds, and runs in which `--skip-idle-waits` put placeholder pods in place of
+/// cluster add-ons.
 fn check_dry_run(junit: &Junit, file: &str, sink: &mut OutcomeSink) {
     let Some((value, line)) = junit.property("DryRun") else {
         return sink.mark_not_checked(&[Rule::RunDry], NO_SUITE_OPTIONS);
@@ -270,11 +275,15 @@ fn check_dry_run(junit: &Junit, file: &str, sink: &mut OutcomeSink) {
             let message = format!("DryRun is {value:?}");
             findings.push(Finding::at(file.to_owned(), line, message));
         }
-        if let Some((labels, line)) = junit.property("SuiteLabels")
-            && labels.contains(multibeam_model::idle_waits::LABEL)
-        {
-            let message = "the run had --skip-idle-waits, so placeholder pods stood in for add-ons";
-            findings.push(Finding::at(file.to_owned(), line, message));
+        let Some((labels, line)) = junit.property("SuiteLabels") else { return };
+        let idle_waits = "the run had --skip-idle-waits, so placeholder pods stood in for add-ons";
+        for (label, message) in [
+            (multibeam_model::idle_waits::LABEL, idle_waits),
+            (SEVERAL_BUILDS_LABEL, SEVERAL_BUILDS_REASON),
+        ] {
+            findings.extend(
+                labels.contains(label).then(|| Finding::at(file.to_owned(), line, message)),
+            );
         }
     });
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
 
-use multibeam_conformance::catalog::KnownCatalogs;
+use multibeam_conformance::catalog::{KnownCatalogs, OFFICIAL_LIST_HINT};
 use multibeam_conformance::input::{self, InputError};
 use multibeam_conformance::log::Component;
 use multibeam_conformance::rules::Rule;
@@ -14,6 +14,7 @@ use multibeam_conformance::{
 };
 use multibeam_model::SpecState;
 use multibeam_model::outcome;
+use multibeam_model::tested_clusters::SEVERAL_BUILDS_REASON;
 use multibeam_reader::RunResults;
 use multibeam_results::compat::REQUIRED_TESTS_UNKNOWN_NOTE;
 use multibeam_results::layout::{E2E_LOG, JUNIT, REQUIRED_TESTS};
@@ -91,9 +92,7 @@ pub fn verify_certifiability(
     // obstacle only if it has not, so that the failure is reported once.
     let obstacle = match (CertificationObstacle::find(run, target), target.verdict) {
         (Some(obstacle), _) => Some(obstacle.to_string()),
-        _ if !run.requests_certification() && has_mixed_builds(evidence) => {
-            Some("its clusters run different builds".to_owned())
-        }
+        _ if has_mixed_builds(evidence) => Some(SEVERAL_BUILDS_REASON.to_owned()),
         _ if has_programmatic_focus(evidence) => Some("its suite focuses specs itself".to_owned()),
         (None, Some(outcome::Verdict::Passed)) => None,
         _ if verification.verdict == Verdict::NotVerified => None,
@@ -112,8 +111,8 @@ fn has_programmatic_focus(evidence: &Evidence) -> bool {
     focus.is_some_and(|(value, _)| value == "true")
 }
 
-/// Whether the log names several versions of the API server. This cannot happen in a run that requests certification,
-/// because such a run rejects clusters with different builds.
+/// Whether the log names several versions of the API server. The ledger knows more, but not about runs of earlier
+/// releases, or about the other jobs of a merge.
 fn has_mixed_builds(evidence: &Evidence) -> bool {
     let Some((_, Ok(log))) = &evidence.log else { return false };
     let servers = log.versions.iter().filter(|line| line.component == Component::ApiServer);
@@ -252,7 +251,7 @@ pub(crate) fn read_certification_answers(directory: &Path) -> Vec<CertificationA
 pub(crate) fn record_certification_answers(run: &mut RunJson, directory: &Path) {
     let answers = certification_answers(run, directory, Vec::new());
     run.require_certification_request(!answers.iter().any(CertificationAnswer::is_certifiable));
-    run.notes.retain(|note| !note.ends_with(REQUIRED_TESTS_UNKNOWN_NOTE));
+    run.notes.retain(|note| !note.contains(REQUIRED_TESTS_UNKNOWN_NOTE));
     for answer in answers {
         let with_target_prefix = |text: &str| format!("{}: {text}", answer.target);
         // A verdict or a setting of the target is a reason that stays. Otherwise the answer is the only reason.
@@ -264,7 +263,8 @@ pub(crate) fn record_certification_answers(run: &mut RunJson, directory: &Path) 
                 .extend((!answer.is_certifiable()).then(|| with_target_prefix(&reason)));
         }
         if answer.verification.as_ref().is_some_and(VerificationReport::uses_suite_list) {
-            run.notes.push(with_target_prefix(REQUIRED_TESTS_UNKNOWN_NOTE));
+            let note = format!("{REQUIRED_TESTS_UNKNOWN_NOTE} (hint: {OFFICIAL_LIST_HINT})");
+            run.notes.push(with_target_prefix(&note));
         }
     }
 }
@@ -278,14 +278,11 @@ fn has_fixed_obstacle(run: &RunJson, target: &TargetJson) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use multibeam_results::compat::UNCERTIFIED_REASON;
-
     use super::*;
 
     #[test]
     fn a_target_of_several_builds_cannot_be_certified() {
-        let run =
-            RunJson { not_certifiable: vec![UNCERTIFIED_REASON.to_owned()], ..RunJson::default() };
+        let run = RunJson::default();
         for (builds, is_mixed) in [(["gke.1", "gke.1"], false), (["gke.1", "gke.2"], true)] {
             let directory = tempfile::tempdir().unwrap();
             let log = builds.map(|build| format!("kube-apiserver version: v1.36.2-{build}\n"));
@@ -300,7 +297,7 @@ mod tests {
                 &Request::default(),
                 &KnownCatalogs::default(),
             );
-            assert_eq!(format!("{verification:?}").contains("run different builds"), is_mixed);
+            assert_eq!(format!("{verification:?}").contains(SEVERAL_BUILDS_REASON), is_mixed);
         }
     }
 }

@@ -57,11 +57,14 @@ pub(super) fn certification_gaps(suite: &Catalog, lists: &KnownCatalogs) -> Vec<
     let suite_list =
         suite_list.map(|test| Test { text: test.text.clone(), release: test.release.clone() });
     let suite_list = catalog::Catalog::new(CatalogOrigin::Binary(version.to_owned()), suite_list);
-    let Some(RequiredTests { catalog: required_list, .. }) =
+    let Some(RequiredTests { catalog: required_list, doubt, .. }) =
         lists.choose_authoritative(Some(minor), None, Some(&suite_list))
     else {
         return gaps;
     };
+    // A suite that cannot print its list gets its answer after the run.
+    let doubt = doubt.filter(|_| !required_list.is_empty());
+    gaps.extend(doubt.map(|doubt| format!("these results may not qualify: {doubt}")));
     let mut is_selected_by_text: BTreeMap<String, bool> = BTreeMap::new();
     for spec in &suite.specs {
         *is_selected_by_text.entry(collapse_white_space(&spec.match_text())).or_default() |=

@@ -47,6 +47,18 @@ pub(super) const CASES: &[Case] = &[
         },
         "missing, required before v1.36.5: [sig-node] Pod InPlace Resize",
     ),
+    (
+        Rule::TestsDropped,
+        "a skipped test that a later patch release has dropped",
+        |s| {
+            rerun(s, |run| {
+                let all = run.specs.clone();
+                without_dropped(run);
+                run.skipped.extend(all.into_iter().filter(|spec| !run.specs.contains(spec)));
+            })
+        },
+        "skipped, required before v1.36.5: [sig-node] Pod InPlace Resize",
+    ),
     (Rule::TestsPassed, "a failed test", |s| move_first(s, |run| &mut run.failed), "failed: [sig-"),
     (
         Rule::TestsOnce,
