@@ -45,8 +45,8 @@ use multibeam_model::command::Report;
 use multibeam_model::link::{ProcessEvent, ProcessOrder, SessionFact, StopMode};
 use multibeam_model::{AttemptId, GroupId, ProcessId, SpecState};
 
-pub(crate) use convert::is_non_interrupt_failure;
 use convert::{from_ginkgo_state, to_ginkgo_state};
+pub(crate) use convert::{is_non_interrupt_failure, shorten_failure_message};
 use deadline::SuiteDeadline;
 use descriptions::SpecDescriptions;
 use endings::InterruptState;

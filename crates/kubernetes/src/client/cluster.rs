@@ -251,26 +251,49 @@ impl Cluster {
     /// health checks.
     #[doc(hidden)]
     pub async fn authenticated_readiness(&self, deadline: Duration) -> Readiness {
-        match self.check_readiness(deadline).await {
-            Readiness::Ready => match self.probe("/api", deadline).await {
-                Ok(denied @ Readiness::Denied { .. }) => denied,
-                _ => Readiness::Ready,
-            },
-            other => other,
+        let readiness = self.check_readiness(deadline).await;
+        if !matches!(
+            readiness,
+            Readiness::Ready | Readiness::NotReady { status: 300..400 | 403, .. }
+        ) {
+            return readiness;
         }
+        match self.probe("/api", deadline).await.unwrap_or_else(readiness_from_error) {
+            denied @ Readiness::Denied { .. } => denied,
+            // That request may have renewed the credentials.
+            Readiness::Ready if readiness != Readiness::Ready => {
+                self.check_readiness(deadline).await
+            }
+            _ => readiness,
+        }
+    }
+
+    /// Makes the next request ask the exec plugin, if there is one, for credentials although the present ones have not
+    /// expired. If the plugin fails, all requests fail until it works again.
+    #[doc(hidden)]
+    pub fn request_fresh_credentials(&self) {
+        self.connection.sessions.request_plugin_check();
     }
 
     async fn probe(&self, path: &str, deadline: Duration) -> Result<Readiness, ClusterError> {
         let response = self.connection.get_with_timeout(path, RetryBudget::None, deadline).await?;
         Ok(match response.status {
             200..300 => Readiness::Ready,
-            401 => Readiness::Denied {
-                reason: self
-                    .connection
-                    .info
-                    .explain_status(&format!("get {path}"), 401, "")
-                    .to_string(),
-            },
+            status if self.connection.sessions.note_status(path, status) => {
+                let reason = match status {
+                    401 => self
+                        .connection
+                        .info
+                        .explain_status(&format!("get {path}"), 401, "")
+                        .to_string(),
+                    _ => format!(
+                        "cluster `{}`: the API server {} no longer accepts the credentials: {path} answers {status}",
+                        self.name(),
+                        self.server()
+                    ),
+                };
+                Readiness::Denied { reason }
+            }
             status => Readiness::NotReady {
                 status,
                 failing: failing_checks(&String::from_utf8_lossy(&response.body)),

@@ -33,6 +33,10 @@ use super::transport::{self, ConnectOptions, HttpClient};
 /// are throttled because an exec plugin may open a browser each time.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(10);
 
+/// Requests that every user may make. If one gets a 403 or a redirect after it has worked, the login has expired: some
+/// proxies say so in this way.
+const PATHS_OF_ALL_USERS: [&str; 2] = ["/api", "/version"];
+
 /// How many secrets of earlier sessions are remembered, so that they can still be redacted.
 const MAX_SECRETS: usize = 32;
 
@@ -54,6 +58,10 @@ pub(crate) struct SessionManager {
     /// The time and error of the last renewal, if it failed.
     last_failure: StdMutex<Option<(Instant, ClusterError)>>,
     credential_replacements: StdMutex<CredentialReplacements>,
+    /// For each of [`PATHS_OF_ALL_USERS`], whether it has ever worked.
+    has_worked: [AtomicBool; 2],
+    /// Whether the exec plugin has to succeed again before the next request, although its credentials have not expired.
+    is_check_requested: AtomicBool,
     oidc_tokens: OidcTokenCache,
     /// The directory with the suite processes' copy of the kubeconfig.
     suite_kubeconfig_dir: StdMutex<Option<PathBuf>>,
@@ -89,6 +97,8 @@ impl SessionManager {
             timeouts,
             secrets: StdMutex::new(first.credentials.secrets(&first.selected)),
             credential_replacements: StdMutex::default(),
+            has_worked: Default::default(),
+            is_check_requested: AtomicBool::new(false),
             current: Mutex::new(Arc::new(first)),
             last_failure: StdMutex::default(),
             last_refusal: StdMutex::default(),
@@ -101,19 +111,51 @@ impl SessionManager {
     /// available, sends the request once more. That is safe, because a rejected request was not processed.
     pub(crate) async fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, BoxError> {
         let session = self.current().await?;
+        let path = request.uri().path().to_owned();
         let outcome = self.send_and_read_body(&session, request.clone()).await;
-        if !is_denied(&outcome) {
+        if !self.is_denied(&path, &outcome) {
             return outcome;
         }
         let Some(next) = self.replacement_for(&session).await? else { return outcome };
+        let was_without_401 =
+            outcome.is_ok_and(|response| response.status() != StatusCode::UNAUTHORIZED);
         let outcome = self.send_and_read_body(&next, request).await;
-        *self.last_refusal() = is_denied(&outcome).then(Instant::now);
+        let is_denied = self.is_denied(&path, &outcome);
+        *self.last_refusal() = is_denied.then(Instant::now);
         // Count a replacement only if the new credentials helped. If they are rejected too, the 401 may come from a
         // kubelet behind the API server, and the old credentials may have been fine.
-        if !is_denied(&outcome) {
+        if !is_denied {
             self.count_replacement(&next);
         }
+        // client-go asks its exec plugin again only after a 401.
+        if was_without_401 {
+            self.replacements().last_was_automatic = false;
+        }
         outcome
+    }
+
+    /// Whether the server rejected the credentials, or presented an untrusted certificate. In both cases, rereading the
+    /// kubeconfig may help.
+    fn is_denied(&self, path: &str, outcome: &Result<Response<Bytes>, BoxError>) -> bool {
+        match outcome {
+            Ok(response) => self.note_status(path, response.status().as_u16()),
+            Err(error) => is_tls_error(error.as_ref()),
+        }
+    }
+
+    /// Notes the status of a response. Returns whether it refuses the login, and not just one operation.
+    pub(crate) fn note_status(&self, path: &str, status: u16) -> bool {
+        let index = PATHS_OF_ALL_USERS.iter().position(|known| *known == path);
+        let has_worked = index.is_some_and(|index| {
+            self.has_worked[index].fetch_or((200..300).contains(&status), Ordering::Relaxed)
+        });
+        status == 401 || matches!(status, 300..400 | 403) && has_worked
+    }
+
+    /// Makes the next request run the exec plugin, as a newly started kubectl would. If that fails, so do all requests,
+    /// until the plugin works again.
+    pub(crate) fn request_plugin_check(&self) {
+        self.is_check_requested.store(true, Ordering::Relaxed);
     }
 
     /// Sends a request once, and returns as soon as the response headers arrive.
@@ -152,8 +194,36 @@ impl SessionManager {
                 }
                 Err(error) => return Err(error),
             }
+        } else if self.is_check_requested.load(Ordering::Relaxed)
+            && current.credentials.is_from_plugin
+            && let Some(next) = self.check_plugin(&current).await?
+        {
+            *current = Arc::new(next);
         }
+        self.is_check_requested.store(false, Ordering::Relaxed);
         Ok(Arc::clone(&current))
+    }
+
+    /// Does what a newly started kubectl does. Returns the new session only if that needed a login, or is refused.
+    /// Otherwise the present one stays, because its credentials are as old as those of the suite's processes, and will
+    /// show when those expire.
+    async fn check_plugin(&self, current: &Session) -> Result<Option<Session>, ClusterError> {
+        let is_first_check = self.last_failure().is_none();
+        let mut next = self.fetch_session(current).await;
+        // A single failure, such as a throttled request, is no outage.
+        if next.is_err() && is_first_check {
+            *self.last_failure() = None;
+            next = self.fetch_session(current).await;
+        }
+        let next = next?;
+        if next.credentials.needed_login {
+            self.count_replacement(&next);
+            return Ok(Some(next));
+        }
+        let (path, mut request) = (PATHS_OF_ALL_USERS[0], Request::new(Bytes::new()));
+        *request.uri_mut() = Uri::from_static(path);
+        request.extensions_mut().insert(RequestTimeout(self.timeouts.connect));
+        Ok(self.is_denied(path, &self.send_and_read_body(&next, request).await).then_some(next))
     }
 
     /// Returns a session to use instead of `refused`, or `None` if no different credentials are available.
@@ -184,10 +254,21 @@ impl SessionManager {
         Ok(Some(Arc::clone(&current)))
     }
 
-    /// Creates the next session. Rereads the kubeconfig, as kubectl does, because the user may have logged in again.
+    /// Creates the session that replaces `previous`.
     async fn renew(&self, previous: &Session) -> Result<Session, ClusterError> {
-        let last_failure = || self.last_failure.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((at, error)) = &*last_failure()
+        let had_failed = self.last_failure().is_some();
+        let next = self.fetch_session(previous).await?;
+        if next.credentials.needed_login
+            || had_failed && !previous.credentials.usable_if_renewal_fails
+        {
+            self.count_replacement(&next);
+        }
+        Ok(next)
+    }
+
+    /// Gets fresh credentials. Rereads the kubeconfig, as kubectl does, because the user may have logged in again.
+    async fn fetch_session(&self, previous: &Session) -> Result<Session, ClusterError> {
+        if let Some((at, error)) = &*self.last_failure()
             && let Some(error) =
                 error.clone_credentials_error().filter(|_| at.elapsed() < RENEWAL_PAUSE)
         {
@@ -197,14 +278,8 @@ impl SessionManager {
         let next =
             new_session(&self.access, selected, &self.info, self.timeouts, &self.oidc_tokens).await;
         let failure = next.as_ref().err().and_then(ClusterError::clone_credentials_error);
-        let failure = failure.map(|error| (Instant::now(), error));
-        let had_failed = std::mem::replace(&mut *last_failure(), failure).is_some();
+        *self.last_failure() = failure.map(|error| (Instant::now(), error));
         let next = next?;
-        if next.credentials.needed_login
-            || had_failed && !previous.credentials.usable_if_renewal_fails
-        {
-            self.count_replacement(&next);
-        }
         self.remember_secrets(next.credentials.secrets(&next.selected));
         let kubeconfig_dir =
             self.suite_kubeconfig_dir.lock().unwrap_or_else(PoisonError::into_inner).clone();
@@ -219,8 +294,7 @@ impl SessionManager {
     /// Records that `session` replaced credentials that had stopped working. Each session is counted at most once.
     fn count_replacement(&self, session: &Session) {
         if !session.is_counted.swap(true, Ordering::Relaxed) {
-            let mut history =
-                self.credential_replacements.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut history = self.replacements();
             history.replacements += 1;
             let Credentials { is_from_plugin, needed_login, .. } = session.credentials;
             history.last_was_automatic = is_from_plugin && !needed_login;
@@ -228,7 +302,11 @@ impl SessionManager {
     }
 
     pub(crate) fn credential_replacements(&self) -> CredentialReplacements {
-        *self.credential_replacements.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.replacements()
+    }
+
+    fn replacements(&self) -> std::sync::MutexGuard<'_, CredentialReplacements> {
+        self.credential_replacements.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Advice for the user when the credentials are rejected; `None` if the kubeconfig cannot be read.
@@ -246,6 +324,10 @@ impl SessionManager {
 
     pub(crate) fn secrets(&self) -> Vec<String> {
         self.secrets.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn last_failure(&self) -> std::sync::MutexGuard<'_, Option<(Instant, ClusterError)>> {
+        self.last_failure.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn last_refusal(&self) -> std::sync::MutexGuard<'_, Option<Instant>> {
@@ -386,15 +468,6 @@ fn with_base_uri_and_impersonation(
         .layer(config.extra_headers_layer()?)
         .service(http);
     Ok(HttpClient::new(service))
-}
-
-/// Whether the server rejected the credentials, or presented an untrusted certificate. In both cases, rereading the
-/// kubeconfig may help.
-fn is_denied(outcome: &Result<Response<Bytes>, BoxError>) -> bool {
-    match outcome {
-        Ok(response) => response.status() == StatusCode::UNAUTHORIZED,
-        Err(error) => is_tls_error(error.as_ref()),
-    }
 }
 
 /// How long to wait for an API server.

@@ -13,13 +13,15 @@ use multibeam_kubernetes::{
     LockSettings, LockWaitPolicy, Readiness, RunLock, Server, SuiteMark, Timeouts,
 };
 use multibeam_model::link::{ClusterIdentity, PrepareError};
+use multibeam_model::remark::ClusterFinding;
 use multibeam_model::{RunId, cleanup};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::credentials::CredentialsDirectory;
-use super::login::LoginHistory;
+use super::login::{LoginHistory, SpecFailure};
+use super::notify::NoticeSender;
 
 /// How a cluster's readiness is checked.
 #[derive(Clone, Copy, Debug)]
@@ -133,7 +135,7 @@ pub(super) struct CleanupOutcome {
 pub(super) enum Outage {
     /// The API server does not respond.
     Unreachable,
-    /// The API server has rejected the credentials.
+    /// A login outage, as [`super::login`] defines it.
     CredentialsRejected,
 }
 
@@ -144,6 +146,10 @@ pub(super) struct ClusterConnection {
     kubeconfig: PathBuf,
     readiness_config: ReadinessCheckConfig,
     login: Mutex<LoginHistory>,
+    /// The cluster's UID when it was last read.
+    uid: Mutex<Option<String>>,
+    /// The kubeconfig that the user has given.
+    source: Option<PathBuf>,
     readiness_checks: Mutex<JoinSet<()>>,
     /// Changes whenever the credentials of running suite processes become stale.
     credential_changes: watch::Sender<()>,
@@ -170,12 +176,14 @@ impl ClusterConnection {
         })?;
         let kubeconfig = cluster.write_suite_kubeconfig(credentials.path()).await;
         let kubeconfig = kubeconfig.map_err(|error| environment_error(error.to_string()))?;
-        let (login, readiness_checks, credential_changes) = Default::default();
+        let (login, uid, readiness_checks, credential_changes) = Default::default();
         Ok(Self {
             cluster,
             kubeconfig,
             readiness_config,
             login,
+            uid,
+            source: access.kubeconfig.clone(),
             readiness_checks,
             credential_changes,
             _credentials: credentials,
@@ -203,8 +211,39 @@ impl ClusterConnection {
     }
 
     pub(super) async fn identify(&self) -> Result<ClusterIdentity, ClusterOperationError> {
-        let (identity, version) = self.cluster.identify_with_version().await?;
-        Ok(ClusterIdentity { uid: identity.uid, git_version: version.to_string() })
+        let (identity, version) = self.cluster.identify_with_version().await.map_err(|error| {
+            let is_refusal =
+                matches!(error, ClusterError::Unauthorized { .. } | ClusterError::Forbidden { .. });
+            let mut error = ClusterOperationError::from(error);
+            if let Some(source) = self.source.as_ref().filter(|_| is_refusal) {
+                error.message += &format!("; the kubeconfig is {}", source.display());
+            }
+            error
+        })?;
+        let mut last = self.uid.lock().unwrap_or_else(PoisonError::into_inner);
+        // The server's URL stands in for a UID that cannot be read. That says nothing against the one that is known.
+        let known = last.take().filter(|_| identity.uid == self.cluster.server());
+        let uid = last.insert(known.unwrap_or(identity.uid)).clone();
+        Ok(ClusterIdentity { uid, git_version: version.to_string() })
+    }
+
+    /// Tells runs the cluster's identity, because it may have been replaced or upgraded. Returns false if that cannot be
+    /// read at once.
+    pub(super) async fn report_identity(
+        &self,
+        runs: impl IntoIterator<Item = NoticeSender>,
+    ) -> bool {
+        let deadline = self.readiness_config.deadline;
+        // Without the first check, a cluster that is gone would be asked until the deadline.
+        let read = async {
+            (self.check_readiness().await == Readiness::Ready).then_some(())?;
+            self.identify().await.ok()
+        };
+        let Ok(Some(identity)) = tokio::time::timeout(deadline, read).await else { return false };
+        for run in runs {
+            run.send_finding(self.name(), ClusterFinding::Identity(identity.clone())).await;
+        }
+        true
     }
 
     /// Returns a receiver that is notified when the current credentials become stale. Suite processes that use them
@@ -214,7 +253,7 @@ impl ClusterConnection {
     }
 
     /// Checks the readiness of the cluster once.
-    async fn check_readiness(&self) -> Readiness {
+    pub(super) async fn check_readiness(&self) -> Readiness {
         let readiness = tokio::select! {
             biased;
             () = self.cluster.wait_until_blocked_on_login() => {
@@ -297,12 +336,13 @@ impl ClusterConnection {
         }
     }
 
-    /// Why the API server cannot be used now, wrong credentials included. `None` if it can.
-    pub(super) async fn unreadiness_reason(&self) -> Option<String> {
-        self.describe_unreadiness(self.check_readiness().await)
+    /// Records that the run knows about the result of a check.
+    pub(super) fn record_announcement(&self, readiness: &Readiness) {
+        self.login_history().record_announcement(Instant::now(), readiness);
     }
 
-    fn describe_unreadiness(&self, readiness: Readiness) -> Option<String> {
+    /// Why the API server cannot be used, wrong credentials included. `None` if it can.
+    pub(super) fn describe_unreadiness(&self, readiness: Readiness) -> Option<String> {
         match readiness {
             Readiness::Ready => None,
             Readiness::NotReady { status, failing } => {
@@ -318,20 +358,37 @@ impl ClusterConnection {
 
     /// Waits until the API server can be used.
     pub(super) async fn wait_until_ready(&self) {
-        while self.unreadiness_reason().await.is_some() {
+        while self.check_readiness().await != Readiness::Ready {
             tokio::time::sleep(self.readiness_config.interval).await;
         }
     }
 
-    /// The outage that may explain the failure of a spec: either the credentials were refused after `since`, or several
-    /// checks in a row find no API server at all. `since` is when the spec's process last used the credentials.
-    pub(super) async fn outage_since(&self, since: Instant) -> Option<Outage> {
+    /// The outage that may explain the failure of a spec: either a login outage, or several checks in a row find no API
+    /// server at all.
+    pub(super) async fn outage_during(&self, failure: &SpecFailure) -> Option<Outage> {
+        let had_login_outage = || self.login_history().excuses(failure);
         for check_index in 0..self.readiness_config.looks {
             if check_index > 0 {
                 tokio::time::sleep(self.readiness_config.spacing).await;
             }
-            let readiness = self.check_readiness().await;
-            if self.login_history().was_refused_since(since) {
+            let mut readiness = self.check_readiness().await;
+            // A spec may have started kubectl, which needs the exec plugin even if the worker's token is still valid.
+            if readiness == Readiness::Ready && !had_login_outage() {
+                if self.login_history().may_check_plugin(Instant::now(), failure) {
+                    self.cluster.request_fresh_credentials();
+                }
+                // This also waits for the plugin if another failure has started it.
+                readiness = self.check_readiness().await;
+            }
+            let deadline = Instant::now() + ANNOUNCEMENT_TIMEOUT;
+            while matches!(readiness, Readiness::Denied { .. })
+                && !had_login_outage()
+                && Instant::now() < deadline
+            {
+                tokio::time::sleep(self.readiness_config.interval).await;
+                readiness = self.check_readiness().await;
+            }
+            if had_login_outage() {
                 return Some(Outage::CredentialsRejected);
             } else if !matches!(readiness, Readiness::Unreachable { .. }) {
                 return None;
@@ -416,6 +473,9 @@ fn describe_entry(entry: &CleanupEntry) -> String {
         kind => format!("{kind} {}: {}", entry.name, entry.why),
     }
 }
+
+/// How long a failed spec waits for the worker's regular check to announce a refusal. That usually takes a second.
+const ANNOUNCEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How long a clean-up waits for namespaces to be deleted.
 const CLEAN_UP_TIMEOUT: Duration = Duration::from_secs(120);

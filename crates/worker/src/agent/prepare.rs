@@ -37,10 +37,12 @@ pub(super) struct DiscoveryTools {
     pub(super) setup: Option<Arc<dyn TargetSetup>>,
 }
 
-/// Discovers the specs of a target, and asks the cluster for its identity.
+/// Discovers the specs of a target, and asks the cluster for its identity. A target that is prepared again keeps its
+/// `earlier_suite`, even if its tag has been pushed again.
 pub(super) async fn prepare_target(
     tools: &DiscoveryTools,
     order: &Prepare,
+    earlier_suite: Option<&SuiteSpec>,
     cluster: Option<&ClusterConnection>,
 ) -> Result<(PreparedTarget, DiscoverySummary), PrepareError> {
     let identity = match cluster {
@@ -50,8 +52,8 @@ pub(super) async fn prepare_target(
         }
         None => None,
     };
-    let mut suite = order.suite.clone();
-    if let Some((setup, identity)) = tools.setup.as_ref().zip(identity.as_ref()) {
+    let mut suite = earlier_suite.unwrap_or(&order.suite).clone();
+    if let (Some(setup), Some(identity), None) = (&tools.setup, &identity, earlier_suite) {
         let provided = setup.provide_suite(&mut suite, &identity.git_version).await;
         provided.map_err(|message| PrepareError { input: false, message })?;
     }

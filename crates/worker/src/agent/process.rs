@@ -30,6 +30,7 @@ use tokio::time::Instant;
 use self::hang_detection::HangDetector;
 use super::attempt_spans::AttemptSpans;
 use super::cluster::Outage;
+use super::login::SpecFailure;
 use super::start::{ProcessContext, StartError, StartedProcess, start_suite_process};
 use super::start_queue::{self, PermitRequest, ProcessInbox, ProcessMessage, StartQueue};
 use crate::blocking::with_blocking_io;
@@ -135,7 +136,8 @@ pub(super) async fn start_and_supervise(
         polls: polls::IdlePolls::default(),
         stderr_pipe: StderrPipe::default(),
         kill_reason: None,
-        last_report_times: [Instant::now(); 2],
+        last_report: Instant::now(),
+        last_failure: None,
         unreported_exit: None,
         reported_output_loss: None,
         cancellable_tasks: JoinSet::new(),
@@ -194,10 +196,10 @@ pub(super) struct ProcessSupervisor {
     pub(super) stderr_pipe: StderrPipe,
     /// Why the worker killed the process without an order.
     pub(super) kill_reason: Option<String>,
-    /// The times of the last two reports of specs or suite nodes that ran, which bracket the latest spec. If the
-    /// cluster refused the credentials in that interval, the spec may have failed for that reason, because a client
-    /// renews its token only after a refusal.
-    last_report_times: [Instant; 2],
+    /// When the last spec or suite node that ran was reported.
+    last_report: Instant,
+    /// The failed spec for which the cluster is checked.
+    last_failure: Option<SpecFailure>,
     /// The exit status, until it has been sent to the agent.
     pub(super) unreported_exit: Option<ProcessEnd>,
     /// The loss of process output that was last reported to the coordinator.
@@ -241,6 +243,7 @@ impl ProcessSupervisor {
                     match &incoming.request {
                         Request::DidRun(report) => self.observe_report(report),
                         Request::SuiteWillBegin(_) => self.on_suite_start(),
+                        Request::SuiteDidEnd(_) => self.report_final_identity(),
                         Request::Abort => self.context.target.is_aborted.store(true, Relaxed),
                         Request::ProgressReport(report) => self.forward_progress(report),
                         // Ginkgo sends this poll before each node.
@@ -273,7 +276,7 @@ impl ProcessSupervisor {
                 // let the process continue with its stale credentials. After the last spec, the change stays unread
                 // unless that spec turns out to be lost, because no other process would repeat the after-suite.
                 Some(()) = async { credential_changes.as_mut()?.changed().await.ok() }, if !driver.has_finished_specs() => {
-                    self.restart_with_new_credentials().await;
+                    self.restart_with_new_credentials(&driver).await;
                     continue;
                 }
                 Some(outcome) = self.required_tasks.join_next() => match self.on_task_outcome(outcome, &mut driver).await {

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::future::OptionFuture;
-use multibeam_kubernetes::{ClusterAccess, components};
+use multibeam_kubernetes::{ClusterAccess, Server, components};
 use multibeam_model::attachment::CLUSTER_JSON;
 use multibeam_model::link::{Prepare, PrepareError, WorkerMessage};
 use multibeam_model::remark::ClusterFinding;
@@ -96,8 +96,11 @@ impl WorkerState {
         if let Some(cluster) = &cluster {
             self.send_findings(cluster, order).await;
         }
-        let prepared = prepare_target(&self.discovery_tools, order, cluster.as_deref()).await?;
-        if let Some(existing) = self.target(&order.run, order.target) {
+        let existing = self.target(&order.run, order.target);
+        let earlier_suite = existing.as_ref().map(|existing| &existing.suite);
+        let prepared =
+            prepare_target(&self.discovery_tools, order, earlier_suite, cluster.as_deref()).await?;
+        if let Some(existing) = existing {
             prepared.0.probe_results.send_replace(existing.probe_results.borrow().clone());
         }
         if let Some(cluster) = &cluster {
@@ -215,7 +218,12 @@ impl WorkerState {
                 let connection = ClusterConnection::open(&access, *readiness_config).await?;
                 // The kubeconfig of a recreated cluster may be updated after the run has started.
                 let server_changed = async {
-                    while server().is_none_or(|current| Some(current) == initial_server) {
+                    let is_same = |current: Server| {
+                        initial_server
+                            .as_ref()
+                            .is_some_and(|initial| initial.has_address_of(&current))
+                    };
+                    while server().is_none_or(is_same) {
                         tokio::time::sleep(readiness_config.interval).await;
                     }
                 };
@@ -322,7 +330,7 @@ impl WorkerState {
     pub(super) async fn monitor_cluster(&self, mut epoch: watch::Receiver<Option<Epoch>>) {
         let mut ready = true;
         let mut renewed_at = tokio::time::Instant::now();
-        let mut lost_lock = None;
+        let (mut lost_lock, mut is_identity_due) = (None, false);
         loop {
             let Some(cluster) = self.cluster_connection() else {
                 // Problems from the end of the previous run do not carry over to the next.
@@ -336,9 +344,14 @@ impl WorkerState {
                 tokio::time::sleep(Duration::from_secs(1)).await;
                 continue;
             };
-            let mut problem = cluster.unreadiness_reason().await;
+            let readiness = cluster.check_readiness().await;
+            let mut problem = cluster.describe_unreadiness(readiness.clone());
             if problem.is_none() {
-                if renewed_at.elapsed() >= LOCK_RENEWAL_INTERVAL {
+                let is_renewal_due = renewed_at.elapsed() >= LOCK_RENEWAL_INTERVAL;
+                if is_renewal_due || !ready || is_identity_due {
+                    is_identity_due = !cluster.report_identity(self.notice_senders()).await;
+                }
+                if is_renewal_due {
                     renewed_at = tokio::time::Instant::now();
                     lost_lock = self.cluster_holds.renew_locks().await.err();
                 }
@@ -353,8 +366,15 @@ impl WorkerState {
                 let detail = problem.unwrap_or_default();
                 let _ = self.events.send(WorkerMessage::ClusterReady { ready, detail }).await;
             }
+            cluster.record_announcement(&readiness);
             tokio::time::sleep(cluster.readiness_config().interval).await;
         }
+    }
+
+    /// A sender of notices for each run.
+    fn notice_senders(&self) -> Vec<NoticeSender> {
+        let runs = BTreeMap::from_iter(self.targets().keys().cloned()).into_iter();
+        runs.map(|(run, target)| NoticeSender::new(self.coordinator.clone(), run, target)).collect()
     }
 
     /// Deletes the resources left behind by dead processes, and retries after an API server outage. `is_idle` says that

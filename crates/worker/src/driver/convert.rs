@@ -31,7 +31,7 @@ pub(super) fn to_ginkgo_state(state: SpecState) -> spec::SpecState {
 }
 
 /// The start of a failure message, for events. The report has the full message.
-pub(super) fn shorten_failure_message(message: &str) -> String {
+pub(crate) fn shorten_failure_message(message: &str) -> String {
     // A Gomega expectation takes four lines, after the suite's own description.
     const MAX_LINES: usize = 12;
     const MAX_BYTES: usize = 600;

@@ -9,15 +9,38 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::{ProcessSupervisor, TaskOutcome, send_event};
+use crate::agent::login::SpecFailure;
 use crate::driver::Driver;
 use crate::guard::wire::Signal;
 use crate::spool::OutputLoss;
 use crate::suite::progress::{self, survives_progress_signal};
 
 impl ProcessSupervisor {
+    /// Reads the cluster's identity once more before process 1 ends its session, because the build may have just changed.
+    pub(super) fn report_final_identity(&mut self) {
+        let cluster =
+            self.context.cluster.clone().filter(|_| self.context.process.number.is_first());
+        let (Some(cluster), notices) = (cluster, self.context.notices.clone()) else { return };
+        self.required_tasks.spawn(async move {
+            cluster.report_identity([notices]).await;
+            TaskOutcome::Completed
+        });
+    }
+
     pub(super) fn observe_report(&mut self, report: &SpecReport) {
-        if !report.header.was_skipped_without_running() {
-            self.last_report_times = [self.last_report_times[1], Instant::now()];
+        let (header, now) = (&report.header, Instant::now());
+        if header.state.is_failure() && header.is_spec() {
+            let run_time =
+                std::time::Duration::from_nanos(u64::try_from(header.run_time).unwrap_or(0));
+            self.last_failure = Some(SpecFailure {
+                spec: header.key().text,
+                message: header.failure_message().unwrap_or_default().to_owned(),
+                started: now.checked_sub(run_time).unwrap_or(self.last_report),
+                previous_report: self.last_report,
+            });
+        }
+        if !header.was_skipped_without_running() {
+            self.last_report = now;
         }
         if self.context.observer.as_mut().is_some_and(|observer| observer.on_report(report))
             && !self.interrupted

@@ -1,5 +1,6 @@
 //! Performs the I/O that a process's [`Driver`] asks for, and turns its results into the driver's next inputs.
 
+use multibeam_model::spec_text::collapse_white_space;
 use std::time::Duration;
 
 use multibeam_model::link::ProcessEvent;
@@ -8,13 +9,23 @@ use tracing::Instrument as _;
 use super::last_report::LAST_REPORT_TIME;
 use super::{ProcessSupervisor, TaskOutcome, send_event};
 use crate::agent::cluster::Outage;
-use crate::driver::{Driver, Input, Output};
+use crate::agent::login::SpecFailure;
+use crate::driver::{Driver, Input, Output, shorten_failure_message};
 
 /// How long a process may take to act on an "abort" answer after reading it. One second is ample, because Ginkgo only
 /// has to take a mutex.
 const ABORT_REACTION_TIME: Duration = Duration::from_secs(1);
 
 impl ProcessSupervisor {
+    /// Sends a warning, even if the process exits meanwhile.
+    pub(super) fn warn(&mut self, warning: String) {
+        let notices = self.context.notices.clone();
+        self.required_tasks.spawn(async move {
+            notices.warn(warning).await;
+            TaskOutcome::Completed
+        });
+    }
+
     /// Handles the result of a background task, and returns the input for the driver, if there is one.
     pub(in crate::agent) async fn on_task_outcome(
         &mut self,
@@ -26,6 +37,13 @@ impl ProcessSupervisor {
             Ok(TaskOutcome::ClusterChecked(ticket, outage)) => {
                 if outage == Some(Outage::CredentialsRejected) {
                     driver.clear_disruptive_spec_blame();
+                }
+                if let Some(failure) = self.last_failure.take().filter(|_| outage.is_some()) {
+                    let message = collapse_white_space(&shorten_failure_message(&failure.message));
+                    let (spec, cluster) = (&failure.spec, &self.context.cluster_name);
+                    self.warn(format!(
+                        "{spec} failed during an outage of cluster {cluster}: {message}"
+                    ));
                 }
                 Some(Input::ClusterChecked { ticket, unreachable: outage.is_some() })
             }
@@ -87,10 +105,18 @@ impl ProcessSupervisor {
                 }
                 Output::CheckCluster(ticket) => {
                     self.context.probes.on_spec_failure();
-                    let (cluster, since) =
-                        (self.context.cluster.clone(), self.last_report_times[0]);
+                    // A spec also fails if its process never reports it.
+                    let (started, previous_report) = (self.last_report, self.last_report);
+                    let unreported = || SpecFailure {
+                        spec: "a spec".to_owned(),
+                        message: "it has no report".to_owned(),
+                        started,
+                        previous_report,
+                    };
+                    let failure = self.last_failure.get_or_insert_with(unreported).clone();
+                    let cluster = self.context.cluster.clone();
                     self.cluster_checks.spawn(async move {
-                        let outage = async { cluster?.outage_since(since).await };
+                        let outage = async { cluster?.outage_during(&failure).await };
                         TaskOutcome::ClusterChecked(ticket, outage.await)
                     });
                 }
