@@ -17,6 +17,7 @@ mod given_flags;
 mod guard;
 mod handle;
 mod masked_failures;
+pub(crate) mod new_kubeconfigs;
 pub(crate) mod options;
 pub(crate) mod outcome;
 mod preflight;

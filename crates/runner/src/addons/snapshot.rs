@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::addons::plugins::plan::PluginPlan;
 pub use crate::compat::addons_snapshot_names::*;
+use crate::run::new_kubeconfigs::NewKubeconfigs;
 use crate::services::secrets::{decrypt_text, encrypt_text};
 use crate::setup::run_file::clusters::open_cluster;
 use crate::setup::suites::repo_list::busybox_image;
@@ -131,9 +132,12 @@ pub(crate) async fn take_planned_snapshots(
     let saved_plan = serde_json::from_slice::<SnapshotPlan>(&plan_json)
         .ok()
         .filter(|plan| plan.format == FORMAT);
-    let Some(SnapshotPlan { clusters, journals, repo_list, secrets, .. }) = saved_plan else {
+    let Some(SnapshotPlan { mut clusters, journals, repo_list, secrets, .. }) = saved_plan else {
         return notices.warn("no snapshot was taken: another version has started this run");
     };
+    if let Err(error) = NewKubeconfigs::apply_stored(run, &mut clusters) {
+        return notices.warn(format_args!("no snapshot was taken: {error}"));
+    }
     let redactor = match secrets.iter().map(|secret| decrypt_text(secret)).collect() {
         Ok(secrets) => Redactor::of_values(secrets),
         Err(error) => {

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use super::builder::{Run, RunSource};
+use super::new_kubeconfigs::KubeconfigSource;
 use crate::addons::plugins::PluginOptions;
 use crate::services::secrets::{decrypt_text, encrypt_text};
 use crate::setup::run_file::clusters::ClusterSelection;
@@ -157,6 +158,28 @@ impl GivenFlags {
         let differing =
             self.0.iter().filter(|(flag, values)| original(flag) != Some(digest(values)));
         differing.map(|(flag, _)| (*flag).to_owned()).collect()
+    }
+
+    /// Removes `--kubeconfig` and `--context`, which a local resume may change. Returns where it looks for new
+    /// kubeconfigs, if anywhere. `has_changed_before` says that an earlier resume has replaced the original ones.
+    pub(super) fn take_kubeconfig_source(
+        &mut self,
+        original: &FlagDigests,
+        has_changed_before: bool,
+    ) -> Option<KubeconfigSource> {
+        let is_cluster_flag = |flag: &String| flag == "--kubeconfig" || flag == "--context";
+        let has_changed = self.differing_from(original).iter().any(is_cluster_flag);
+        let [kubeconfig, context] =
+            ["--kubeconfig", "--context"].map(|flag| self.0.remove(flag).unwrap_or_default());
+        if has_changed || has_changed_before && !kubeconfig.is_empty() {
+            let kubeconfig = kubeconfig.into_iter().map(PathBuf::from).collect();
+            return Some(KubeconfigSource::Flags(ClusterSelection { kubeconfig, context }));
+        }
+        let named_file = ["--kubeconfig", "--file", "--rerun-failed"]
+            .iter()
+            .any(|flag| original.0.contains_key(*flag));
+        (!named_file && std::env::var_os("KUBECONFIG").is_some())
+            .then_some(KubeconfigSource::Environment)
     }
 
     /// Whether these flags name the same suite and clusters as those of an earlier run.

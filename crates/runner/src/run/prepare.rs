@@ -63,10 +63,17 @@ pub(super) async fn prepare_run(
             ShardJob::ensure_same_shard(run.shard_settings.shard, &directory)?;
             let stored_request = RunRequest::load(&directory)?;
             let has_stored_options = stored_request.is_some();
-            run.adopt_original_options(
-                stored_request.unwrap_or_else(|| compat::reconstruct_request(&directory)),
-                has_stored_options,
-            )?;
+            let original =
+                stored_request.unwrap_or_else(|| compat::reconstruct_request(&directory));
+            let source = run.flags.take_kubeconfig_source(
+                &original.flag_digests,
+                !original.new_kubeconfigs.is_empty(),
+            );
+            run.adopt_original_options(original, has_stored_options)?;
+            if let Some(source) = source {
+                let update = run.request.new_kubeconfigs.update(source, &dir_lock, &run.notices);
+                control.unless_stopped(Box::pin(update)).await?;
+            }
             run.request.save(&dir_lock)?;
             PreparedRun::InThisProcess(Box::new(LockedRun::resume(dir_lock, force, control).await?))
         }

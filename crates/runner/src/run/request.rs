@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::given_flags::FlagDigests;
+use super::new_kubeconfigs::NewKubeconfigs;
 use super::options::RunOptions;
 use crate::addons::triage::classify::TriageCriteria;
 use crate::results::runs::{expected_results, fetch};
@@ -56,6 +57,9 @@ pub(crate) struct RunRequest {
     #[serde(default, skip_serializing_if = "FlagDigests::is_empty")]
     #[serde(rename = "flags")]
     pub(super) flag_digests: FlagDigests,
+    /// The kubeconfigs that resumes have put in place of the original ones.
+    #[serde(default, skip_serializing_if = "NewKubeconfigs::is_empty")]
+    pub(super) new_kubeconfigs: NewKubeconfigs,
 }
 
 impl RunRequest {
@@ -70,6 +74,7 @@ impl RunRequest {
             skip_reasons: BTreeMap::new(),
             expected_targets: None,
             flag_digests: FlagDigests::default(),
+            new_kubeconfigs: NewKubeconfigs::default(),
         }
     }
 

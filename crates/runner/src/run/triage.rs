@@ -194,6 +194,10 @@ async fn spec_and_record(
     ledger.close().await;
     match &run.start_kind {
         StartKind::New(spec) => Ok(((**spec).clone(), record)),
-        StartKind::Resume { .. } => Ok((decrypt_secrets(&encrypted_spec?)?, record)),
+        StartKind::Resume { .. } => {
+            let mut spec = decrypt_secrets(&encrypted_spec?)?;
+            run.request.new_kubeconfigs.apply(&mut spec.clusters);
+            Ok((spec, record))
+        }
     }
 }

@@ -32,6 +32,7 @@ use super::server::{host_name, spawn_server};
 use super::workers::{Workers, lock_liveness_file, start_local_workers};
 use crate::addons::shards::{ShardJob, load_saved_durations};
 use crate::run::Control;
+use crate::run::new_kubeconfigs::NewKubeconfigs;
 use crate::run::request::{RunRequest, submission_json};
 use crate::setup::run_file::kubeconfigs;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -225,7 +226,8 @@ async fn start_services(
             let saved_spec = read_saved_spec(directory).filter(|_| !is_in_ledger);
             let is_new = saved_spec.is_some();
             let spec = saved_spec.map_or_else(|| stored_spec(ledger, directory), Ok)?;
-            let spec = decrypt_secrets(&spec)?;
+            let mut spec = decrypt_secrets(&spec)?;
+            NewKubeconfigs::apply_stored(directory, &mut spec.clusters)?;
             kubeconfigs::check(&spec)?;
             (spec, (!is_new).then(|| directory.name()), force && !is_new)
         }

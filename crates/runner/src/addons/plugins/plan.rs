@@ -13,6 +13,7 @@ use multibeam_results::plugins::ResultFormat;
 use serde::{Deserialize, Serialize};
 
 use super::options::PluginOptions;
+use crate::run::new_kubeconfigs::NewKubeconfigs;
 use crate::services::secrets::{decrypt_text, encrypt_text};
 use crate::setup::run_file::load::LoadedRunFile;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -205,7 +206,13 @@ impl PluginPlan {
                 return Err(Error::input(format!("expected format {PLAN_FORMAT}, found {format}"))
                     .hint("is it from another version of multibeam?"));
             }
-            serde_json::from_str(&decrypt_text(&encrypted)?).or_fail(ErrorKind::Input)
+            let mut plan: Self =
+                serde_json::from_str(&decrypt_text(&encrypted)?).or_fail(ErrorKind::Input)?;
+            NewKubeconfigs::apply_stored(
+                directory,
+                plan.targets.iter_mut().flat_map(|target| &mut target.clusters),
+            )?;
+            Ok(Some(plan))
         };
         load().map_err(|error| error.with_context(path.display().to_string()))
     }

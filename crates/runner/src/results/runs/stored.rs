@@ -8,9 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_aggregator::LedgerHandle;
+use multibeam_aggregator::render::read_tested_clusters;
 use multibeam_aggregator::services::results_server;
 use multibeam_model::RunId;
 use multibeam_model::record::RunRecord;
+use multibeam_model::tested_clusters::TestedClusters;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_reader::checksums::{COMMAND_JOB_FILE, ERROR_MARKER_FILE};
 use multibeam_results::RunJson;
@@ -32,7 +34,7 @@ use crate::addons::triage;
 pub use crate::compat::runs_stored_names::*;
 use crate::services::disk::DiskStallMonitor;
 use crate::services::roles;
-use crate::support::error::Error;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::WriteError;
 use crate::support::notice::Notices;
 
@@ -127,6 +129,11 @@ impl OfflineLedger {
     pub async fn summary(&self) -> Result<RunJson, FetchError> {
         let summary = fetch::fetch_summary(&self.results, &self.record.run.0).await?;
         Ok(compose_run_summary(summary, &self.dir_lock.phase(), self.dir_lock.path()))
+    }
+
+    /// The identities that the run's clusters have had.
+    pub(crate) fn tested_clusters(&self) -> Result<TestedClusters, Error> {
+        read_tested_clusters(&self.ledger, &self.record.run).or_fail(ErrorKind::Environment)
     }
 
     /// Writes all files of the run into a directory, and returns its summary.
