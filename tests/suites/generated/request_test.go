@@ -34,7 +34,7 @@ func request() {
 	answer, err := client.Do(request)
 	must(err)
 	must(answer.Body.Close())
-	if answer.StatusCode == http.StatusUnauthorized {
-		Fail("Unauthorized")
+	if answer.StatusCode == http.StatusUnauthorized || answer.StatusCode == http.StatusForbidden {
+		Fail(http.StatusText(answer.StatusCode))
 	}
 }

@@ -84,6 +84,7 @@ func run(ctx context.Context, s spec) {
 	useCluster()
 	leaveThings()
 	waitAtGate(ctx, s.serial)
+	holdHalfway(ctx)
 	By("waiting as long as the real one takes, scaled down")
 	wait := time.Duration(float64(s.duration) / scale)
 	fmt.Fprintf(GinkgoWriter, "%s of %s\n", wait, s.duration)
@@ -98,6 +99,27 @@ func run(ctx context.Context, s spec) {
 	}
 	if skips != nil && skips.MatchString(s.text) {
 		Skip("SHAPED_SKIP asks for a skip here")
+	}
+}
+
+// started counts the specs of this process.
+var started int
+
+// holdHalfway lets a test act when a process has the results of some specs, and still has others to run.
+func holdHalfway(ctx context.Context) {
+	hold := os.Getenv("SHAPED_HOLD")
+	if started++; hold == "" || started != 100 {
+		return
+	}
+	_ = os.WriteFile(hold+".held", nil, 0o644)
+	for ctx.Err() == nil {
+		if _, err := os.Stat(hold + ".go"); err == nil {
+			break
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+	if os.Remove(hold+".fail") == nil {
+		Fail("SHAPED_HOLD asks for one failure")
 	}
 }
 

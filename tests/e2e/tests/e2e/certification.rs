@@ -1,11 +1,12 @@
 //! Certifying a vendor's fork of Kubernetes: all outputs agree, and submissions are accurate.
 
 use multibeam_e2e::{ProgramOutput, Results};
+use nix::sys::signal::Signal;
 use serde_json::json;
 
 use crate::support::lab::Lab;
 use crate::support::system::System;
-use crate::support::vendor::{Build, Vendor, tests_of};
+use crate::support::vendor::{Build, Change, Halfway, Vendor, tests_of};
 
 const CERTIFIABLE: &str = "the results can be used for certification";
 const NOT_CERTIFIABLE: &str = "the results cannot be used for certification";
@@ -92,6 +93,83 @@ fn the_list_of_a_fork_is_not_kept_as_that_of_its_release() {
     // A copy of the run has no ledger, and its run.json is out of date.
     std::fs::remove_dir_all(vendor.0.results().path().join(".multibeam")).unwrap();
     assert_eq!(vendor.status(&vendor.0.results())["certified"], false);
+}
+
+#[test]
+fn slow_a_suite_cannot_vouch_for_the_lack_of_many_tests() {
+    let (vendor, mut fork) = (Vendor::new(), Build::new(38, 1, ""));
+    fork.tests.drain(..100);
+    // The list that was kept from a mirror is no better than the suite's own.
+    for has_mirror in [false, true] {
+        if has_mirror {
+            let _ = vendor.fetch("mirror", &fork);
+        }
+        let (output, results) = certify(&vendor, &fork);
+        assert_has(&output.stderr, "may not qualify: this list of v1.38 lacks 100 tests of v1.37");
+        assert_has(&output.stdout, "metal: cannot tell");
+        let verified =
+            vendor.0.run(["verify".as_ref(), results.path().as_os_str()]).expect(2).stdout;
+        let _ = vendor.bundle(&["--force"]).expect(0);
+        for text in [
+            output.stdout,
+            verified,
+            results.read("index.html"),
+            results.read("run.json"),
+            vendor.readme(38),
+        ] {
+            assert_has(&text, "gets the official list");
+        }
+    }
+    let _ = vendor.fetch("mirror", &Build::new(38, 1, ""));
+    let (output, _) = certify(&vendor, &Build::new(38, 1, ""));
+    assert_has(&output.stdout, CERTIFIABLE);
+    assert_has(&output.stdout, "the list of the suite v1.38.1, which is not known to be official");
+}
+
+#[test]
+fn slow_a_resume_on_another_build_works_but_cannot_be_certified() {
+    let (vendor, lab) = (Vendor::new(), Lab::new());
+    let (build, event) =
+        (Build::new(37, 1, "-acme.1"), Halfway::Resume(Signal::SIGKILL, Change::NewBuild));
+    let (output, _) = vendor.run_with_event("metal", &build, &lab.cluster("a"), event);
+    let output = output.expect(0);
+    assert_has(
+        &output.stdout,
+        "cluster a runs v1.37.1-acme.1-rebuilt.2, but ran v1.37.1-acme.1 earlier",
+    );
+    assert_has(&output.stdout, NOT_CERTIFIABLE);
+    let _ = vendor.bundle(&[]).expect(1);
+    let _ = vendor.bundle(&["--force"]).expect(0);
+    assert_has(
+        &vendor.readme(37),
+        "ran on v1.37.1-acme.1 (UID uid-of-a), and on v1.37.1-acme.1-rebuilt.2",
+    );
+    assert_has(&vendor.verify_elsewhere(&["bundle"]).expect(1).stdout, "different builds");
+    let _ = vendor.0.run(["merge", "--results", "merged", "results"]).expect(0);
+    let _ = vendor.0.run(["bundle", "--results", "merged"]).expect(1);
+}
+
+#[test]
+fn slow_a_target_that_never_started_is_replaced_by_a_newer_build() {
+    let vendor = Vendor::new();
+    let (broken, fixed) = (Build::new(36, 5, "+acme.1"), Build::new(36, 5, "+acme.2"));
+    let other = Build::new(37, 1, "");
+    let unreachable = Lab::new();
+    let unreachable = unreachable.cluster("gone");
+    unreachable.refuse_all();
+    let target = json!({"name": broken.version, "clusters": [unreachable.entry()]});
+    let file = vendor.file(&[(&other.version, &other)]).target_json(target);
+    let _ = vendor.run(&file, &[]).0.expect(4);
+    assert_has(&vendor.bundle(&[]).expect(3).stderr, "never prepared");
+    let newer = certify_as(&vendor, &fixed);
+    let _ = vendor.bundle(&[]).expect(0);
+    assert_has(&vendor.readme(36), &newer);
+    assert_has(&vendor.readme(37), &other.version);
+}
+
+/// Runs a build in a target that is named after it, and returns the id of the run.
+fn certify_as(vendor: &Vendor, build: &Build) -> String {
+    vendor.run(&vendor.file(&[(&build.version, build)]), &[]).1.run()
 }
 
 fn build_with_a_skipping_test() -> Build {

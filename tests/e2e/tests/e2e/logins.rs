@@ -4,7 +4,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use multibeam_apiserver::Reply;
-use multibeam_e2e::{Program, RunFile};
+use multibeam_e2e::{Program, RunFile, wait_for};
 use serde_json::{Value, json};
 
 use crate::support::generated::{GeneratedSuite, it, marked, node};
@@ -46,6 +46,15 @@ fn lost_attempts(suite: &GeneratedSuite) -> usize {
     suite.results().target("t")["lostAttempts"].as_array().unwrap().len()
 }
 
+/// The messages of the failures that did not count.
+fn excused_failures(suite: &GeneratedSuite) -> Vec<Value> {
+    let target = suite.results().target("t");
+    let lost = target["lostAttempts"].as_array().unwrap().iter();
+    lost.flat_map(|lost| lost["reported"].as_array().unwrap())
+        .map(|report| report["cause"].clone())
+        .collect()
+}
+
 #[test]
 fn specs_wait_while_the_credentials_are_refused() {
     for (mark, next_token) in
@@ -67,6 +76,8 @@ fn specs_wait_while_the_credentials_are_refused() {
             (7, 1),
             "{mark:?} {next_token}"
         );
+        assert_eq!(excused_failures(&suite), ["Unauthorized"]);
+        assert!(suite.results().read("index.html").contains("<pre>Unauthorized"));
     }
 }
 
@@ -97,6 +108,78 @@ fn processes_are_restarted_if_the_token_is_replaced_without_a_gap() {
     suite.unpause();
     assert!(run.wait().expect(0).stdout.contains("restarted, without their after-suite"));
     assert_eq!(lost_attempts(&suite), 1);
+}
+
+#[test]
+fn a_spec_that_fails_before_its_process_gets_the_new_token_runs_again() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    let (suite, run) = start(&cluster, Some("Serial"), |file| file);
+    // The token is revoked in the moment of the spec's request.
+    let (kubeconfig, mut is_revoked) = (cluster.kubeconfig.clone(), false);
+    cluster.server.on(move |request, _| {
+        if request.path == "/spec" && !std::mem::replace(&mut is_revoked, true) {
+            let text = fs::read_to_string(&kubeconfig).unwrap();
+            fs::write(&kubeconfig, text.replace(INITIAL_TOKEN, "sesame-new")).unwrap();
+        }
+        let is_refused =
+            is_revoked && request.authorization.as_deref() != Some("Bearer sesame-new");
+        is_refused.then(|| Reply::failure(401, "Unauthorized", ""))
+    });
+    suite.unpause();
+    assert!(run.wait().expect(0).stdout.contains("credentials of cluster a were replaced"));
+    assert_eq!(lost_attempts(&suite), 1);
+}
+
+#[test]
+fn a_restart_for_a_new_token_keeps_the_failure_of_a_spec_that_is_cleaning_up() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    let suite = GeneratedSuite::new(&[it("fails", &["once=stick"]), it("passes", &[])]);
+    suite.run_file(|file| file.target_json(target("t", &[&cluster])));
+    let run = suite.start_paused("run -f run.yaml");
+    cluster.server.kubeconfig("{token: sesame-new}");
+    accept_only(&cluster, "sesame-new");
+    assert!(run.wait().expect(1).stdout.contains("credentials of cluster a were replaced"));
+    assert_eq!(suite.results().report("t").spec("fails").state, "failed");
+}
+
+#[test]
+fn slow_a_proxy_may_answer_an_expired_token_with_403() {
+    for is_health_open in [false, true] {
+        let lab = Lab::new();
+        let cluster = lab.cluster("a");
+        let (suite, run) = start(&cluster, Some("Serial"), |file| file);
+        cluster.server.on(move |request, _| {
+            let is_open = is_health_open && ["/readyz", "/version"].contains(&&*request.path);
+            let is_refused =
+                !is_open && request.authorization.as_deref() != Some("Bearer sesame-new");
+            is_refused.then(|| {
+                Reply::failure(403, "Forbidden", "User system:unauthenticated has no access")
+            })
+        });
+        suite.unpause();
+        run.wait_for_output(ADVICE);
+        run.wait_for_output("lost:");
+        cluster.server.kubeconfig("{token: sesame-new}");
+        let _ = run.wait().expect(0);
+        assert_eq!(excused_failures(&suite), ["Forbidden"]);
+    }
+}
+
+#[test]
+fn a_user_who_lacks_permissions_has_no_outage() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    cluster.server.on(|request, _| {
+        ["/readyz", "/api", "/spec"]
+            .contains(&&*request.path)
+            .then(|| Reply::failure(403, "Forbidden", ""))
+    });
+    let (suite, run) = start(&cluster, None, |file| file);
+    suite.unpause();
+    assert!(!run.wait().expect(1).stdout.contains("unavailable"));
+    assert_eq!((suite.runs_of("It").len(), lost_attempts(&suite)), (6, 0));
 }
 
 #[test]
@@ -197,4 +280,90 @@ fn slow_a_failing_exec_plugin_is_started_once_in_ten_seconds() {
     run.wait_for_output("is available again");
     suite.unpause();
     let _ = run.wait().expect(0);
+}
+
+/// Starts specs on a cluster whose exec plugin prints the file `token`, which never expires, or fails without that
+/// file. The plugin adds a line to `starts`.
+fn start_with_session(cluster: &Cluster<'_>, specs: &[Value]) -> (GeneratedSuite, Program) {
+    let script = format!(
+        r#"cd {}; echo >> starts; token=$(cat token) && echo "{{status: {{token: $token}}}}""#,
+        cluster.server.dir.path().display()
+    );
+    let exec = json!({"apiVersion": "client.authentication.k8s.io/v1beta1", "command": "sh", "args": ["-c", script]});
+    fs::write(cluster.server.dir.path().join("token"), INITIAL_TOKEN).unwrap();
+    cluster.server.kubeconfig(&json!({"exec": exec}).to_string());
+    let suite = GeneratedSuite::new(specs);
+    suite.run_file(|file| file.target_json(target("t", &[cluster])));
+    let run = suite.start_paused("run -f run.yaml");
+    (suite, run)
+}
+
+#[test]
+fn a_401_that_the_plugin_mends_at_once_excuses_no_failure() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    let (suite, run) = start_with_session(&cluster, &[it("is flaky", &["pause+fail", "pass"])]);
+    fs::write(cluster.server.dir.path().join("token"), "sesame-new").unwrap();
+    accept_only(&cluster, "sesame-new");
+    wait_for("the new token", || {
+        let mut requests = cluster.server.log().into_iter();
+        requests.find(|request| request.authorization.as_deref() == Some("Bearer sesame-new"))
+    });
+    suite.unpause();
+    let _ = run.wait().expect(1);
+    assert_eq!((suite.runs_of("It").len(), lost_attempts(&suite)), (1, 0));
+}
+
+#[test]
+fn slow_a_session_that_ends_before_its_token_is_an_outage() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    let (suite, run) =
+        start_with_session(&cluster, &[it("calls kubectl", &["pause+fail", "pass"])]);
+    let token = cluster.server.dir.path().join("token");
+    fs::remove_file(&token).unwrap();
+    suite.unpause();
+    run.wait_for_output("specs wait until you log in again");
+    run.wait_for_output("lost:");
+    fs::write(token, INITIAL_TOKEN).unwrap();
+    let output = run.wait().expect(0).stdout;
+    assert!(
+        output.contains("calls kubectl failed during an outage of cluster a: node 1 fails"),
+        "{output}"
+    );
+    assert_eq!(excused_failures(&suite), ["node 1 fails"]);
+}
+
+#[test]
+fn many_failures_do_not_each_start_the_exec_plugin() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    let specs =
+        Vec::from_iter((0..30).map(|number| it(&format!("fails {number}"), &["pause+fail"])));
+    let (suite, run) = start_with_session(&cluster, &specs);
+    let (starts, began) = (cluster.server.dir.path().join("starts"), Instant::now());
+    fs::write(&starts, "").unwrap();
+    suite.unpause();
+    let _ = run.wait().expect(1);
+    let starts = fs::read(starts).unwrap().len() as u64;
+    assert!((1..=3 * (1 + began.elapsed().as_secs() / 300)).contains(&starts), "{starts} starts");
+}
+
+#[test]
+fn a_check_of_the_plugin_does_not_hide_that_the_older_token_expires() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    let specs = [it("fails", &["pause+fail"]), marked("Serial", it("waits", &["hang", "pass"]))];
+    let (suite, run) = start_with_session(&cluster, &specs);
+    fs::write(cluster.server.dir.path().join("token"), "sesame-new").unwrap();
+    suite.unpause();
+    run.wait_for_output("failed: fails");
+    wait_for("the second spec", || (suite.runs_of("It").len() == 2).then_some(()));
+    // After a redirect to a login page, client-go keeps its token.
+    cluster.server.on(|request, _| {
+        (request.authorization.as_deref() != Some("Bearer sesame-new"))
+            .then(|| Reply::text(302, ""))
+    });
+    assert!(run.wait().expect(1).stdout.contains("credentials of cluster a were replaced"));
+    assert_eq!(suite.results().report("t").spec("waits").state, "passed");
 }

@@ -29,6 +29,7 @@ mod gate;
 mod ginkgo_command;
 mod ginkgo_features;
 mod history;
+mod identities;
 mod idle_waits;
 mod in_cluster;
 mod input;

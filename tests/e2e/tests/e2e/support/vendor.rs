@@ -4,8 +4,12 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use multibeam_e2e::{Program, ProgramOutput, Results, RunFile, Scratch, suites};
+use multibeam_e2e::{Program, ProgramOutput, Results, RunFile, Scratch, suites, wait_for};
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
+
+use super::lab::Cluster;
+use super::processes::wait_for_suites_to_exit;
 
 const TABLE: &str = include_str!("../../../../../crates/conformance/data/required-tests.tsv");
 
@@ -40,6 +44,45 @@ impl Build {
     pub(crate) fn new(minor: u16, patch: u16, suffix: &str) -> Self {
         let version = format!("v1.{minor}.{patch}{suffix}");
         Self { version, tests: tests_of(minor, patch), ..Self::default() }
+    }
+}
+
+/// What happens in the middle of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Halfway {
+    /// The run gets a signal, and is resumed after the change.
+    Resume(Signal, Change),
+    /// The cluster refuses the login for a while, a test fails meanwhile, and the change happens.
+    Outage(Change),
+}
+
+/// What becomes of a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Change {
+    None,
+    /// It is made anew from the same build.
+    NewCluster,
+    /// It is upgraded to another build of the same release.
+    NewBuild,
+}
+
+impl Halfway {
+    pub(crate) fn change(self) -> Change {
+        let (Self::Resume(_, change) | Self::Outage(change)) = self;
+        change
+    }
+}
+
+impl Change {
+    fn apply(self, cluster: &Cluster<'_>) {
+        cluster.server.objects(|objects| match self {
+            Self::None => {}
+            Self::NewCluster => objects.put(
+                "/api/v1/namespaces/kube-system",
+                json!({"metadata": {"uid": "uid-of-the-new-one"}}),
+            ),
+            Self::NewBuild => objects.git_version += "-rebuilt.2",
+        });
     }
 }
 
@@ -99,6 +142,50 @@ impl Vendor {
         let results = self.0.runs().into_iter().find(|run| !before.contains(&run.run()));
         let results = results.unwrap_or_else(|| panic!("{}{}", output.stdout, output.stderr));
         (output, results)
+    }
+
+    /// Runs a build on a cluster to its end, with an event in the middle. Returns the output of the last command.
+    pub(crate) fn run_with_event(
+        &self,
+        name: &str,
+        build: &Build,
+        cluster: &Cluster<'_>,
+        event: Halfway,
+    ) -> (ProgramOutput, Results) {
+        cluster.server.objects(|objects| objects.git_version.clone_from(&build.version));
+        let target = json!({"name": name, "suite": {"binary": self.install("held", build)}, "clusters": [cluster.entry()]});
+        let hold = self.0.path().join("hold");
+        let file = self.file(&[]).env("SHAPED_HOLD", hold.to_str().unwrap()).target_json(target);
+        self.0.write("run.yaml", &file.text());
+        let mut run = self.0.start(["run", "--plain", "--no-probe", "-f", "run.yaml"]);
+        let is_held = || hold.with_extension("held").exists();
+        assert!(
+            wait_for("the 100th spec", || (is_held() || run.has_ended()).then(is_held)),
+            "{:?}",
+            run.wait()
+        );
+        let output = match event {
+            Halfway::Resume(signal, change) => {
+                run.signal(signal);
+                let warnings = run.wait().stderr;
+                wait_for_suites_to_exit(self.0.path());
+                change.apply(cluster);
+                self.0.write("hold.go", "");
+                let mut output = self.0.run(["run", "--plain", "--resume"]);
+                output.stderr.insert_str(0, &warnings);
+                output
+            }
+            Halfway::Outage(change) => {
+                cluster.refuse_all();
+                self.0.write("hold.fail", "");
+                self.0.write("hold.go", "");
+                run.wait_for_output("lost:");
+                change.apply(cluster);
+                cluster.server.on(|_, _| None);
+                run.wait()
+            }
+        };
+        (output, self.0.results())
     }
 
     /// Fills the cache with `build` as the suite of its release, using `directory` as the registry.

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use fastrand::Rng;
 use multibeam_e2e::{Results, search};
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::support::vendor::{Build, Vendor, tests_of};
+use crate::support::lab::Lab;
+use crate::support::vendor::{Build, Change, Halfway, Vendor, tests_of};
 
 /// The newest release that is out. Its list is not built in.
 const NEWEST_MINOR: u16 = 38;
@@ -45,6 +47,8 @@ fn expected(minor: u16, build: &Build, junit: &str, has_newest_list: bool) -> An
     match if is_known { bot_accepts(minor, junit) } else { has_passed(junit, &build.tests) } {
         false => Answer::No,
         true if minor > NEWEST_MINOR => Answer::CannotTell,
+        // No release has dropped that many tests.
+        true if !is_known && build.tests.len() + 4 < tests_of(37, 99).len() => Answer::CannotTell,
         true => Answer::Yes,
     }
 }
@@ -60,9 +64,30 @@ fn random_build(rng: &mut Rng, minor: u16) -> Build {
         3 => build.skips = Some(build.tests[index].clone()),
         4 => build.fails = Some(build.tests[index].clone()),
         5 | 6 => build.tests = tests_of(minor, 99),
+        7 => build.tests.truncate(300),
         _ => {}
     }
     build
+}
+
+fn random_event(rng: &mut Rng) -> Halfway {
+    let change = rng.choice([Change::None, Change::NewCluster, Change::NewBuild]).unwrap();
+    let signal = rng.choice([Some(Signal::SIGTERM), Some(Signal::SIGKILL), None]).unwrap();
+    signal.map_or(Halfway::Outage(change), |signal| Halfway::Resume(signal, change))
+}
+
+/// What the README of a submission has to say about an event, and must not say otherwise.
+fn check_claims(readme: &str, event: Option<Halfway>) {
+    let is_resumed = matches!(event, Some(Halfway::Resume(..)));
+    let has_changed = event.is_some_and(|event| event.change() != Change::None);
+    for (text, is_expected) in [
+        ("resumed at", is_resumed),
+        ("SHAPED_HOLD asks for one failure", matches!(event, Some(Halfway::Outage(_)))),
+        ("changed during the run", has_changed),
+        ("All specs ran on one cluster", !is_resumed && !has_changed),
+    ] {
+        assert_eq!(readme.contains(text), is_expected, "{text:?} after {event:?} in:\n{readme}");
+    }
 }
 
 fn verdict(document: &str, path_suffix: &str) -> Option<Answer> {
@@ -112,15 +137,22 @@ fn all_outputs_agree_with_the_bot() {
             let _ = vendor.fetch("official", &Build::new(NEWEST_MINOR, 1, ""));
         }
         let minors = [35, 36, 36, 37, 37, NEWEST_MINOR, NEWEST_MINOR, NEWEST_MINOR + 2];
-        let count = rng.usize(1..=2);
+        let event = rng.bool().then(|| random_event(rng));
+        let count = if event.is_some() { 1 } else { rng.usize(1..=2) };
         let minors = BTreeSet::from_iter((0..count).map(|_| minors[rng.usize(..minors.len())]));
         let mut last = None;
-        for round in 0..=usize::from(rng.u8(..4) == 0) {
+        for round in 0..=usize::from(event.is_none() && rng.u8(..4) == 0) {
             let builds = Vec::from_iter(minors.iter().map(|minor| random_build(rng, *minor)));
             let names = builds.iter().map(|build| format!("{}-try{round}", build.version));
             let names = Vec::from_iter(names);
             let file = vendor.file(&Vec::from_iter(names.iter().map(String::as_str).zip(&builds)));
-            last = Some((vendor.run(&file, &[]), file, names, builds));
+            let ended = match event {
+                Some(event) => {
+                    vendor.run_with_event(&names[0], &builds[0], &Lab::new().cluster("a"), event)
+                }
+                None => vendor.run(&file, &[]),
+            };
+            last = Some((ended, file, names, builds));
         }
         let ((output, results), file, names, builds) = last.unwrap();
         if rng.u8(..4) == 0 {
@@ -136,7 +168,10 @@ fn all_outputs_agree_with_the_bot() {
         for ((&minor, build), name) in minors.iter().zip(&builds).zip(&names) {
             let dir = results.target(name)["dir"].as_str().unwrap().to_owned();
             let junit = results.read(&format!("{dir}/junit_01.xml"));
-            let answer = expected(minor, build, &junit, has_newest_list);
+            let on_one_build = expected(minor, build, &junit, has_newest_list);
+            let has_two_builds = event.is_some_and(|event| event.change() == Change::NewBuild);
+            let answer = if has_two_builds { Answer::No } else { on_one_build };
+            check_claims(&vendor.readme(minor), event);
             is_certified &= answer == Answer::Yes;
             let lines = summary["notCertifiable"].as_array().unwrap().iter();
             let submission = format!("v1.{minor}/turbo");
@@ -160,12 +195,13 @@ fn all_outputs_agree_with_the_bot() {
             ];
             for (source, actual) in sources.iter().filter(|(_, actual)| *actual != Some(answer)) {
                 let Build { tests, fails, skips, .. } = build;
-                let build = format!("{} tests, fails {fails:?}, skips {skips:?}", tests.len());
+                let build =
+                    format!("{} tests, fails {fails:?}, skips {skips:?}, {event:?}", tests.len());
                 mismatches
                     .push(format!("{name} ({build}): {source} says {actual:?}, not {answer:?}"));
             }
             let is_foreseeable =
-                answer != Answer::Yes && build.fails.is_none() && build.skips.is_none();
+                on_one_build != Answer::Yes && build.fails.is_none() && build.skips.is_none();
             if is_foreseeable && !output.stderr.contains("warning: these results") {
                 mismatches.push(format!("{name}: no warning before the run"));
             }
