@@ -44,7 +44,7 @@ func load() []spec {
 	}
 	var named []spec
 	for i, name := range strings.Split(strings.TrimSpace(string(text)), "\n") {
-		named = append(named, spec{text: name, line: i + 1})
+		named = append(named, spec{text: name, serial: strings.Contains(name, "[Serial]"), line: i + 1})
 	}
 	return named
 }

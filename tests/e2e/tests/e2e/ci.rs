@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use crate::support::github::{GitHub, NamedValues, named_values, prepare, root, yaml};
 use crate::support::lab::{Cluster, Lab};
+use crate::support::vendor::{unknown_release, with_unknown_release};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -65,9 +66,8 @@ fn slow_conformance_in_four_jobs_is_merged_verified_and_bundled() {
     let cluster = lab.cluster("a");
     let (mut github, workflow) =
         (set_up(&scratch, &cluster), yaml("examples/ci/github-conformance.yaml"));
-    // The suite has the tests of v1.30, so only a release without a built-in list can be certified with it.
     cluster.server.objects(|objects| objects.git_version = "v1.38.0".to_owned());
-    github.env.extend(named_values([("SHAPED_VERSION", "v1.38.0")]));
+    github.env.extend(unknown_release(&scratch).map(|(name, value)| (name.to_owned(), value)));
     let (test, merge) = (&workflow["jobs"]["test"], &workflow["jobs"]["merge"]);
     for shard in ["1", "2", "3"] {
         assert!(github.job(test, named_values([("matrix.shard", shard)])), "{}", github.log);
@@ -318,10 +318,7 @@ fn the_examples_install_the_version_of_the_workspace() {
 fn slow_results_carry_the_required_tests_of_an_unknown_release_to_another_machine() {
     let (job, other) = (Scratch::new(), Scratch::new());
     let file = RunFile::new(&suites::shaped(suites::KUBERNETES)).processes(4).target("t", &["a"]);
-    let file = file
-        .env("SHAPED_SCALE", "100000")
-        .env("SHAPED_VERSION", "v1.38.0")
-        .env("SHAPED_SERVER_VERSION", "v1.38.0");
+    let file = with_unknown_release(file, &job).env("SHAPED_SERVER_VERSION", "v1.38.0");
     job.write(
         "run.yaml",
         &file

@@ -7,6 +7,8 @@ use multibeam_e2e::{
 };
 use serde_json::Value;
 
+use crate::support::vendor::{tests_of, with_unknown_release};
+
 /// One target on two clusters with two processes each.
 fn check_zoo_results(version: &str) {
     let scratch = Scratch::new();
@@ -108,19 +110,16 @@ fn slow_a_certified_matrix() {
         .set(&["suite", "focus"], serde_json::json!(["\\[Conformance\\]"]))
         .set(&["suite", "args"], serde_json::json!(["--provider=skeleton"]))
         .set(&["results"], serde_json::json!({"matrixJUnit": true}))
-        .env("SHAPED_SCALE", "1000000")
-        // The suite has the tests of v1.30, so only a release without a known list can be certified with it.
-        .env("SHAPED_VERSION", "v1.38.0")
         .processes(2)
         .target_json(serde_json::json!({
             "name": "v1.36 / ${matrix.kube-proxy}",
             "matrix": {"kube-proxy": ["ipvs", "nftables"]},
             "clusters": [{"name": "${matrix.kube-proxy}-${cluster.index}", "count": 2}],
         }));
-    let (output, results) = scratch.run_to_end(file);
+    let (output, results) = scratch.run_to_end(with_unknown_release(file, &scratch));
     let _ = output.expect(0);
 
-    let summary = results.summary();
+    let (summary, tests) = (results.summary(), tests_of(38, 0).len());
     assert_eq!(summary["verdict"], "passed");
     assert_eq!(summary["notCertifiable"], serde_json::json!([]), "{summary:#}");
     assert_eq!(
@@ -135,8 +134,8 @@ fn slow_a_certified_matrix() {
         assert_eq!(target["suite"]["version"], "v1.38.0");
         let report = results.report(&name);
         assert!(report.suite_succeeded);
-        assert_eq!(report.specs().count(), 402);
-        assert_eq!(report.count("passed"), 402);
+        assert_eq!(report.specs().count(), tests);
+        assert_eq!(report.count("passed"), tests);
         let mut executions = Vec::new();
         for cluster in [format!("{mode}-1"), format!("{mode}-2")] {
             let on_cluster = trace::executions(&scratch.trace(&cluster));
@@ -144,7 +143,7 @@ fn slow_a_certified_matrix() {
             executions.extend(on_cluster);
         }
         let times = trace::times_run(&executions);
-        assert_eq!((times.len(), executions.len()), (402, 402));
+        assert_eq!((times.len(), executions.len()), (tests, tests));
 
         let log = results.log(&name);
         for line in ["e2e test version: v1.38.0", "kube-apiserver version: v1.38.0"] {
@@ -154,7 +153,7 @@ fn slow_a_certified_matrix() {
             assert!(log.contains(spec.leaf()), "the log does not name {:?}", spec.text());
         }
         let last = log.lines().rfind(|line| !line.is_empty()).unwrap();
-        assert_eq!(last, "SUCCESS! -- 402 Passed | 0 Failed | 0 Pending | 0 Skipped");
+        assert_eq!(last, format!("SUCCESS! -- {tests} Passed | 0 Failed | 0 Pending | 0 Skipped"));
         assert_rendered_as_by_ginkgo(suites::KUBERNETES, &results.target_dir(&name));
         let junit = results.junit(&name);
         assert_eq!((junit.failures, junit.errors), (0, 0));
@@ -162,8 +161,10 @@ fn slow_a_certified_matrix() {
     }
     // The required tests come from the list of the suite that ran, which has the same specs.
     let verified = scratch.run(["verify".as_ref(), results.path().as_os_str()]).expect(0);
-    let verified_targets =
-        verified.stdout.matches("402 of 402 required tests passed, according to ").count();
+    let verified_targets = verified
+        .stdout
+        .matches(&format!("{tests} of {tests} required tests passed, according to "))
+        .count();
     assert_eq!(verified_targets, 2, "{}", verified.stdout);
     let matrix = multibeam_e2e::Junit::read(&results.path().join("junit_matrix.xml"));
     assert_eq!((matrix.cases.len(), matrix.suites.len()), (cases, 2), "{:?}", matrix.suites);

@@ -28,6 +28,18 @@ pub(crate) fn tests_of(minor: u16, patch: u16) -> Vec<String> {
     rows.filter(|row| row[0].split(',').any(includes)).map(|row| row[2].to_owned()).collect()
 }
 
+/// The variables that make the conformance-shaped suite one of v1.38.0. That release has no built-in list, so the suite's
+/// own list counts.
+pub(crate) fn unknown_release(scratch: &Scratch) -> [(&'static str, String); 2] {
+    let tests = scratch.write("tests.txt", &tests_of(38, 0).join("\n"));
+    [("SHAPED_VERSION", "v1.38.0".to_owned()), ("SHAPED_TESTS", tests.display().to_string())]
+}
+
+/// Like [`unknown_release`], for a run file.
+pub(crate) fn with_unknown_release(file: RunFile, scratch: &Scratch) -> RunFile {
+    unknown_release(scratch).iter().fold(file, |file, (name, value)| file.env(name, value))
+}
+
 /// A build of the suite, and its results on the vendor's product.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Build {

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::{ARCHIVES, Form, Reader};
 use crate::support::github::prepare;
 use crate::support::lab::{Lab, shaped, target};
-use crate::support::vendor::tests_of;
+use crate::support::vendor::with_unknown_release;
 
 pub(super) struct Sample {
     /// The name of the sample's directory.
@@ -40,10 +40,7 @@ pub(super) fn samples(scratch: &Scratch) -> Vec<Sample> {
     let cluster = lab.cluster("a");
     cluster.server.run_pods();
     let file = || shaped(1_000_000).target_json(target("t", &[&cluster]));
-    // Only for a release without a built-in list does the suite's own list count, if it is nearly complete.
-    let tests = scratch.write("tests.txt", &tests_of(38, 0).join("\n"));
-    let newest =
-        file().env("SHAPED_VERSION", "v1.38.0").env("SHAPED_TESTS", tests.to_str().unwrap());
+    let newest = with_unknown_release(file(), scratch);
     scratch.run_file("all.yaml", newest.set(&["suite", "focus"], json!([r"\[Conformance\]"])));
     let few = || file().set(&["suite", "focus"], json!([r"\[sig-instrumentation\]"]));
     scratch.run_file("few.yaml", few());
