@@ -91,10 +91,9 @@ pub async fn fetch_current_suite(
     progress(SuiteFetchProgress::Looking);
     if let Some(cached) = cached_from_registry(source, release, &cache) {
         let check = async {
-            let (registry, reference, manifest) =
-                find_in_registry(&access.clone().pausing_with(drop), source, release, requested)
-                    .await?;
-            let (name, _) = name_and_cache_key(source, reference.tag().unwrap_or(release))?;
+            let impatient = access.clone().pausing_with(drop);
+            let (registry, name, reference, manifest) =
+                find_in_registry(&impatient, source, release, requested).await?;
             let manifest =
                 host_manifest(&ImageReader::Remote(&registry, reference), &name, manifest).await?;
             Ok::<_, ImageError>(
@@ -105,6 +104,7 @@ pub async fn fetch_current_suite(
         };
         let reason = match tokio::time::timeout(CHECK_TIMEOUT, check).await {
             Ok(Ok(Some(current))) => return Ok(current),
+            // The download asks again, because it may wait for a busy registry.
             Ok(Ok(None)) => None,
             Ok(Err(error)) => Some(error.to_string()),
             Err(_) => {
@@ -124,9 +124,9 @@ pub async fn fetch_current_suite(
     let (image, manifest) = match source {
         SuiteSource::Registry(_) => {
             let (reference, manifest);
-            (registry, reference, manifest) =
+            (registry, name, reference, manifest) =
                 find_in_registry(access, source, release, requested).await?;
-            (name, key) = name_and_cache_key(source, reference.tag().unwrap_or(release))?;
+            key = name.clone();
             (ImageReader::Remote(&registry, reference), manifest)
         }
         SuiteSource::Archive(path) | SuiteSource::Directory(path) => {
@@ -151,13 +151,14 @@ pub async fn fetch_current_suite(
     Ok(suite_files_in(&dir, name, false))
 }
 
-/// Finds the conformance image of a release, or else of a vendor's build of it, in the registry `source`.
+/// Finds the conformance image of a release, or else of a vendor's build of it, in the registry `source`. Also
+/// returns the name of that image.
 async fn find_in_registry(
     access: &RegistryAccess,
     source: &SuiteSource,
     release: &str,
     requested: Release,
-) -> Result<(Registry, Reference, Manifest), ImageError> {
+) -> Result<(Registry, String, Reference, Manifest), ImageError> {
     let (mut name, _) = name_and_cache_key(source, release)?;
     let mut reference = names::parse_image(&name)?;
     let registry = Registry::open(access, &reference).await?;
@@ -171,7 +172,7 @@ async fn find_in_registry(
         manifest = registry.manifest(&reference).await?;
     }
     let manifest = manifest.ok_or_else(|| missing_release_error(&name, requested, &tags))?;
-    Ok((registry, reference, manifest))
+    Ok((registry, name, reference, manifest))
 }
 
 /// The suite that the registry `source` had for a release when it was last asked.

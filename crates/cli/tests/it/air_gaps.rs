@@ -99,6 +99,10 @@ fn slow_releases_are_copied_between_directories_archives_and_registries() {
     for (name, tag) in releases {
         write_layout(&dir.join(name), &release(tag));
     }
+    let mirror = |release: &str, from: &str, platform: &str, to: &str| {
+        let args = ["mirror", "--release", release, "--registry", from, "--platform", platform, to];
+        images(dir, &args, 0);
+    };
     for (number, source) in locations("corp").iter().enumerate() {
         for (name, _) in releases {
             images(dir, &["mirror", "--from", name, source], 0);
@@ -107,38 +111,12 @@ fn slow_releases_are_copied_between_directories_archives_and_registries() {
             // The first copy is for other machines only, and the second must not remove it.
             for platform in [OTHER_PLATFORM, &format!("linux/{HOST_ARCHITECTURE}")] {
                 for (name, _) in releases {
-                    images(
-                        dir,
-                        &[
-                            "mirror",
-                            "--release",
-                            name,
-                            "--registry",
-                            source,
-                            "--platform",
-                            platform,
-                            &to,
-                        ],
-                        0,
-                    );
+                    mirror(name, source, platform, &to);
                 }
                 for (name, tag) in releases {
                     assert_serves(dir, &to, name, tag);
                     // This needs the image that the suite lists, too.
-                    images(
-                        dir,
-                        &[
-                            "mirror",
-                            "--release",
-                            name,
-                            "--registry",
-                            &to,
-                            "--platform",
-                            OTHER_PLATFORM,
-                            "./check",
-                        ],
-                        0,
-                    );
+                    mirror(name, &to, OTHER_PLATFORM, "./check");
                 }
             }
         }
