@@ -159,13 +159,7 @@ pub fn test_lists_for_results(
         evidence.iter().filter_map(|evidence| release_needing_list(evidence, request));
     let releases_needing_list = BTreeSet::from_iter(releases_needing_list);
     for &release in releases_needing_list.iter().filter(|_| online) {
-        // A list from a mirror may be that of a fork.
-        let lists = required_test_lists();
-        let tag = lists.suite_version_to_query(release).or_else(|| {
-            let is_unofficial =
-                lists.get(release).is_some() && lists.official_list(release.minor).is_none();
-            is_unofficial.then(|| format!("{}.{}", release.minor, release.patch.unwrap_or(0)))
-        });
+        let tag = required_test_lists().official_suite_version_to_query(release);
         if let Some(Err(error)) = tag.map(|tag| from_suite(release, &tag, notices)) {
             notices.note(sanitize_line(&format_error_chain(&error)));
         }

@@ -161,8 +161,17 @@ impl KnownCatalogs {
             Some(_) => self.read(release).is_some(),
             None => self.get(release).is_some(),
         };
-        (release.minor > built_in::newest_release() && !is_known)
-            .then(|| format!("{}.{}", release.minor, release.patch.unwrap_or(0)))
+        suite_version(release).filter(|_| !is_known)
+    }
+
+    /// Like [`Self::suite_version_to_query`], but also if no list of the minor release is known to be official.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn official_suite_version_to_query(&self, release: Release) -> Option<String> {
+        match self.official_list(release.minor) {
+            Some(_) => self.suite_version_to_query(release),
+            None => suite_version(release),
+        }
     }
 
     /// The newest release that is known to be out.
@@ -216,6 +225,12 @@ impl KnownCatalogs {
         let bytes = read_at_most(file, MAX_SMALL_FILE_BYTES).ok()??;
         Catalog::parse(CatalogOrigin::Binary(release.to_string()), &text::decode_lossy(&bytes)).ok()
     }
+}
+
+/// The version of the suite that prints the list of a release, if that is newer than the built-in lists.
+fn suite_version(release: Release) -> Option<String> {
+    (release.minor > built_in::newest_release())
+        .then(|| format!("{}.{}", release.minor, release.patch.unwrap_or(0)))
 }
 
 /// How many of the tests that `earlier` still requires are not required by `list`, the list of `minor`, under any name.
