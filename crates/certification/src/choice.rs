@@ -82,23 +82,21 @@ impl Candidate<'_> {
     /// higher [`RunPurpose`], or the same purpose and a later start.
     fn replaces(&self, other: &Self, candidates: &[Self]) -> bool {
         let has_same_name = self.target.name == other.target.name;
-        // A target that never started is replaced only by a later one. Its release may be unknown.
-        if other.target.suite.is_none() {
-            if !self.is_later_than(other) || self.purpose < other.purpose {
-                return false;
-            }
-            let has_same_clusters =
-                other.destination.is_none() && self.target.clusters == other.target.clusters;
-            if (has_same_name || has_same_clusters)
-                && self.product_labels() == other.product_labels()
-            {
-                return true;
-            }
+        let is_unstarted = other.target.suite.is_none();
+        if is_unstarted && (!self.is_later_than(other) || self.purpose < other.purpose) {
+            return false;
         }
-        if other.destination.is_none() {
-            return has_same_name
-                && self.product_labels() == other.product_labels()
-                && self.is_later_than(other);
+        // Without a suite or a release, only names can tell that two targets are the same.
+        let is_release_unknown = other.destination.is_none();
+        let has_same_clusters =
+            is_unstarted && is_release_unknown && self.target.clusters == other.target.clusters;
+        if (is_unstarted || is_release_unknown)
+            && (has_same_name || has_same_clusters)
+            && self.product_labels() == other.product_labels()
+        {
+            return self.is_later_than(other);
+        } else if is_release_unknown {
+            return false;
         }
         let is_same_submission = |a: &Self, b: &Self| {
             a.destination == b.destination && a.product_labels() == b.product_labels()
