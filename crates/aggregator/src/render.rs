@@ -20,6 +20,7 @@ use multibeam_ginkgo::catalog::Catalog;
 use multibeam_ginkgo::render::{
     MatrixTarget, RenderError, ReportDialect, console, json, junit, matrix_junit,
 };
+use multibeam_ginkgo::report::SpecReport;
 use multibeam_model::attachment::ATTACHMENTS_FILE_NAME;
 use multibeam_model::record::{PayloadRef, RunRecord};
 use multibeam_model::run::RunSpec;
@@ -242,6 +243,12 @@ pub(crate) fn read_payload(
     let compressed = ledger.payload(reference)?;
     let decompressed = multibeam_rt::packed::decompress_bounded(&compressed, MAX_PAYLOAD_BYTES);
     decompressed.map_err(|source| PayloadError::Decompress { index: reference.index, source })
+}
+
+/// Reads a payload that is the report of a spec or a suite node.
+fn read_report(ledger: &LedgerHandle, reference: PayloadRef) -> Result<SpecReport, PayloadError> {
+    SpecReport::parse(&read_payload(ledger, reference)?)
+        .map_err(|source| PayloadError::Report { index: reference.index, source })
 }
 
 /// A target's stored discovery result (its catalog and dry run), if there is one.

@@ -285,11 +285,9 @@ impl ReportCollector {
     }
 }
 
-/// The failure message, followed by the panic value, which Ginkgo stores separately.
+/// The failure message and the panic value, up to [`MAX_MESSAGE_BYTES`].
 fn failure_message(report: &SpecReport) -> String {
-    let parts = [&report.failure.message, &report.failure.forwarded_panic].into_iter();
-    let parts = parts.map(|part| part.trim_end()).filter(|part| !part.is_empty());
-    let full_text = parts.collect::<Vec<_>>().join("\n");
+    let full_text = report.failure.message_with_panic();
     let full_text = condense_object_dumps(&full_text);
     let end = full_text.floor_char_boundary(MAX_MESSAGE_BYTES);
     let mut message = without_colours(&full_text[..end]).into_owned();

@@ -1,6 +1,6 @@
 //! Lists, for `run.json`, the suite processes that failed outside of any spec or suite node.
 
-use multibeam_ginkgo::report::{FailedProcess, SpecReport};
+use multibeam_ginkgo::report::FailedProcess;
 use multibeam_model::TargetId;
 use multibeam_model::command::SuiteNode;
 use multibeam_model::record::RunRecord;
@@ -8,7 +8,7 @@ use multibeam_model::run::RunSpec;
 use multibeam_results::run_json::FailedProcessJson;
 
 use super::incidents::cluster_name;
-use super::{PayloadError, read_payload};
+use super::{PayloadError, read_report};
 use crate::handle::LedgerHandle;
 
 /// The failed processes of a target. The ledger stores each such failure as a suite node with the ordinal
@@ -28,9 +28,7 @@ pub(super) fn failed_processes(
     nodes
         .filter(|(_, _, ordinal, _)| *ordinal == SuiteNode::END)
         .map(|(session, process, _, node)| {
-            let index = node.payload.index;
-            let report = SpecReport::parse(&read_payload(ledger, node.payload)?)
-                .map_err(|source| PayloadError::Report { index, source })?;
+            let report = read_report(ledger, node.payload)?;
             let FailedProcess { reason, output, .. } = FailedProcess::from(report);
             let cluster = cluster_name(spec, session.cluster);
             Ok(FailedProcessJson { process: process.to_string(), cluster, reason, output })

@@ -8,7 +8,7 @@ use multibeam_ledger::merge::{MergedEntry, MergedTargetReport, merge_for_result_
 use multibeam_model::ending::{InterruptCause, SpecEnding, spec_timeout_message};
 use multibeam_model::incident::Incident;
 use multibeam_model::outcome::Verdict;
-use multibeam_model::plan::InitialForecast;
+use multibeam_model::plan::{InitialForecast, PlannedGroup};
 use multibeam_model::record::{AttemptState, ReportRecord, RunRecord};
 use multibeam_model::run::{RunMode, RunSpec, TargetSpec};
 use multibeam_model::secrets::redact_arguments;
@@ -23,12 +23,13 @@ use multibeam_results::run_json::{
     SuiteJson, TargetJson,
 };
 use multibeam_shards::Shard;
+use multibeam_text::truncate_to_bytes;
 
 use super::builds::{TestedBuilds, read_tested_clusters};
 use super::incidents::{cluster_name, refused_workers, timeout_cause, truncated_outputs};
 use super::processes::failed_processes;
 use super::suite::go_time;
-use super::{FileError, PayloadError, read_payload, read_stored_catalog};
+use super::{FileError, PayloadError, read_report, read_stored_catalog};
 use crate::handle::LedgerHandle;
 
 /// How much of the message of a failure that an outage has excused is kept.
@@ -78,9 +79,8 @@ pub(super) fn summarize_run(
         }
         let hardcoded = catalog.iter().flat_map(|catalog| &catalog.own_settings);
         notes.extend(hardcoded.map(|setting| format!("{}: its suite {setting}", target.name)));
-        let merged = catalog
-            .as_ref()
-            .map(|catalog| merge_for_result_files(record, id, &catalog.planned_groups()));
+        let plan = catalog.as_ref().map(Catalog::planned_groups);
+        let merged = plan.as_ref().map(|plan| merge_for_result_files(record, id, plan));
         if let Some(builds) = merged.as_ref().map(|merged| TestedBuilds::new(&tested, merged)) {
             let named = |text| format!("{}: {text}", target.name);
             notes.extend(builds.notes(run_spec).into_iter().map(named));
@@ -93,7 +93,14 @@ pub(super) fn summarize_run(
             cut_output: truncated_outputs(&incidents, record, run_spec, id),
             refused_workers: refused_workers(&incidents, run_spec, id),
             failed_processes: failed_processes(ledger, record, run_spec, id)?,
-            lost_attempts: lost_attempts(ledger, record, run_spec, id, catalog.as_ref())?,
+            lost_attempts: lost_attempts(
+                ledger,
+                record,
+                run_spec,
+                id,
+                catalog.as_ref(),
+                plan.as_deref().unwrap_or_default(),
+            )?,
             ..summarize_target(
                 record,
                 run_spec,
@@ -274,8 +281,8 @@ fn lost_attempts(
     spec: &RunSpec,
     id: TargetId,
     catalog: Option<&Catalog>,
+    plan: &[PlannedGroup],
 ) -> Result<Vec<LostAttemptJson>, PayloadError> {
-    let plan = catalog.map(Catalog::planned_groups).unwrap_or_default();
     let text =
         |spec: SpecIndex| catalog.map(|catalog| spec_text(catalog, spec)).unwrap_or_default();
     let reported = |report: &ReportRecord| {
@@ -315,15 +322,9 @@ fn lost_attempts(
 
 /// The message of a failed spec, up to [`MAX_EXCUSED_FAILURE_BYTES`].
 fn failure_text(ledger: &LedgerHandle, report: &ReportRecord) -> Result<String, PayloadError> {
-    let report: serde_json::Value =
-        serde_json::from_slice(&read_payload(ledger, report.payload)?).unwrap_or_default();
-    let parts = ["Message", "ForwardedPanic"].map(|key| report["Failure"][key].as_str());
-    let text =
-        Vec::from_iter(parts.into_iter().flatten().filter(|part| !part.is_empty())).join("\n");
-    Ok(match text.floor_char_boundary(MAX_EXCUSED_FAILURE_BYTES) {
-        end if end < text.len() => format!("{}…", &text[..end]),
-        _ => text,
-    })
+    let text = read_report(ledger, report.payload)?.failure.message_with_panic();
+    let kept = truncate_to_bytes(&text, MAX_EXCUSED_FAILURE_BYTES);
+    Ok(if kept.len() < text.len() { format!("{kept}…") } else { text })
 }
 
 fn spec_text(catalog: &Catalog, spec: SpecIndex) -> String {
