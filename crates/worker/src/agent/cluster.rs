@@ -234,12 +234,9 @@ impl ClusterConnection {
         runs: impl IntoIterator<Item = NoticeSender>,
     ) -> bool {
         let deadline = self.readiness_config.deadline;
-        // Without the first check, a cluster that is gone would be asked until the deadline.
-        let read = async {
-            (self.check_readiness().await == Readiness::Ready).then_some(())?;
-            self.identify().await.ok()
+        let Ok(Ok(identity)) = tokio::time::timeout(deadline, self.identify()).await else {
+            return false;
         };
-        let Ok(Some(identity)) = tokio::time::timeout(deadline, read).await else { return false };
         for run in runs {
             run.send_finding(self.name(), ClusterFinding::Identity(identity.clone())).await;
         }

@@ -59,7 +59,7 @@ impl ProcessSupervisor {
         &mut self,
         incoming: IncomingRequest,
     ) -> Option<IncomingRequest> {
-        // A process that the worker kills by itself gets no other answers, but Ginkgo needs these to reach the report.
+        // Ginkgo needs these answers to reach the report.
         let is_needed =
             matches!(incoming.request, Request::ShouldAbort | Request::ProgressReport(_));
         if is_needed && self.awaits_last_report && self.kill_reason.is_some() {

@@ -3,10 +3,11 @@
 
 use bytes::Bytes;
 use multibeam_ginkgo::protocol::SpecReport;
+use multibeam_kubernetes::Readiness;
 use multibeam_model::incident::OutputCut;
 use multibeam_model::link::ProcessEvent;
 use tokio::sync::watch;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::{ProcessSupervisor, TaskOutcome, send_event};
 use crate::agent::login::SpecFailure;
@@ -22,7 +23,11 @@ impl ProcessSupervisor {
             self.context.cluster.clone().filter(|_| self.context.process.number.is_first());
         let (Some(cluster), notices) = (cluster, self.context.notices.clone()) else { return };
         self.required_tasks.spawn(async move {
-            cluster.report_identity([notices]).await;
+            // Without this check, a cluster that is gone would be asked until the deadline.
+            let check = timeout(cluster.readiness_config().deadline, cluster.check_readiness());
+            if check.await == Ok(Readiness::Ready) {
+                cluster.report_identity([notices]).await;
+            }
             TaskOutcome::Completed
         });
     }

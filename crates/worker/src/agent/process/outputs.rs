@@ -81,6 +81,7 @@ impl ProcessSupervisor {
         for output in outputs.drain(..) {
             match output {
                 // A kill takes a moment, in which the process must not start its next spec or its after-suite.
+                // `filter_last_report` has already answered what leads only to the report of the running spec.
                 Output::Answer(..) if self.kill_reason.is_some() => {}
                 Output::Answer(ticket, answer) if self.interrupt_state.is_pending() => {
                     self.interrupt_state.withhold_answer(ticket, answer)
