@@ -128,7 +128,14 @@ pub(crate) mod layout_names {
 }
 
 pub(crate) mod narrator_names {
-    pub use crate::narrator::{
-        queue_wait_text as queued, resumed_suffix as since_resumed, spec_counts_text as tally,
-    };
+    use multibeam_model::status::TargetStatus;
+    use multibeam_results::summary::SpecResultCounts;
+
+    pub use crate::narrator::{queue_wait_text as queued, resumed_suffix as since_resumed};
+    pub use spec_counts_text as tally;
+
+    /// A target's spec counts as text, such as `402 of 402 specs, 399 passed, 2 failed`.
+    pub fn spec_counts_text(target: &TargetStatus) -> String {
+        SpecResultCounts::from_live_status(target).to_string()
+    }
 }

@@ -6,7 +6,7 @@ use multibeam_model::cleanup;
 use multibeam_model::event::{Event, EventKind, Phase};
 use multibeam_model::ids::{ClusterId, GroupId, SessionId, TargetId};
 use multibeam_model::outcome::{ProcessEnd, SpecState, Verdict};
-use multibeam_model::status::{QueueReason, RunStatus, TargetStatus, UnresponsivePeriod};
+use multibeam_model::status::{QueueReason, RunStatus, UnresponsivePeriod};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::{precise_duration, short_duration};
 use multibeam_results::summary::{Interruption, SpecResultCounts};
@@ -288,7 +288,7 @@ impl Narrator {
                 let subject = status.target_name(*target);
                 let mut text = verdict.to_string();
                 if let Some(target) = status.targets.get(target.0 as usize) {
-                    text += &format!(": {}", spec_counts_text(target));
+                    text += &format!(": {}", SpecResultCounts::within_run(status, target));
                 }
                 let note = important_note(verdict_role(*verdict), &subject, text);
                 // Omit the cause for the last target, because the final summary follows immediately and includes it.
@@ -392,11 +392,6 @@ fn run_started(status: &RunStatus) -> String {
         count(status.targets.len(), "target"),
         count(status.clusters.len(), "cluster"),
     )
-}
-
-/// A target's spec counts as text, such as `402 of 402 specs, 399 passed, 2 failed`.
-pub fn spec_counts_text(target: &TargetStatus) -> String {
-    SpecResultCounts::from_live_status(target).to_string()
 }
 
 /// The colour of a verdict.
