@@ -48,7 +48,7 @@ proptest! {
     }
 
     #[test]
-    fn chunks_lose_nothing(len in 0..4 * CHUNK_BYTES) {
+    fn slow_chunks_lose_nothing(len in 0..4 * CHUNK_BYTES) {
         let data: Vec<u8> = (0..len).map(|at| (at % 251) as u8).collect();
         let pieces: Vec<_> = chunks(data.clone().into()).collect();
         prop_assert!(pieces.iter().all(|piece| piece.len() <= CHUNK_BYTES));

@@ -111,7 +111,7 @@ fn a_backup_round_trips() {
 }
 
 #[test]
-fn no_changed_or_shortened_backup_is_accepted() {
+fn slow_no_changed_or_shortened_backup_is_accepted() {
     let temp = tempfile::tempdir().unwrap();
     let dir = temp.path().join("old");
     fill(&dir);

@@ -202,7 +202,7 @@ fn missing_files_are_noticed() {
 /// Simulates a power loss during an unacknowledged write. Earlier writes must survive, and the torn write must be
 /// applied completely or not at all.
 #[test]
-fn a_torn_last_write_is_no_damage() {
+fn slow_a_torn_last_write_is_no_damage() {
     let temp = tempfile::tempdir().unwrap();
     let good = temp.path().join("good");
     fill(&good);

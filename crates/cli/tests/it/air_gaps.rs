@@ -177,7 +177,7 @@ fn an_image_with_the_tag_of_another_release_is_refused() {
 }
 
 #[test]
-fn the_official_registry_replaces_a_missing_suite_but_not_a_damaged_one() {
+fn slow_the_official_registry_replaces_a_missing_suite_but_not_a_damaged_one() {
     let home = tempfile::tempdir().unwrap();
     let dir = home.path();
     let mirror = |from, code| {

@@ -235,7 +235,7 @@ fn serve_fixed_response(answer: &'static str) -> u16 {
 }
 
 #[test]
-fn every_command_tells_a_registry_without_tls_from_one_that_blocks() {
+fn slow_every_command_tells_a_registry_without_tls_from_one_that_blocks() {
     let home = tempfile::tempdir().unwrap();
     let port = serve_fixed_response(
         "HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: 0\r\n\r\n",

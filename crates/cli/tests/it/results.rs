@@ -218,7 +218,7 @@ fn exports_are_at_the_printed_paths() {
 }
 
 #[test]
-fn a_mode_that_cannot_certify_says_so_once() {
+fn slow_a_mode_that_cannot_certify_says_so_once() {
     let home = tempfile::tempdir().unwrap();
     let write = |more: &str| {
         let text = format!(

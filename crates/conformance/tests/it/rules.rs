@@ -43,7 +43,7 @@ fn a_valid_submission_is_verified_and_satisfies_every_rule() {
 }
 
 #[test]
-fn each_mistake_breaks_exactly_its_rule() {
+fn slow_each_mistake_breaks_exactly_its_rule() {
     let mut wrong = Vec::new();
     for (rule, case, add_mistake, message) in cases::all() {
         let mut submission = Submission::good();

@@ -281,7 +281,7 @@ async fn a_slow_server_times_out() {
 }
 
 #[tokio::test]
-async fn an_unreachable_server_is_reported_with_the_cause() {
+async fn slow_an_unreachable_server_is_reported_with_the_cause() {
     let server = FakeApiServer::start().await;
     let socket = closed_port();
     let closed = socket.local_addr().unwrap();

@@ -168,7 +168,7 @@ async fn forbidden_resources_do_not_hide_other_findings() {
 }
 
 #[tokio::test]
-async fn a_server_that_cannot_be_used_is_an_error() {
+async fn slow_a_server_that_cannot_be_used_is_an_error() {
     let mut server = healthy().await;
     let cluster =
         Cluster::open(&server.access("{token: sesame-open}"), long_timeouts()).await.unwrap();

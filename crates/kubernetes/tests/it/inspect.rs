@@ -57,7 +57,7 @@ async fn only_a_node_that_offers_its_log_is_asked_for_it() {
 }
 
 #[tokio::test]
-async fn a_watch_lists_again_after_it_has_missed_changes_and_ends_without_rights() {
+async fn slow_a_watch_lists_again_after_it_has_missed_changes_and_ends_without_rights() {
     let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     let pod = |version: &str| json!({"metadata": {"name": version, "resourceVersion": version}});

@@ -57,7 +57,7 @@ fn a_huge_or_endless_kubeconfig_is_refused() {
 }
 
 #[test]
-fn aliases_and_nesting_are_limited() {
+fn slow_aliases_and_nesting_are_limited() {
     let aliases = |name: &str, count: usize| vec![format!("*{name}"); count].join(",");
     let levels = (1..12).map(|n| format!("a{n}: &a{n} [{}]\n", aliases(&format!("a{}", n - 1), 9)));
     let laughs = format!("a0: &a0 [x]\n{}", levels.collect::<String>());

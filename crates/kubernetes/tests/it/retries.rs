@@ -27,7 +27,7 @@ fn transient_failures() -> [Reply; 6] {
 }
 
 #[tokio::test]
-async fn every_request_survives_every_temporary_problem() {
+async fn slow_every_request_survives_every_temporary_problem() {
     let server = FakeApiServer::start().await;
     for failure in transient_failures() {
         // Every path fails once.

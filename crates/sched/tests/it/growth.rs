@@ -152,7 +152,7 @@ fn assert_linear(case: &Case, results_per_group: usize) {
 }
 
 #[test]
-fn work_is_linear_when_skips_pile_up_for_slow_clusters() {
+fn slow_work_is_linear_when_skips_pile_up_for_slow_clusters() {
     for is_auto in [false, true] {
         assert_linear(
             &Case { group: |id| parallel(id, 10), state: |_| SpecState::Skipped, is_auto },

@@ -90,7 +90,7 @@ fn fault_free_world(seed: u64) -> World {
 }
 
 #[test]
-fn an_unhealthy_cluster_hides_no_failure_and_withholds_no_result() {
+fn slow_an_unhealthy_cluster_hides_no_failure_and_withholds_no_result() {
     let mut quarantined_symptoms = BTreeSet::new();
     for seed in seeds() {
         let world = if seed % 4 == 3 {
@@ -165,7 +165,7 @@ fn an_unhealthy_cluster_hides_no_failure_and_withholds_no_result() {
 }
 
 #[test]
-fn invariants_hold_with_an_unhealthy_cluster_among_other_faults() {
+fn slow_invariants_hold_with_an_unhealthy_cluster_among_other_faults() {
     for seed in seeds() {
         let world = World::new(seed);
         finish(
@@ -205,7 +205,7 @@ fn first_quarantine(mut world: World, symptom: Symptom, seed: u64) -> Option<Str
 }
 
 #[test]
-fn a_cluster_that_fails_every_second_group_is_quarantined() {
+fn slow_a_cluster_that_fails_every_second_group_is_quarantined() {
     for seed in 0..20 {
         assert!(
             first_quarantine(large_world(seed, 400, || GroupBehavior::Pass), Symptom::Fails, seed)
@@ -216,7 +216,7 @@ fn a_cluster_that_fails_every_second_group_is_quarantined() {
 }
 
 #[test]
-fn failures_that_are_common_everywhere_quarantine_no_cluster() {
+fn slow_failures_that_are_common_everywhere_quarantine_no_cluster() {
     for seed in 0..200 {
         let mut rng = Rng::new(seed);
         let world = large_world(seed, 120, || {

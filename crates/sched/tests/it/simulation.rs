@@ -31,7 +31,7 @@ pub(crate) fn finish(mut world: World, seed: u64) -> World {
 }
 
 #[test]
-fn rules_hold_under_faults() {
+fn slow_rules_hold_under_faults() {
     if let Some(seed) = env_number("SIM_SEED") {
         run(seed);
         return;

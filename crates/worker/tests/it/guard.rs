@@ -171,7 +171,7 @@ async fn a_lease_that_is_not_renewed_ends_the_tree() {
 /// Here the worker is another process. It renews the lease and is then stopped, so its pipe stays open. The
 /// tree is killed anyway.
 #[tokio::test]
-async fn a_stopped_worker_cannot_keep_the_tree_alive() {
+async fn slow_a_stopped_worker_cannot_keep_the_tree_alive() {
     let dir = tempfile::tempdir().unwrap();
     let (worker_file, grandchild_file) = (dir.path().join("worker"), dir.path().join("grandchild"));
     let lease = BootMillis::now().after(Duration::from_secs(20));

@@ -70,7 +70,7 @@ fn a_detached_run_is_found_stopped_and_resumed() {
 }
 
 #[test]
-fn mistakes_of_a_detached_run_are_shown_at_once() {
+fn slow_mistakes_of_a_detached_run_are_shown_at_once() {
     let scratch = Scratch::new();
     let _background = DetachedRunGuard(&scratch);
     let missing = scratch.write("run.yaml", &shaped(1).set(&["suite", "binary"], "no.test").text());

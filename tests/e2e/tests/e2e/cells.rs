@@ -8,7 +8,7 @@ use crate::support::generated::{GeneratedSuite, it};
 use crate::support::lab::{Lab, shaped};
 
 #[test]
-fn each_cell_is_a_job_with_its_own_skips_and_the_file_says_which_are_missing() {
+fn slow_each_cell_is_a_job_with_its_own_skips_and_the_file_says_which_are_missing() {
     let suite = GeneratedSuite::new(
         &["starts", "routes IPv6", "is dual", "is Alpha"].map(|text| it(text, &["pass"])),
     );
@@ -50,7 +50,7 @@ fn each_cell_is_a_job_with_its_own_skips_and_the_file_says_which_are_missing() {
 }
 
 #[test]
-fn a_cell_runs_on_the_cluster_of_its_job_and_needs_nothing_of_other_cells() {
+fn slow_a_cell_runs_on_the_cluster_of_its_job_and_needs_nothing_of_other_cells() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");
     let elsewhere = |name: &str| json!([{"name": name, "kubeconfig": format!("no-{name}")}]);

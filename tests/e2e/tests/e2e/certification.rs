@@ -21,7 +21,7 @@ fn certify(vendor: &Vendor, build: &Build) -> (ProgramOutput, Results) {
 }
 
 #[test]
-fn a_fork_that_lacks_a_test_is_reported_before_the_run_and_refused_everywhere() {
+fn slow_a_fork_that_lacks_a_test_is_reported_before_the_run_and_refused_everywhere() {
     let (vendor, mut fork) = (Vendor::new(), Build::new(37, 1, "+acme.1"));
     let removed_test = fork.tests.remove(0);
     let (output, results) = certify(&vendor, &fork);
@@ -58,7 +58,7 @@ fn a_backport_may_drop_the_tests_that_its_branch_has_dropped() {
 }
 
 #[test]
-fn the_list_of_a_fork_is_not_kept_as_that_of_its_release() {
+fn slow_the_list_of_a_fork_is_not_kept_as_that_of_its_release() {
     let (vendor, lab, official) = (Vendor::new(), Lab::new(), Build::new(38, 1, ""));
     let mut fork = official.clone();
     let removed_test = fork.tests.remove(0);
@@ -178,7 +178,7 @@ fn build_with_a_skipping_test() -> Build {
 }
 
 #[test]
-fn a_required_test_that_skips_itself_prevents_certification() {
+fn slow_a_required_test_that_skips_itself_prevents_certification() {
     let (vendor, build) = (Vendor::new(), build_with_a_skipping_test());
     let (output, results) = certify(&vendor, &build);
     let reason = format!("skipped: {}", build.tests[7]);
@@ -193,7 +193,7 @@ fn a_required_test_that_skips_itself_prevents_certification() {
 }
 
 #[test]
-fn a_required_test_that_skips_itself_prevents_certification_on_services() {
+fn slow_a_required_test_that_skips_itself_prevents_certification_on_services() {
     let vendor = Vendor::new();
     let system = System::start(&vendor.0);
     for (build, is_certified) in
@@ -209,7 +209,7 @@ fn a_required_test_that_skips_itself_prevents_certification_on_services() {
 }
 
 #[test]
-fn a_readme_is_only_about_its_own_target() {
+fn slow_a_readme_is_only_about_its_own_target() {
     let (vendor, good) = (Vendor::new(), Build::new(37, 1, ""));
     let bad = Build::new(36, 2, "");
     let bad = Build { fails: Some(bad.tests[0].clone()), ..bad };
@@ -224,7 +224,7 @@ fn a_readme_is_only_about_its_own_target() {
 }
 
 #[test]
-fn a_readme_says_only_what_is_known_about_the_suite() {
+fn slow_a_readme_says_only_what_is_known_about_the_suite() {
     let vendor = Vendor::new();
     let login = vendor.0.write("private/pull.json", "{}");
     let file = vendor.file(&[("metal", &Build::new(37, 1, "+acme.1"))]);
@@ -240,7 +240,7 @@ fn a_readme_says_only_what_is_known_about_the_suite() {
 }
 
 #[test]
-fn a_fixed_build_replaces_the_failed_one_and_a_smoke_test_replaces_nothing() {
+fn slow_a_fixed_build_replaces_the_failed_one_and_a_smoke_test_replaces_nothing() {
     let (vendor, first) = (Vendor::new(), Build::new(37, 1, "+acme.1"));
     let first = Build { fails: Some(first.tests[3].clone()), ..first };
     let fixed = Build::new(37, 1, "+acme.2");
@@ -266,7 +266,7 @@ fn a_fixed_build_replaces_the_failed_one_and_a_smoke_test_replaces_nothing() {
 }
 
 #[test]
-fn complete_results_count_although_the_run_did_not_ask_for_certification() {
+fn slow_complete_results_count_although_the_run_did_not_ask_for_certification() {
     let vendor = Vendor::new();
     let build = Build::new(37, 1, "");
     let failing = Build { fails: Some(build.tests[0].clone()), ..build.clone() };

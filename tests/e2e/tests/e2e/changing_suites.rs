@@ -42,7 +42,7 @@ fn assert_output_contains(output: &ProgramOutput, expected: &str) {
 }
 
 #[test]
-fn a_selection_by_an_environment_variable_is_not_cached() {
+fn slow_a_selection_by_an_environment_variable_is_not_cached() {
     let scratch = Scratch::new();
     for (family, status) in [("ipv4", 0), ("ipv6", 1), ("ipv4", 0), ("", 1)] {
         let mut command = command(&scratch, suites::KUBERNETES, "family", &["--processes=1"]);
@@ -52,7 +52,7 @@ fn a_selection_by_an_environment_variable_is_not_cached() {
 }
 
 #[test]
-fn specs_generated_from_files_are_not_cached() {
+fn slow_specs_generated_from_files_are_not_cached() {
     let scratch = Scratch::new();
     let good = scratch.write("good.txt", "");
     let _ = run(&scratch, "files", &[]).expect(0);
@@ -69,7 +69,7 @@ fn a_single_process_that_selects_more_than_the_discovery_does_not_pass() {
 }
 
 #[test]
-fn names_that_change_at_each_start_are_no_error() {
+fn slow_names_that_change_at_each_start_are_no_error() {
     for (version, processes) in VERSIONS.into_iter().zip(["--processes=1", "--processes=3"]) {
         let scratch = Scratch::new();
         let output = Program::start(command(&scratch, version, "start-times", &[processes])).wait();
@@ -82,7 +82,7 @@ fn names_that_change_at_each_start_are_no_error() {
 }
 
 #[test]
-fn each_invocation_finishes_its_test_main_before_the_next_starts() {
+fn slow_each_invocation_finishes_its_test_main_before_the_next_starts() {
     let scratch = Scratch::new();
     let cases: [(&[&str], i32); 3] =
         [(&[], 0), (&["--focus=no such spec"], 3), (&["--report-dir=reports"], 0)];
@@ -121,7 +121,7 @@ fn a_crash_in_the_last_parallel_spec_costs_the_serial_one_no_attempt() {
 }
 
 #[test]
-fn a_suite_with_a_test_main_is_asked_for_its_version_only_on_request() {
+fn slow_a_suite_with_a_test_main_is_asked_for_its_version_only_on_request() {
     for (value, version) in [("", None), ("1", Some("v3.2.1"))] {
         let scratch = Scratch::new();
         let mut command = command(&scratch, suites::KUBERNETES, "own-version", &[]);
@@ -132,7 +132,7 @@ fn a_suite_with_a_test_main_is_asked_for_its_version_only_on_request() {
 }
 
 #[test]
-fn a_replaced_http_transport_matters_only_if_the_suite_has_to_use_it() {
+fn slow_a_replaced_http_transport_matters_only_if_the_suite_has_to_use_it() {
     for (quirk, status) in [("mock-at-start", 3), ("mock-in-tree", 3), ("mock-in-spec", 1)] {
         let scratch = Scratch::new();
         let _ = run(&scratch, quirk, &["--processes=2"]).expect(0);
@@ -144,7 +144,7 @@ fn a_replaced_http_transport_matters_only_if_the_suite_has_to_use_it() {
 }
 
 #[test]
-fn a_pause_counts_against_no_time_limit() {
+fn slow_a_pause_counts_against_no_time_limit() {
     let scratch = Scratch::new();
     let file = RunFile::new(&suites::quirks(suites::KUBERNETES))
         .env("QUIRK", "waits")
@@ -168,7 +168,7 @@ fn a_pause_counts_against_no_time_limit() {
 }
 
 #[test]
-fn shards_agree_on_specs_whose_names_change() {
+fn slow_shards_agree_on_specs_whose_names_change() {
     let scratch = Scratch::new();
     for shard in ["--shard=1/2", "--shard=2/2"] {
         let _ = run(&scratch, "start-times", &["--processes=2", shard]).expect(0);
@@ -180,7 +180,7 @@ fn shards_agree_on_specs_whose_names_change() {
 }
 
 #[test]
-fn the_workers_of_a_run_in_the_background_share_one_discovery() {
+fn slow_the_workers_of_a_run_in_the_background_share_one_discovery() {
     let scratch = Scratch::new();
     let file = RunFile::new(&suites::quirks(suites::KUBERNETES))
         .env("QUIRK", "start-times")

@@ -108,7 +108,7 @@ fn slow_conformance_in_four_jobs_is_merged_verified_and_bundled() {
 }
 
 #[test]
-fn the_action_confirms_failures_and_accepts_a_notes_file() {
+fn slow_the_action_confirms_failures_and_accepts_a_notes_file() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");
     let mut github = set_up(&scratch, &cluster);
@@ -182,7 +182,7 @@ fn slow_a_nightly_run_passes_the_gate_only_with_all_its_cells_and_specs() {
 }
 
 #[test]
-fn the_jobs_of_gitlab_merge_a_few_specs_which_do_not_verify() {
+fn slow_the_jobs_of_gitlab_merge_a_few_specs_which_do_not_verify() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");
     let (mut runner, pipeline) = (set_up(&scratch, &cluster), yaml("examples/ci/gitlab.yaml"));

@@ -36,7 +36,7 @@ fn gpu_suite() -> GeneratedSuite {
 }
 
 #[test]
-fn known_failures_hide_no_new_one() {
+fn slow_known_failures_hide_no_new_one() {
     let suite = gpu_suite();
     suite.scratch.write("known.txt", "known gpu sharing\n");
     let output = suite.output("run -f run.yaml --notes known.txt", 1);
@@ -45,7 +45,7 @@ fn known_failures_hide_no_new_one() {
 }
 
 #[test]
-fn a_cluster_that_is_set_aside_runs_what_all_others_skip() {
+fn slow_a_cluster_that_is_set_aside_runs_what_all_others_skip() {
     let suite = gpu_suite();
     let output = suite.output("run -f run.yaml", 1);
     assert_eq!(states(&suite), json!({"passed": 30, "failed": 13}), "{output}");
@@ -163,7 +163,7 @@ fn slow_a_late_skip_needs_no_second_teardown() {
 }
 
 #[test]
-fn a_known_failure_hides_no_leak_of_a_step_that_ran_on_two_clusters() {
+fn slow_a_known_failure_hides_no_leak_of_a_step_that_ran_on_two_clusters() {
     let steps = [it("mounts", &["pass", "leak"]), it("resizes", &["skip", "fail"])];
     let suite = on_two_clusters(&[ordered("volume", &steps)]);
     suite.scratch.write("known.txt", "known volume resizes\n");
@@ -198,7 +198,7 @@ fn slow_a_cluster_that_fails_serial_specs_is_set_aside() {
 }
 
 #[test]
-fn specs_that_skip_everywhere_single_out_no_cluster() {
+fn slow_specs_that_skip_everywhere_single_out_no_cluster() {
     // `b` takes longer to find out, so it is the last to skip most of them.
     let skipping = specs("snapshot", 12, &("on=b:slow+".repeat(5) + "skip"));
     let suite = on_two_clusters(&[in_order(&[skipping, specs("volume", 20, "pass")])]);
@@ -209,7 +209,7 @@ fn specs_that_skip_everywhere_single_out_no_cluster() {
 }
 
 #[test]
-fn a_try_that_skips_itself_has_not_passed() {
+fn slow_a_try_that_skips_itself_has_not_passed() {
     let suite = on_two_clusters(
         &[specs("volume", 2, "pass"), vec![it("allocates a device", &["on=b:skip+fail"])]].concat(),
     );

@@ -175,7 +175,7 @@ fn slow_the_api_server_dies_in_the_serial_phase() {
 }
 
 #[test]
-fn a_kill_does_not_wait_for_checks_of_a_silent_api_server() {
+fn slow_a_kill_does_not_wait_for_checks_of_a_silent_api_server() {
     let lab = Lab::new();
     let mut cluster = lab.cluster("lab-a");
     let file = shaped(100)
@@ -198,7 +198,7 @@ fn a_kill_does_not_wait_for_checks_of_a_silent_api_server() {
 }
 
 #[test]
-fn a_cluster_is_held_while_the_run_lasts_and_suites_get_a_private_kubeconfig() {
+fn slow_a_cluster_is_held_while_the_run_lasts_and_suites_get_a_private_kubeconfig() {
     let lab = Lab::new();
     let (a, b) = (lab.cluster("lab-a"), lab.cluster("lab-b"));
     let scratch = Scratch::new();
@@ -237,7 +237,7 @@ fn a_cluster_is_held_while_the_run_lasts_and_suites_get_a_private_kubeconfig() {
 }
 
 #[test]
-fn an_unreachable_cluster_is_named_and_other_targets_continue() {
+fn slow_an_unreachable_cluster_is_named_and_other_targets_continue() {
     let lab = Lab::new();
     let (a, mut b) = (lab.cluster("lab-a"), lab.cluster("lab-b"));
     b.die();
@@ -274,7 +274,7 @@ fn a_target_continues_without_its_unreachable_cluster() {
 }
 
 #[test]
-fn without_clean_up_nothing_has_to_be_listed() {
+fn slow_without_clean_up_nothing_has_to_be_listed() {
     let lab = Lab::new();
     let a = lab.cluster("lab-a");
     // List requests are forbidden. Getting objects by name and creating the lock are allowed.
@@ -292,7 +292,7 @@ fn without_clean_up_nothing_has_to_be_listed() {
 }
 
 #[test]
-fn a_run_continues_without_the_lock_if_that_is_forbidden() {
+fn slow_a_run_continues_without_the_lock_if_that_is_forbidden() {
     for (status, may_read) in [(403, false), (422, true)] {
         let lab = Lab::new();
         let a = lab.cluster("lab-a");
@@ -313,7 +313,7 @@ fn busy() -> Reply {
 }
 
 #[test]
-fn an_api_server_that_is_busy_at_first_keeps_its_cluster_in_the_run() {
+fn slow_an_api_server_that_is_busy_at_first_keeps_its_cluster_in_the_run() {
     let lab = Lab::new();
     let a = lab.cluster("lab-a");
     // The nodes for the suite's flags, the cluster's identity, the run lock, and the list of what is there.
@@ -341,7 +341,7 @@ fn an_api_server_that_is_busy_at_first_keeps_its_cluster_in_the_run() {
 }
 
 #[test]
-fn a_clean_up_continues_when_the_api_server_is_back() {
+fn slow_a_clean_up_continues_when_the_api_server_is_back() {
     let lab = Lab::new();
     let a = lab.cluster("lab-a");
     let mut is_refused = false;
@@ -384,7 +384,7 @@ fn bad_credentials_say_what_is_wrong() {
 }
 
 #[test]
-fn one_cluster_under_two_names_is_refused() {
+fn slow_one_cluster_under_two_names_is_refused() {
     let lab = Lab::new();
     let a = lab.cluster("lab-a");
     let scratch = Scratch::new();
@@ -406,7 +406,7 @@ fn one_cluster_under_two_names_is_refused() {
 }
 
 #[test]
-fn clusters_of_one_target_have_one_version() {
+fn slow_clusters_of_one_target_have_one_version() {
     let lab = Lab::new();
     let (a, b) = (lab.cluster("lab-a"), lab.cluster("lab-b"));
     b.server.objects(|objects| objects.git_version = "v1.36.1".to_owned());
@@ -418,7 +418,7 @@ fn clusters_of_one_target_have_one_version() {
 }
 
 #[test]
-fn a_certified_run_needs_a_suite_of_the_clusters_version() {
+fn slow_a_certified_run_needs_a_suite_of_the_clusters_version() {
     let lab = Lab::new();
     let a = lab.cluster("lab-a");
     a.server.objects(|objects| objects.git_version = "v1.35.4".to_owned());
@@ -462,7 +462,7 @@ fn a_second_run_on_a_cluster_is_refused_with_the_holders_name() {
 }
 
 #[test]
-fn a_killed_run_keeps_its_cluster_and_its_resume_cleans_up_first() {
+fn slow_a_killed_run_keeps_its_cluster_and_its_resume_cleans_up_first() {
     let lab = Lab::new();
     let a = lab.cluster("lab-a");
     a.add_namespace("of-somebody-else", "kubectl-create");
@@ -493,7 +493,7 @@ fn a_killed_run_keeps_its_cluster_and_its_resume_cleans_up_first() {
 }
 
 #[test]
-fn leftovers_of_a_dead_process_are_removed_before_its_group_is_retried() {
+fn slow_leftovers_of_a_dead_process_are_removed_before_its_group_is_retried() {
     let lab = Lab::new();
     let a = lab.cluster("lab-a");
     let deleted = a.record_deletion("/left-behind");

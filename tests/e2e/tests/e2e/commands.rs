@@ -103,7 +103,7 @@ fn has_exited(pid: i32) -> bool {
 }
 
 #[test]
-fn a_run_is_watched_and_cancelled_from_other_terminals() {
+fn slow_a_run_is_watched_and_cancelled_from_other_terminals() {
     let scratch = Scratch::new();
     let file = zoo(VERSION).env("ZOO_HANG_POLITE", "1").processes(2).target("zoo", &["a"]);
     let file = scratch.run_file("run.yaml", file);
@@ -198,7 +198,7 @@ fn a_run_is_watched_and_cancelled_from_other_terminals() {
 }
 
 #[test]
-fn ctrl_c_stops_then_cancels_and_then_kills() {
+fn slow_ctrl_c_stops_then_cancels_and_then_kills() {
     let scratch = Scratch::new();
     let file = zoo(VERSION).env("ZOO_HANG", "1").processes(2).target("zoo", &["a"]);
     // With this grace period, only the third Ctrl-C can end it in time.
@@ -231,7 +231,7 @@ fn ctrl_c_stops_then_cancels_and_then_kills() {
 }
 
 #[test]
-fn one_ctrl_c_lets_specs_clean_up_and_leaves_no_mark_on_the_run() {
+fn slow_one_ctrl_c_lets_specs_clean_up_and_leaves_no_mark_on_the_run() {
     let scratch = Scratch::new();
     let file = zoo(VERSION).env("ZOO_HANG_POLITE", "1").target("zoo", &["a"]);
     // The first spec reacts to its context, so it ends within the grace period. The other one passes.
@@ -292,7 +292,7 @@ fn one_failed_spec_is_read_and_run_again() {
 }
 
 #[test]
-fn list_shows_the_specs_that_run() {
+fn slow_list_shows_the_specs_that_run() {
     let scratch = Scratch::new();
     let file = RunFile::new(&suites::zoo(VERSION))
         .set(&["suite", "labelFilter"], "!red")
@@ -336,7 +336,7 @@ fn list_shows_the_specs_that_run() {
 }
 
 #[test]
-fn failures_are_rerun_in_a_separate_run() {
+fn slow_failures_are_rerun_in_a_separate_run() {
     let scratch = Scratch::new();
     let file = zoo(VERSION)
         .set(&["suite", "focus"], serde_json::json!(["States", "Names"]))

@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::support::lab::Lab;
 
 #[test]
-fn concurrency_on_a_cluster_stays_within_the_limit_of_the_run_file() {
+fn slow_concurrency_on_a_cluster_stays_within_the_limit_of_the_run_file() {
     let scratch = Scratch::new();
     let file = RunFile::new(&suites::shaped(suites::KUBERNETES))
         .set(&["suite", "focus"], json!([r"\[sig-(node|storage)\]"]))
@@ -37,7 +37,7 @@ fn concurrency_on_a_cluster_stays_within_the_limit_of_the_run_file() {
 }
 
 #[test]
-fn auto_reports_its_initial_concurrency_and_runs_everything() {
+fn slow_auto_reports_its_initial_concurrency_and_runs_everything() {
     let scratch = Scratch::new();
     let file = RunFile::new(&suites::shaped(suites::KUBERNETES))
         .set(&["suite", "focus"], json!([r"\[sig-(apps|scheduling)\]"]))
@@ -53,7 +53,7 @@ fn auto_reports_its_initial_concurrency_and_runs_everything() {
 }
 
 #[test]
-fn on_a_shared_host_one_cluster_runs_serial_specs_while_the_other_has_the_parallel_ones() {
+fn slow_on_a_shared_host_one_cluster_runs_serial_specs_while_the_other_has_the_parallel_ones() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let node = json!({"status": {
         "conditions": [{"type": "Ready", "status": "True"}],

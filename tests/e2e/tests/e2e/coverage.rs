@@ -89,7 +89,7 @@ fn a_webhook_adds_and_watches() {
 }
 
 #[test]
-fn a_run_credits_requests_to_the_specs_of_its_processes() {
+fn slow_a_run_credits_requests_to_the_specs_of_its_processes() {
     let scratch = Scratch::new();
     let (run_output, results) = scratch.run_to_end(file("${cluster.name}.log", &["a", "b"]));
     assert!(
@@ -116,7 +116,7 @@ fn a_run_credits_requests_to_the_specs_of_its_processes() {
 }
 
 #[test]
-fn a_run_listens_also_in_the_background_and_after_a_resume() {
+fn slow_a_run_listens_also_in_the_background_and_after_a_resume() {
     let scratch = Scratch::new();
     let _background = DetachedRunGuard(&scratch);
     let webhook = format!("{}:7490", loopback());
@@ -152,7 +152,7 @@ fn a_run_listens_also_in_the_background_and_after_a_resume() {
 }
 
 #[test]
-fn a_release_that_is_not_built_in_is_described_by_its_cluster() {
+fn slow_a_release_that_is_not_built_in_is_described_by_its_cluster() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("a");
     cluster.server.objects(|objects| objects.git_version = "v1.99.1-eks-1".to_owned());

@@ -103,7 +103,7 @@ fn slow_signals_end_a_run_whose_log_is_stalled() {
 }
 
 #[test]
-fn a_run_waits_for_the_disk_while_it_opens_its_ledger() {
+fn slow_a_run_waits_for_the_disk_while_it_opens_its_ledger() {
     let (suite, disk, line) = paused_suite(&[]);
     std::fs::create_dir(suite.scratch.path().join("suite")).unwrap();
     suite.unpause();
@@ -116,7 +116,7 @@ fn a_run_waits_for_the_disk_while_it_opens_its_ledger() {
 }
 
 #[test]
-fn a_process_whose_start_waits_for_the_disk_holds_up_nothing_else() {
+fn slow_a_process_whose_start_waits_for_the_disk_holds_up_nothing_else() {
     let (suite, disk, line) = paused_suite(&[]);
     disk.stall();
     let mut run = suite.start(&format!("DISK=frozen TOKIO_WORKER_THREADS=1 {line}"));
@@ -131,7 +131,7 @@ fn a_process_whose_start_waits_for_the_disk_holds_up_nothing_else() {
 }
 
 #[test]
-fn ctrl_c_tears_the_suite_down_while_the_disk_stalls() {
+fn slow_ctrl_c_tears_the_suite_down_while_the_disk_stalls() {
     let (suite, disk, line) = paused_suite(&[]);
     let run = suite.start_paused(&line);
     disk.stall();
@@ -144,7 +144,7 @@ fn ctrl_c_tears_the_suite_down_while_the_disk_stalls() {
 }
 
 #[test]
-fn a_second_signal_ends_the_wait_for_the_disk() {
+fn slow_a_second_signal_ends_the_wait_for_the_disk() {
     let (suite, disk, line) = paused_suite(&[]);
     let run = suite.start_paused(&line);
     disk.stall();
@@ -157,7 +157,7 @@ fn a_second_signal_ends_the_wait_for_the_disk() {
 }
 
 #[test]
-fn a_run_is_stopped_and_resumed_on_nfs() {
+fn slow_a_run_is_stopped_and_resumed_on_nfs() {
     let (suite, disk, line) = paused_suite(&[]);
     let on_nfs = |line: &str| format!("DISK=nfs {} {line}", disk.variables());
     let run = suite.start_paused(&on_nfs(&line));
@@ -168,7 +168,7 @@ fn a_run_is_stopped_and_resumed_on_nfs() {
 }
 
 #[test]
-fn a_file_system_without_locks_or_sockets_is_refused_with_a_hint() {
+fn slow_a_file_system_without_locks_or_sockets_is_refused_with_a_hint() {
     let (suite, disk, line) = paused_suite(&[]);
     let refused = |lack: &str, line: &str, cause: &str| {
         let output = suite.output(&format!("DISK={lack} {} {line}", disk.variables()), 4);
@@ -195,7 +195,7 @@ fn files(suite: &GeneratedSuite) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
 }
 
 #[test]
-fn another_host_only_reads_a_run_that_has_not_ended() {
+fn slow_another_host_only_reads_a_run_that_has_not_ended() {
     let (suite, disk, line) = paused_suite(&[]);
     let on_other_host = |line: &str| format!("DISK=other-host {} {line}", disk.variables());
     let run = suite.start_paused(&line);

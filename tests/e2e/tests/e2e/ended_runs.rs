@@ -5,7 +5,7 @@ use multibeam_e2e::{RunFile, Scratch};
 use crate::support::system::System;
 
 #[test]
-fn a_run_that_has_ended_is_shown_and_not_cancelled() {
+fn slow_a_run_that_has_ended_is_shown_and_not_cancelled() {
     let scratch = Scratch::new();
     let mut system = System::start(&scratch);
     let missing_suite = scratch.path().join("gone.test");

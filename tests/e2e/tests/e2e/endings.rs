@@ -338,7 +338,7 @@ fn failed() {
 }
 
 #[test]
-fn known_failures() {
+fn slow_known_failures() {
     let suite = suite("fail", "known is last\n");
     check_end(&suite, suite.start(RUN).wait(), ExpectedSummary { passes: true, ..FAILED });
 }
@@ -379,7 +379,7 @@ fn killed() {
 }
 
 #[test]
-fn still_running() {
+fn slow_still_running() {
     let suite = suite("pause", "");
     let run = suite.start_paused(RUN);
     wait_for_the_first_result(&suite);

@@ -58,7 +58,7 @@ pub(crate) fn wait_until_seen(cluster: &Cluster<'_>, path: &str) {
 }
 
 #[test]
-fn a_failure_has_the_objects_and_logs_of_its_own_namespace_without_secrets() {
+fn slow_a_failure_has_the_objects_and_logs_of_its_own_namespace_without_secrets() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("lab-a");
     offer_watches(&cluster);
@@ -147,7 +147,7 @@ fn slow_the_logs_of_a_late_spec_outlive_its_pods() {
 }
 
 #[test]
-fn without_permission_to_watch_a_run_warns_once_and_continues() {
+fn slow_without_permission_to_watch_a_run_warns_once_and_continues() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("lab-a");
     cluster.server.on(|request, _| {

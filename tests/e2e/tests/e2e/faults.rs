@@ -111,12 +111,12 @@ fn assert_crash_fails_spec(
 }
 
 #[test]
-fn a_spec_that_exits() {
+fn slow_a_spec_that_exits() {
     assert_crash_fails_spec("ZOO_EXIT", "7", "exits the process", &["exit status 7"], 0);
 }
 
 #[test]
-fn a_spec_that_panics_in_a_goroutine() {
+fn slow_a_spec_that_panics_in_a_goroutine() {
     let expected_texts = ["exit status 2", "\npanic: ", "zoo/dangerous.go:"];
     assert_crash_fails_spec("ZOO_GOPANIC", "1", "panics in a goroutine", &expected_texts, 0);
 }
@@ -195,7 +195,7 @@ fn a_before_suite_that_fails() {
 }
 
 #[test]
-fn an_after_suite_that_fails() {
+fn slow_an_after_suite_that_fails() {
     let scratch = Scratch::new();
     let (_, results) = run(&scratch, file(json!({"ZOO_AFTERSUITE_FAIL": "1"}), &[]), 1);
     assert_eq!(results.target("sick")["verdict"], "failed");
@@ -205,7 +205,7 @@ fn an_after_suite_that_fails() {
 }
 
 #[test]
-fn a_suite_that_aborts_itself() {
+fn slow_a_suite_that_aborts_itself() {
     let scratch = Scratch::new();
     let (_, results) = run(&scratch, file(json!({"ZOO_ABORT": "1"}), &[]), 2);
     let report = results.report("sick");
@@ -250,7 +250,7 @@ fn a_hung_spec_is_interrupted() {
 }
 
 #[test]
-fn output_over_the_spool_limit_is_reported_as_truncated() {
+fn slow_output_over_the_spool_limit_is_reported_as_truncated() {
     let scratch = Scratch::new();
     // If Ginkgo does not intercept output, it does not go into the reports.
     let file = file(json!({}), &["--ginkgo.output-interceptor-mode=none"])
@@ -270,7 +270,7 @@ fn output_over_the_spool_limit_is_reported_as_truncated() {
 }
 
 #[test]
-fn a_hung_spec_that_does_not_end_is_killed() {
+fn slow_a_hung_spec_that_does_not_end_is_killed() {
     let scratch = Scratch::new();
     // Ginkgo would wait for 30 s, but the run file says 2 s.
     let file = file(json!({"ZOO_HANG": "1"}), &[])
@@ -313,7 +313,7 @@ fn slow_a_stopped_process_is_killed_as_hung() {
 }
 
 #[test]
-fn one_greedy_process_is_lost_and_not_the_whole_container() {
+fn slow_one_greedy_process_is_lost_and_not_the_whole_container() {
     let scratch = Scratch::new();
     // The control group of a Kubernetes container, as its processes see it.
     let group = scratch.path().join("cgroup");
@@ -359,7 +359,7 @@ fn one_greedy_process_is_lost_and_not_the_whole_container() {
 }
 
 #[test]
-fn fail_fast_ends_its_target_only() {
+fn slow_fail_fast_ends_its_target_only() {
     let scratch = Scratch::new();
     let good = json!({"labelFilter": "!red"});
     let file = zoo(VERSION)

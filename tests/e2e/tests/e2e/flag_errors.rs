@@ -15,7 +15,7 @@ fn with_kubernetes_suite() -> GeneratedSuite {
 }
 
 #[test]
-fn a_mistake_in_a_flag_names_that_flag() {
+fn slow_a_mistake_in_a_flag_names_that_flag() {
     let suite = with_kubernetes_suite();
     for (flags, expected) in [
         (
@@ -60,7 +60,7 @@ fn the_specs_of_a_named_suite_are_listed_without_a_cluster() {
 }
 
 #[test]
-fn a_resume_takes_the_flags_of_the_first_command_unless_they_differ() {
+fn slow_a_resume_takes_the_flags_of_the_first_command_unless_they_differ() {
     let suite = with_kubernetes_suite();
     let first =
         "run --suite s.test --processes 1 --seed 3 --env 'API_TOKEN=$esame-4711' --skip none";
@@ -83,7 +83,7 @@ fn a_resume_takes_the_flags_of_the_first_command_unless_they_differ() {
 }
 
 #[test]
-fn a_resume_takes_the_run_file_of_the_first_command_unless_that_has_changed() {
+fn slow_a_resume_takes_the_run_file_of_the_first_command_unless_that_has_changed() {
     let suite = with_kubernetes_suite();
     let write = |processes| {
         suite.run_file(|file| {
@@ -103,7 +103,7 @@ fn a_resume_takes_the_run_file_of_the_first_command_unless_that_has_changed() {
 }
 
 #[test]
-fn a_certified_run_without_a_focus_gets_one_warning_with_a_count() {
+fn slow_a_certified_run_without_a_focus_gets_one_warning_with_a_count() {
     let suite = GeneratedSuite::new(&[it("a [Conformance]", &[]), it("b", &[]), it("c", &[])]);
     suite.run_file(|file| file.set(&["certified"], true).target("t", &["a"]));
     for command in ["list", "run"] {

@@ -38,7 +38,7 @@ fn with_named_kubeconfig(mut cluster: Cluster<'_>) -> Cluster<'_> {
 }
 
 #[test]
-fn clusters_of_one_version_share_the_conformance_suite_of_its_release() {
+fn slow_clusters_of_one_version_share_the_conformance_suite_of_its_release() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     create_fake_registry(&scratch);
     let [a, b, old] = ["a", "b", "old"].map(|name| with_named_kubeconfig(lab.cluster(name)));
@@ -81,7 +81,7 @@ fn a_custom_suite_needs_no_cluster() {
 }
 
 #[test]
-fn mistakes_are_reported_before_anything_starts() {
+fn slow_mistakes_are_reported_before_anything_starts() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     create_fake_registry(&scratch);
     let a = with_named_kubeconfig(lab.cluster("a"));
@@ -103,7 +103,7 @@ fn mistakes_are_reported_before_anything_starts() {
 }
 
 #[test]
-fn a_run_that_is_not_certified_does_not_wait_for_tainted_nodes() {
+fn slow_a_run_that_is_not_certified_does_not_wait_for_tainted_nodes() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     create_fake_registry(&scratch);
     let a = lab.cluster("lab");

@@ -40,7 +40,7 @@ fn assert_gate(suite: &GeneratedSuite, status: usize, text: &str) {
 }
 
 #[test]
-fn a_nightly_run_without_the_results_of_a_cell_is_inconclusive() {
+fn slow_a_nightly_run_without_the_results_of_a_cell_is_inconclusive() {
     let suite =
         history(&[NightlyRun::from_letters(&["P", "P"]), NightlyRun::from_letters(&["P", ""])]);
     assert_gate(&suite, 2, "has no results for this target");
@@ -54,7 +54,7 @@ fn a_nightly_run_without_the_results_of_a_cell_is_inconclusive() {
 }
 
 #[test]
-fn a_nightly_run_without_results_stays_the_newest_when_an_older_one_is_merged_again() {
+fn slow_a_nightly_run_without_results_stays_the_newest_when_an_older_one_is_merged_again() {
     let suite = history(&[NightlyRun::from_letters(&["P"])]);
     suite.output("merge nothing -f run.yaml --results history", 3);
     suite.output("merge artifacts -f run.yaml --results history", 0);
@@ -74,7 +74,7 @@ fn a_killed_run_is_inconclusive_until_it_is_resumed() {
 }
 
 #[test]
-fn losing_most_specs_fails_a_strict_gate_at_once() {
+fn slow_losing_most_specs_fails_a_strict_gate_at_once() {
     for (letters, status, text) in
         [("PPf", 1, "filtered out"), ("PP-", 1, "removed with most"), ("P--P", 0, "iptables")]
     {
@@ -86,7 +86,7 @@ fn losing_most_specs_fails_a_strict_gate_at_once() {
 }
 
 #[test]
-fn a_spec_with_a_build_number_stays_the_same_spec() {
+fn slow_a_spec_with_a_build_number_stays_the_same_spec() {
     let night =
         |build, letters| NightlyRun { build: Some(build), ..NightlyRun::from_letters(&[letters]) };
     let suite = history(&[101, 102, 103].map(|build| night(build, "FP")));
@@ -96,7 +96,7 @@ fn a_spec_with_a_build_number_stays_the_same_spec() {
 }
 
 #[test]
-fn a_known_failure_does_not_excuse_the_rest_of_its_container() {
+fn slow_a_known_failure_does_not_excuse_the_rest_of_its_container() {
     let (suite, mut night) = (history(&[]), NightlyRun::from_letters(&["PPPPPPPPPPPFH"]));
     for (last, status) in [(FIRST_ORDERED, 1), (FIRST_ORDERED + 2, 0)] {
         night.known_failures.extend(FIRST_ORDERED..=last);
@@ -106,7 +106,7 @@ fn a_known_failure_does_not_excuse_the_rest_of_its_container() {
 }
 
 #[test]
-fn a_cell_that_was_removed_from_the_run_file_is_retired() {
+fn slow_a_cell_that_was_removed_from_the_run_file_is_retired() {
     assert_gate(
         &history(&[NightlyRun::from_letters(&["P", "F"]), NightlyRun::from_letters(&["P"])]),
         0,
@@ -132,7 +132,7 @@ fn the_known_failures_of_the_run_file_hold_for_merge_and_gate() {
 }
 
 #[test]
-fn a_job_counts_once_however_often_it_is_merged() {
+fn slow_a_job_counts_once_however_often_it_is_merged() {
     let suite = history(&[
         NightlyRun::from_letters(&["P"]),
         NightlyRun { repeats: 2, ..NightlyRun::from_letters(&["FP"]) },
@@ -141,7 +141,7 @@ fn a_job_counts_once_however_often_it_is_merged() {
 }
 
 #[test]
-fn a_failure_that_a_known_one_has_hidden_reaches_the_gate() {
+fn slow_a_failure_that_a_known_one_has_hidden_reaches_the_gate() {
     let suite = GeneratedSuite::new(&[it("leaks", &["leak"]), it("fails", &["fail"])]);
     suite.scratch.write("known.txt", "known fails\n");
     suite.output("run --suite ./s.test --processes 1 --notes known.txt --results history", 1);

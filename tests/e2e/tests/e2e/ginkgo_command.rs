@@ -311,7 +311,7 @@ wait
 }
 
 #[test]
-fn one_process_keeps_the_order_and_stops_at_the_same_spec() {
+fn slow_one_process_keeps_the_order_and_stops_at_the_same_spec() {
     let line = "MULTIBEAM_RESULTS=kept --seed=2 --fail-fast --label-filter=!Serial --json-report=r.json bin/zoo.test";
     let [theirs, ours] = assert_same_as_ginkgo(suites::NEWEST, 1, line).map(|(project, _)| {
         Vec::from_iter(
@@ -369,7 +369,7 @@ fn slow_the_console_has_the_same_blocks() {
 }
 
 #[test]
-fn sigterm_to_the_process_group_interrupts_specs_and_leaves_reports() {
+fn slow_sigterm_to_the_process_group_interrupts_specs_and_leaves_reports() {
     let project = project(suites::NEWEST);
     let line = "MULTIBEAM_RESULTS=kept ZOO_HANG_POLITE=1 ginkgo --procs=2 --label-filter=!red --json-report=r.json bin/zoo.test";
     let mut command = command(&program_path(), &project, line);
@@ -403,7 +403,7 @@ fn a_lost_process_is_replaced_and_the_run_has_an_html_report() {
 }
 
 #[test]
-fn a_package_that_does_not_build_keeps_a_merge_from_passing_until_its_job_is_repeated() {
+fn slow_a_package_that_does_not_build_keeps_a_merge_from_passing_until_its_job_is_repeated() {
     let project = project(suites::NEWEST);
     let job = |status| {
         let line = "MULTIBEAM_SHARD=1/1 ginkgo --keep-going pkg/broken pkg/a";

@@ -27,7 +27,7 @@ fn take_notes(scratch: &Scratch) -> Vec<String> {
 }
 
 #[test]
-fn priorities_come_before_durations() {
+fn slow_priorities_come_before_durations() {
     // The first of these does not report priorities.
     for version in [suites::KUBERNETES, suites::NEWEST] {
         let scratch = Scratch::new();
@@ -41,7 +41,7 @@ fn priorities_come_before_durations() {
 }
 
 #[test]
-fn a_replacement_process_stays_within_the_parallel_total() {
+fn slow_a_replacement_process_stays_within_the_parallel_total() {
     let scratch = Scratch::new();
     let file = quirk(&scratch, suites::NEWEST, "databases").env("QUIRK_PAUSE", "300ms");
     let (output, results) = scratch.run_to_end(file);

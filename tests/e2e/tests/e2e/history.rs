@@ -61,7 +61,7 @@ fn slow_a_second_run_expects_the_durations_of_the_first() {
 }
 
 #[test]
-fn forecasts_are_shown_next_to_real_durations() {
+fn slow_forecasts_are_shown_next_to_real_durations() {
     let scratch = Scratch::new();
     // This run continues until it is cancelled, because a short one may be over before its forecast is done.
     let file = zoo(suites::KUBERNETES)
@@ -89,7 +89,7 @@ fn forecasts_are_shown_next_to_real_durations() {
 }
 
 #[test]
-fn a_run_without_timing_history_shows_no_estimate() {
+fn slow_a_run_without_timing_history_shows_no_estimate() {
     let scratch = Scratch::new();
     let file = zoo(suites::KUBERNETES)
         .env("ZOO_HANG_POLITE", "1")
@@ -108,7 +108,7 @@ fn a_run_without_timing_history_shows_no_estimate() {
 }
 
 #[test]
-fn a_run_with_a_damaged_history_warns_once() {
+fn slow_a_run_with_a_damaged_history_warns_once() {
     let scratch = Scratch::new();
     fs::create_dir(scratch.path().join("results")).unwrap();
     let history = scratch.path().join("results/history.csv");

@@ -26,7 +26,7 @@ fn kubeconfig(cluster: &Cluster<'_>, file: &str, tokens: &[&str]) -> String {
 }
 
 #[test]
-fn clusters_behind_one_gateway_are_told_apart_by_their_uids() {
+fn slow_clusters_behind_one_gateway_are_told_apart_by_their_uids() {
     let lab = Lab::new();
     let gateway = lab.cluster("gateway");
     gateway.server.on(|request, _| {
@@ -74,7 +74,7 @@ fn accept_only_the_new_token(cluster: &Cluster<'_>) {
 }
 
 #[test]
-fn a_resume_takes_a_new_kubeconfig_or_context_of_the_same_cluster() {
+fn slow_a_resume_takes_a_new_kubeconfig_or_context_of_the_same_cluster() {
     for flags in ["--kubeconfig NEW", "--context new"] {
         let lab = Lab::new();
         let (cluster, stranger) = (lab.cluster("a"), lab.cluster("b"));

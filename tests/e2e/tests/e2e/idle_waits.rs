@@ -30,7 +30,7 @@ fn multibeam(scratch: &Scratch, cluster: &Cluster<'_>, args: &[&str]) -> Program
 }
 
 #[test]
-fn specs_wait_for_placeholders_and_earlier_pods_and_the_run_is_not_certifiable() {
+fn slow_specs_wait_for_placeholders_and_earlier_pods_and_the_run_is_not_certifiable() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("west");
     let mut polls = 0;
@@ -81,7 +81,7 @@ fn specs_wait_for_placeholders_and_earlier_pods_and_the_run_is_not_certifiable()
 }
 
 #[test]
-fn without_permission_to_create_placeholders_the_run_warns_once_and_continues() {
+fn slow_without_permission_to_create_placeholders_the_run_warns_once_and_continues() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("west");
     cluster.server.on(|request, _| {

@@ -129,7 +129,7 @@ fn nothing_selected() {
 }
 
 #[test]
-fn a_certified_run_refuses_focused_specs_and_skips() {
+fn slow_a_certified_run_refuses_focused_specs_and_skips() {
     let scratch = Scratch::new();
     let focused = RunFile::new(&suites::built(VERSION, "zoo-focused.test"))
         .set(&["certified"], true)
@@ -210,7 +210,7 @@ fn missing_results() {
 }
 
 #[test]
-fn data_of_another_version() {
+fn slow_data_of_another_version() {
     let scratch = Scratch::new();
     let file = zoo(VERSION).set(&["suite", "focus"], json!(["passes \\[Conformance"]));
     let (output, results) = scratch.run_to_end(file.target("zoo", &["a"]));
@@ -237,7 +237,7 @@ fn data_of_another_version() {
 
 /// Multibeam can be upgraded during a run. The run continues with the binary that it started with.
 #[test]
-fn a_run_continues_after_the_multibeam_binary_is_removed() {
+fn slow_a_run_continues_after_the_multibeam_binary_is_removed() {
     let scratch = Scratch::new();
     let copy = scratch.path().join("multibeam");
     copy_program(&program_path(), &copy);

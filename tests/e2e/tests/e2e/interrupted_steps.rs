@@ -8,12 +8,12 @@ use crate::support::generated::{GeneratedSuite, it, marked, node, ordered, synch
 use crate::support::interrupted::{Case, Event};
 
 #[test]
-fn a_stop_in_a_later_step_is_no_failure() {
+fn slow_a_stop_in_a_later_step_is_no_failure() {
     Case::new(Event::Stop).check();
 }
 
 #[test]
-fn a_cancel_keeps_the_steps_that_have_finished() {
+fn slow_a_cancel_keeps_the_steps_that_have_finished() {
     Case::new(Event::Cancel).check();
 }
 

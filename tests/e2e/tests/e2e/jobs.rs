@@ -53,7 +53,7 @@ fn assert_merge(scratch: &Scratch, paths: &str, status: i32, message: &str) {
 }
 
 #[test]
-fn focus_in_the_source_fails_the_merge_as_it_fails_the_jobs() {
+fn slow_focus_in_the_source_fails_the_merge_as_it_fails_the_jobs() {
     let project = project("zoo-focused.test");
     for shard in ["1/2", "2/2"] {
         let _ =
@@ -67,7 +67,7 @@ fn focus_in_the_source_fails_the_merge_as_it_fails_the_jobs() {
 }
 
 #[test]
-fn the_newest_attempt_of_a_job_counts_whatever_made_it_fail() {
+fn slow_the_newest_attempt_of_a_job_counts_whatever_made_it_fail() {
     let project = project("quirks.test");
     prepare(project.path(), "cp -a source other-runner; touch file");
     let mut attempts = 0..;
@@ -113,7 +113,7 @@ fn create_passed_runs(scratch: &Scratch, names: &[&str]) {
 }
 
 #[test]
-fn a_run_that_fails_after_its_suite_has_passed_does_not_pass_a_merge() {
+fn slow_a_run_that_fails_after_its_suite_has_passed_does_not_pass_a_merge() {
     let project = project("quirks.test");
     create_passed_runs(&project, &["t"]);
     let run = "multibeam run --plain -f run.yaml --results jobs/t --report-dir reports";
@@ -124,7 +124,7 @@ fn a_run_that_fails_after_its_suite_has_passed_does_not_pass_a_merge() {
 }
 
 #[test]
-fn a_corrupted_byte_is_detected_in_a_directory_and_in_an_archive() {
+fn slow_a_corrupted_byte_is_detected_in_a_directory_and_in_an_archive() {
     let project = project("quirks.test");
     create_passed_runs(&project, &["t"]);
     let _ = sh(&project, "cd jobs/t/*/; sha256sum --check --strict checksums.sha256").expect(0);
@@ -166,7 +166,7 @@ fn start_blocked_merge(scratch: &Scratch, name: &str) -> (Program, File) {
 }
 
 #[test]
-fn two_merges_at_once_lose_no_durations_and_a_killed_one_leaves_nothing() {
+fn slow_two_merges_at_once_lose_no_durations_and_a_killed_one_leaves_nothing() {
     let scratch = Scratch::new();
     create_passed_runs(&scratch, &["first", "second"]);
     let entries = || fs::read_dir(scratch.path().join("results")).unwrap().count();

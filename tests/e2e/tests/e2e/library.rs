@@ -5,7 +5,7 @@ use std::path::Path;
 use multibeam_e2e::{Program, RunFile, Scratch, suites};
 
 #[test]
-fn the_example_runs_the_suite_of_the_demo_and_the_library_prints_nothing() {
+fn slow_the_example_runs_the_suite_of_the_demo_and_the_library_prints_nothing() {
     let scratch = Scratch::new();
     let file = RunFile::new(&suites::shaped(suites::KUBERNETES))
         .processes(3)

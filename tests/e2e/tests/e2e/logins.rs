@@ -56,7 +56,7 @@ fn excused_failures(suite: &GeneratedSuite) -> Vec<Value> {
 }
 
 #[test]
-fn specs_wait_while_the_credentials_are_refused() {
+fn slow_specs_wait_while_the_credentials_are_refused() {
     for (mark, next_token) in
         [(Some("Serial"), INITIAL_TOKEN), (Some("Serial"), "sesame-new"), (None, "sesame-new")]
     {
@@ -98,7 +98,7 @@ fn slow_a_process_that_loses_its_last_spec_runs_no_after_suite_with_the_old_toke
 }
 
 #[test]
-fn processes_are_restarted_if_the_token_is_replaced_without_a_gap() {
+fn slow_processes_are_restarted_if_the_token_is_replaced_without_a_gap() {
     let lab = Lab::new();
     let cluster = lab.cluster("a");
     let (suite, run) = start(&cluster, Some("Serial"), |file| file);
@@ -132,7 +132,7 @@ fn a_spec_that_fails_before_its_process_gets_the_new_token_runs_again() {
 }
 
 #[test]
-fn a_restart_for_a_new_token_keeps_the_failure_of_a_spec_that_is_cleaning_up() {
+fn slow_a_restart_for_a_new_token_keeps_the_failure_of_a_spec_that_is_cleaning_up() {
     let lab = Lab::new();
     let cluster = lab.cluster("a");
     let suite = GeneratedSuite::new(&[it("fails", &["once=stick"]), it("passes", &[])]);
@@ -200,7 +200,7 @@ fn a_run_that_gives_up_on_a_login_can_be_resumed() {
 }
 
 #[test]
-fn a_401_that_only_a_spec_gets_fails_the_spec() {
+fn slow_a_401_that_only_a_spec_gets_fails_the_spec() {
     let lab = Lab::new();
     let cluster = lab.cluster("a");
     let (suite, run) = start(&cluster, None, |file| file);
@@ -299,7 +299,7 @@ fn start_with_session(cluster: &Cluster<'_>, specs: &[Value]) -> (GeneratedSuite
 }
 
 #[test]
-fn a_401_that_the_plugin_mends_at_once_excuses_no_failure() {
+fn slow_a_401_that_the_plugin_mends_at_once_excuses_no_failure() {
     let lab = Lab::new();
     let cluster = lab.cluster("a");
     let (suite, run) = start_with_session(&cluster, &[it("is flaky", &["pause+fail", "pass"])]);
@@ -335,7 +335,7 @@ fn slow_a_session_that_ends_before_its_token_is_an_outage() {
 }
 
 #[test]
-fn many_failures_do_not_each_start_the_exec_plugin() {
+fn slow_many_failures_do_not_each_start_the_exec_plugin() {
     let lab = Lab::new();
     let cluster = lab.cluster("a");
     let specs =
@@ -350,7 +350,7 @@ fn many_failures_do_not_each_start_the_exec_plugin() {
 }
 
 #[test]
-fn a_check_of_the_plugin_does_not_hide_that_the_older_token_expires() {
+fn slow_a_check_of_the_plugin_does_not_hide_that_the_older_token_expires() {
     let lab = Lab::new();
     let cluster = lab.cluster("a");
     let specs = [it("fails", &["pause+fail"]), marked("Serial", it("waits", &["hang", "pass"]))];

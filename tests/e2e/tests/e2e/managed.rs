@@ -18,7 +18,7 @@ fn kubeconfig_flags(clusters: &[Cluster<'_>]) -> String {
 }
 
 #[test]
-fn builds_of_one_release_share_the_specs_only_if_a_run_file_says_so() {
+fn slow_builds_of_one_release_share_the_specs_only_if_a_run_file_says_so() {
     let lab = Lab::new();
     let clusters = [("east", 12), ("west", 13)].map(|(name, build)| {
         let cluster = lab.cluster(name);
@@ -107,7 +107,7 @@ fn initial_concurrency_line(names: &[&'static str], cpus: u32, labels: &Value) -
 }
 
 #[test]
-fn initial_concurrency_follows_the_cpus_that_nodes_really_have() {
+fn slow_initial_concurrency_follows_the_cpus_that_nodes_really_have() {
     let (kind, minikube) = (json!({}), json!({"minikube.k8s.io/name": "minikube"}));
     for (names, cpus, labels, limit) in [
         (&["a"][..], 32, &kind, 48),

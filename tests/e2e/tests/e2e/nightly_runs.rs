@@ -73,7 +73,7 @@ fn specs_that_start_skipping_themselves_are_named_with_their_reason() {
 }
 
 #[test]
-fn a_skip_filter_fails_the_strict_gate_but_a_focused_rerun_does_not() {
+fn slow_a_skip_filter_fails_the_strict_gate_but_a_focused_rerun_does_not() {
     let suite = suite(&["pass"], &["pass"]);
     suite.output(RUN, 0);
     suite.output(&format!("{RUN} --focus starts"), 0);
@@ -101,7 +101,7 @@ fn a_skip_filter_fails_the_strict_gate_but_a_focused_rerun_does_not() {
 }
 
 #[test]
-fn an_old_failure_fails_the_strict_gate_and_is_not_fixed_by_leaving_it_out() {
+fn slow_an_old_failure_fails_the_strict_gate_and_is_not_fixed_by_leaving_it_out() {
     let suite = suite(&["fail"], &["pass"]);
     for _ in 0..3 {
         suite.output(RUN, 1);
@@ -137,7 +137,7 @@ fn an_old_failure_fails_the_strict_gate_and_is_not_fixed_by_leaving_it_out() {
 }
 
 #[test]
-fn the_grid_says_what_has_changed_in_the_cluster() {
+fn slow_the_grid_says_what_has_changed_in_the_cluster() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");
     for (kernel, image, mode, fails) in
@@ -182,7 +182,7 @@ fn the_grid_says_what_has_changed_in_the_cluster() {
 }
 
 #[test]
-fn without_timing_history_a_kubernetes_run_samples_each_container_early() {
+fn slow_without_timing_history_a_kubernetes_run_samples_each_container_early() {
     let containers_of_first_ten = |title: &str| {
         let container = |name: &str| {
             let specs = (0..10).map(|number| it(&number.to_string(), &["pass"]));

@@ -66,7 +66,7 @@ fn assert_sessions(sessions: &Value) {
 }
 
 #[test]
-fn ginkgo_2_15_0() {
+fn slow_ginkgo_2_15_0() {
     check_zoo_results("2.15.0");
 }
 

@@ -143,7 +143,7 @@ fn the_example_of_the_manual_has_a_history() {
 }
 
 #[test]
-fn jobs_with_only_plugins_are_merged_with_their_snapshots() {
+fn slow_jobs_with_only_plugins_are_merged_with_their_snapshots() {
     let (lab, merge_scratch) = (Lab::new(), Scratch::new());
     let fixture = PluginFixture::new(&lab);
     let kubeconfig = fixture.cluster.kubeconfig.to_str().unwrap();
@@ -203,7 +203,7 @@ fn jobs_with_only_plugins_are_merged_with_their_snapshots() {
 }
 
 #[test]
-fn each_driver_and_format_runs_after_the_suite() {
+fn slow_each_driver_and_format_runs_after_the_suite() {
     let lab = Lab::new();
     let fixture = PluginFixture::new(&lab);
     let bench = r#"[ $NODE = other ] && f='<failure message="open"/>'
@@ -286,7 +286,7 @@ fn each_driver_and_format_runs_after_the_suite() {
 }
 
 #[test]
-fn the_reason_for_missing_plugin_results_is_reported() {
+fn slow_the_reason_for_missing_plugin_results_is_reported() {
     let lab = Lab::new();
     let fixture = PluginFixture::new(&lab);
     fixture.write_plugin(
@@ -336,7 +336,7 @@ fn the_reason_for_missing_plugin_results_is_reported() {
 }
 
 #[test]
-fn a_missing_image_or_an_endless_plugin_does_not_hang_the_run() {
+fn slow_a_missing_image_or_an_endless_plugin_does_not_hang_the_run() {
     let lab = Lab::new();
     let fixture = PluginFixture::new(&lab);
     fixture.write_plugin("endless", "Job", "raw", "sleep 1000", |_| {});
@@ -360,7 +360,7 @@ fn a_missing_image_or_an_endless_plugin_does_not_hang_the_run() {
 }
 
 #[test]
-fn a_deleted_pod_is_replaced_and_a_lost_node_is_named() {
+fn slow_a_deleted_pod_is_replaced_and_a_lost_node_is_named() {
     let lab = Lab::new();
     let fixture = PluginFixture::new(&lab);
     fixture.write_plugin("job", "Job", "junit", &after_file_exists("go", PASSING_SCRIPT), |_| {});
@@ -397,7 +397,7 @@ fn a_deleted_pod_is_replaced_and_a_lost_node_is_named() {
 }
 
 #[test]
-fn a_killed_run_takes_its_pods_over_and_gets_a_large_result_whole() {
+fn slow_a_killed_run_takes_its_pods_over_and_gets_a_large_result_whole() {
     let lab = Lab::new();
     let fixture = PluginFixture::new(&lab);
     let large = "head -c 13000000 /dev/urandom | tee $TEST/large > large; echo $PWD/large > done";
@@ -470,7 +470,7 @@ fn progress_is_shown() {
 }
 
 #[test]
-fn a_snapshot_has_no_secret_of_the_suite_or_a_plugin_under_any_name() {
+fn slow_a_snapshot_has_no_secret_of_the_suite_or_a_plugin_under_any_name() {
     let lab = Lab::new();
     let fixture = PluginFixture::new(&lab);
     fixture.write_plugin("p", "Job", "junit", PASSING_SCRIPT, |_| {});

@@ -86,7 +86,7 @@ fn slow_a_fault_ends_a_run_that_requires_a_ready_cluster() {
 }
 
 #[test]
-fn outside_of_conformance_the_checks_wait_for_a_failure() {
+fn slow_outside_of_conformance_the_checks_wait_for_a_failure() {
     let suite = suites::shaped(suites::KUBERNETES);
     for (focus, is_conformance) in [("should get a host IP", true), ("spec 00001 is never", false)]
     {
@@ -135,7 +135,7 @@ fn a_required_probe_that_cannot_run_is_reported() {
 }
 
 #[test]
-fn a_run_waits_for_a_node_that_is_starting_and_says_so() {
+fn slow_a_run_waits_for_a_node_that_is_starting_and_says_so() {
     let lab = Lab::new();
     let (cluster, polls) = (lab.cluster("west"), AtomicU32::new(0));
     let status = json!({"conditions": [{"type": "Ready", "status": "True"}]});

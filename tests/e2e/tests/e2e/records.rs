@@ -101,7 +101,7 @@ fn a_missing_file_is_recorded_and_a_mistake_without_targets_is_not() {
 }
 
 #[test]
-fn without_a_run_file_a_missing_suite_is_recorded_for_the_targets_of_the_previous_run() {
+fn slow_without_a_run_file_a_missing_suite_is_recorded_for_the_targets_of_the_previous_run() {
     let (suite, run) = (matrix(), "run --results history --suite");
     suite.output(&format!("{run} ./missing.test"), 3);
     assert!(!suite.scratch.path().join("history").exists());
@@ -118,7 +118,7 @@ fn without_a_run_file_a_missing_suite_is_recorded_for_the_targets_of_the_previou
 }
 
 #[test]
-fn a_failed_start_is_recorded_for_its_own_job() {
+fn slow_a_failed_start_is_recorded_for_its_own_job() {
     for names in [["--name first", "--name second"], ["", ""]] {
         let suite = matrix();
         let path = |name: &str| suite.scratch.path().join(name);
@@ -217,7 +217,7 @@ fn a_job_without_results_makes_a_merge_incomplete_until_it_is_tried_again() {
 }
 
 #[test]
-fn a_known_failure_that_starts_to_hang_or_to_crash_fails_the_gate() {
+fn slow_a_known_failure_that_starts_to_hang_or_to_crash_fails_the_gate() {
     // The job may have the known failures, or only the gate.
     for (behavior, job_has_notes) in [("hang", true), ("exit=7", false)] {
         let notes = "--notes known.txt";
@@ -242,7 +242,7 @@ fn a_known_failure_that_starts_to_hang_or_to_crash_fails_the_gate() {
 }
 
 #[test]
-fn the_cluster_table_of_a_merge_has_every_target() {
+fn slow_the_cluster_table_of_a_merge_has_every_target() {
     let suite = GeneratedSuite::new(&[it("mounts", &["pass"]), it("resizes", &["pass"])]);
     suite.run_file(|file| file.target("ceph", &["ceph"]).target("nfs", &["nfs"]));
     for job in ["ceph", "nfs --shard 1/2", "nfs --shard 2/2"] {
@@ -268,7 +268,7 @@ fn a_shard_that_did_not_start_is_replaced_by_its_retry() {
 }
 
 #[test]
-fn results_of_an_earlier_pipeline_do_not_count_for_a_cell() {
+fn slow_results_of_an_earlier_pipeline_do_not_count_for_a_cell() {
     for flags in ["", "--shard 1/1"] {
         let suite = matrix();
         let job = |pipeline: u32, cell: &str| {
@@ -293,7 +293,7 @@ fn results_of_an_earlier_pipeline_do_not_count_for_a_cell() {
 }
 
 #[test]
-fn archived_runs_give_the_same_verdict_as_their_directories() {
+fn slow_archived_runs_give_the_same_verdict_as_their_directories() {
     let suite = GeneratedSuite::new(&[]);
     for (night, (letters, status)) in
         [("P", 0), ("FP", 0), ("FP", 0), ("FP", 1)].into_iter().enumerate()
@@ -321,7 +321,7 @@ fn an_archive_that_cannot_be_read_does_not_pass() {
 }
 
 #[test]
-fn an_archived_run_that_was_killed_is_inconclusive() {
+fn slow_an_archived_run_that_was_killed_is_inconclusive() {
     let suite = GeneratedSuite::new(&[]);
     for (night, status) in [0, 2].into_iter().enumerate() {
         NightlyRun { is_killed: status == 2, ..NightlyRun::from_letters(&["P"]) }.run(&suite);
@@ -332,7 +332,7 @@ fn an_archived_run_that_was_killed_is_inconclusive() {
 }
 
 #[test]
-fn a_resume_without_an_id_refuses_only_a_run_that_was_replaced() {
+fn slow_a_resume_without_an_id_refuses_only_a_run_that_was_replaced() {
     let run = "run --suite ./s.test --label build=1 --report-dir reports";
     let relabelled = "run --suite ./s.test --label build=2";
     let (focused, other_job) =
@@ -367,7 +367,7 @@ fn a_resume_without_an_id_refuses_only_a_run_that_was_replaced() {
 }
 
 #[test]
-fn a_failure_of_another_cell_or_shard_does_not_replace_a_stopped_run() {
+fn slow_a_failure_of_another_cell_or_shard_does_not_replace_a_stopped_run() {
     for [stopped, failed] in [["--target ceph", "--target nfs"], ["--shard 1/1", ""]] {
         let suite = matrix();
         set_behavior(&suite, "", "pause");

@@ -47,7 +47,7 @@ fn read(directory: &Path, name: &str) -> String {
 }
 
 #[test]
-fn flags_replace_a_run_file_and_the_report_directory_gets_the_files_of_all_processes() {
+fn slow_flags_replace_a_run_file_and_the_report_directory_gets_the_files_of_all_processes() {
     let scratch = Scratch::new();
     writing_suite(&scratch);
     let line = "run --plain --suite ./writing.test --processes 2 --name nightly --label cni=none \
@@ -84,7 +84,7 @@ fn a_suite_without_the_flag_does_not_get_it() {
 }
 
 #[test]
-fn files_come_from_the_workers_of_services() {
+fn slow_files_come_from_the_workers_of_services() {
     let scratch = Scratch::new();
     let system = System::start(&scratch);
     let file = RunFile::new(&writing_suite(&scratch)).target("t", &["b"]);

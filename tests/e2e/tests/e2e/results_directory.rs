@@ -23,7 +23,7 @@ fn run_elsewhere(scratch: &Scratch, args: &[&str], results: Option<&str>) -> Pro
 }
 
 #[test]
-fn results_are_next_to_the_run_file_unless_a_directory_is_given() {
+fn slow_results_are_next_to_the_run_file_unless_a_directory_is_given() {
     let scratch = Scratch::new();
     for name in ["here", "there"] {
         fs::create_dir(scratch.path().join(name)).unwrap();
@@ -58,7 +58,7 @@ fn results_are_next_to_the_run_file_unless_a_directory_is_given() {
 }
 
 #[test]
-fn a_file_cannot_be_the_results_directory() {
+fn slow_a_file_cannot_be_the_results_directory() {
     let scratch = Scratch::new();
     let file = scratch.run_file("run.yaml", one_spec_run());
     let file = file.to_str().unwrap();
@@ -71,7 +71,7 @@ fn a_file_cannot_be_the_results_directory() {
 }
 
 #[test]
-fn a_renamed_directory_causes_no_panic() {
+fn slow_a_renamed_directory_causes_no_panic() {
     let scratch = Scratch::new();
     let (output, results) = scratch.run_to_end(one_spec_run());
     let _ = output.expect(0);
@@ -88,7 +88,7 @@ fn a_renamed_directory_causes_no_panic() {
 }
 
 #[test]
-fn a_run_under_way_cannot_be_resumed() {
+fn slow_a_run_under_way_cannot_be_resumed() {
     let scratch = Scratch::new();
     let file = scratch.run_file("run.yaml", one_spec_run().env("ZOO_HANG_POLITE", "1"));
     let program = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
@@ -100,7 +100,7 @@ fn a_run_under_way_cannot_be_resumed() {
 }
 
 #[test]
-fn results_that_cannot_be_written_can_go_elsewhere() {
+fn slow_results_that_cannot_be_written_can_go_elsewhere() {
     let scratch = Scratch::new();
     let file = scratch.run_file("run.yaml", one_spec_run().env("ZOO_HANG_POLITE", "1"));
     let program = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);

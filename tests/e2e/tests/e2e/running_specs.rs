@@ -49,7 +49,7 @@ fn a_running_spec_shows_its_step_and_its_output_without_secrets() {
 }
 
 #[test]
-fn a_running_spec_on_services_shows_its_progress() {
+fn slow_a_running_spec_on_services_shows_its_progress() {
     let suite = suite();
     let services = PlainServices::start(&suite.scratch, &[("east", 2)]);
     let run = suite.start_paused(&format!("run -f run.yaml {}", services.flags));

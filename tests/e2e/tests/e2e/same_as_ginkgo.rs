@@ -12,7 +12,7 @@ const TARGETS: [(&str, [&str; 2]); 3] =
     [("one", ["one-a", "one-b"]), ("two", ["two-a", "two-b"]), ("three", ["three-a", "three-b"])];
 
 #[test]
-fn as_ginkgo_of_the_newest_kubernetes() {
+fn slow_as_ginkgo_of_the_newest_kubernetes() {
     assert_same_as_ginkgo(suites::KUBERNETES);
 }
 

@@ -68,7 +68,7 @@ fn files_with_secrets(directory: &Path, secrets: &[&str]) -> Vec<PathBuf> {
 }
 
 #[test]
-fn planted_secrets_are_nowhere() {
+fn slow_planted_secrets_are_nowhere() {
     let (lab, scratch, collector) = (Lab::new(), Scratch::new(), Collector::start());
     let temporary = scratch.path().join("tmp");
     for directory in ["own", "tmp"] {
@@ -157,7 +157,7 @@ fn secrets_that_a_suite_prints_are_redacted() {
 }
 
 #[test]
-fn credentials_left_by_an_earlier_version_are_removed_once() {
+fn slow_credentials_left_by_an_earlier_version_are_removed_once() {
     let scratch = Scratch::new();
     let (_, results) = scratch.run_to_end(zoo(suites::KUBERNETES).target("t", &["a"]));
     let hidden = results.path().join(".multibeam");
@@ -225,14 +225,14 @@ fn an_archive_is_kept_intact_or_left_out_with_a_warning() {
 }
 
 #[test]
-fn each_line_of_a_secret_and_the_password_of_a_url_are_redacted() {
+fn slow_each_line_of_a_secret_and_the_password_of_a_url_are_redacted() {
     let key = "FirstLineOfAKey1\nSecondLineOfAKey2\n";
     plan(key, "failed", &[(key, &["indented"], "end"), (key, &["crlf"], "writer")]).check(None);
     plan("db://me:Swordfish99@db/x", "failed", &[("Swordfish99", &[], "end")]).check(None);
 }
 
 #[test]
-fn no_unredacted_file_stays_in_the_results_even_after_a_stop() {
+fn slow_no_unredacted_file_stays_in_the_results_even_after_a_stop() {
     let secret = "Swordfish99";
     for stop in [None, Some(Signal::SIGINT), Some(Signal::SIGKILL)] {
         let state = if stop.is_some() { "waits" } else { "passed" };
@@ -249,7 +249,7 @@ fn no_unredacted_file_stays_in_the_results_even_after_a_stop() {
 }
 
 #[test]
-fn the_credentials_of_a_kubeconfig_are_secrets() {
+fn slow_the_credentials_of_a_kubeconfig_are_secrets() {
     let lab = Lab::new();
     let mut cluster = lab.cluster("a");
     let outputs = [("sesame-open", &[][..], "end"), ("sesame-open", &["base64+1"], "a.json")];

@@ -45,7 +45,7 @@ fn pause(scratch: &Scratch, program: &Program, until: impl Fn() -> bool) {
 }
 
 #[test]
-fn scripts_get_a_last_event_and_a_verdict_of_a_stopped_run() {
+fn slow_scripts_get_a_last_event_and_a_verdict_of_a_stopped_run() {
     let scratch = Scratch::new();
     let program = start_with(&scratch, scratch.gated(file()));
     let attached = scratch.start(["attach", "--json"]);
@@ -72,7 +72,7 @@ fn scripts_get_a_last_event_and_a_verdict_of_a_stopped_run() {
 }
 
 #[test]
-fn one_of_two_resumes_continues_and_the_other_is_refused() {
+fn slow_one_of_two_resumes_continues_and_the_other_is_refused() {
     let scratch = Scratch::new();
     stop(start_with(&scratch, scratch.gated(file())));
     let run = scratch.results().run();
@@ -87,7 +87,7 @@ fn one_of_two_resumes_continues_and_the_other_is_refused() {
 }
 
 #[test]
-fn the_embedded_worker_joins_again_after_a_pause() {
+fn slow_the_embedded_worker_joins_again_after_a_pause() {
     let scratch = Scratch::new();
     let program = start_with(&scratch, scratch.gated(file()));
     // The coordinator declares a worker lost one heartbeat plus a tenth of the lease after the lease expires. It is
@@ -112,7 +112,7 @@ fn slow_a_remote_worker_joins_again_after_a_pause() {
 }
 
 #[test]
-fn read_only_results_can_be_read() {
+fn slow_read_only_results_can_be_read() {
     let scratch = Scratch::new();
     let program = start(&scratch);
     wait_for("a result", || program.stdout().contains("spec-done").then_some(()));

@@ -134,7 +134,7 @@ fn slow_failed_tests_are_found_where_scripts_look() {
 }
 
 #[test]
-fn a_run_that_does_not_reach_its_end_never_seems_to_have_passed() {
+fn slow_a_run_that_does_not_reach_its_end_never_seems_to_have_passed() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let scratch = scratch_with_tools(&east);
@@ -159,7 +159,7 @@ fn a_run_that_does_not_reach_its_end_never_seems_to_have_passed() {
 }
 
 #[test]
-fn a_script_follows_a_run_of_its_own_plugin() {
+fn slow_a_script_follows_a_run_of_its_own_plugin() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let scratch = scratch_with_tools(&east);
@@ -200,7 +200,7 @@ fn a_script_follows_a_run_of_its_own_plugin() {
 }
 
 #[test]
-fn a_full_disk_does_not_truncate_files_retrieved_earlier() {
+fn slow_a_full_disk_does_not_truncate_files_retrieved_earlier() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let scratch = scratch_with_tools(&east);
@@ -222,7 +222,7 @@ fn a_full_disk_does_not_truncate_files_retrieved_earlier() {
 }
 
 #[test]
-fn a_wait_with_closed_output_exits_with_a_failure() {
+fn slow_a_wait_with_closed_output_exits_with_a_failure() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let script = "
@@ -236,7 +236,7 @@ fn a_wait_with_closed_output_exits_with_a_failure() {
 }
 
 #[test]
-fn a_log_with_closed_output_exits_before_its_run_ends() {
+fn slow_a_log_with_closed_output_exits_before_its_run_ends() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let script = "

@@ -92,7 +92,7 @@ fn check_stop_and_resume(suite: &GeneratedSuite, stop: impl FnOnce(&GeneratedSui
 }
 
 #[test]
-fn the_command_stops_several_workers() {
+fn slow_the_command_stops_several_workers() {
     let target = json!({"name": "t", "clusters": [{"name": "a", "workers": 2}]});
     check_stop_and_resume(&suite(&["tidy"], |file| file.target_json(target)), |suite, _| {
         drop(suite.output("stop", 0))
@@ -100,7 +100,7 @@ fn the_command_stops_several_workers() {
 }
 
 #[test]
-fn a_ctrl_c_that_arrives_twice_counts_once() {
+fn slow_a_ctrl_c_that_arrives_twice_counts_once() {
     check_stop_and_resume(&suite(&["tidy"], local_target), |_, run| {
         // The kernel would merge two equal signals.
         SignalScope::Group.send(run, SIGINT);
@@ -109,14 +109,14 @@ fn a_ctrl_c_that_arrives_twice_counts_once() {
 }
 
 #[test]
-fn every_process_gets_sigterm() {
+fn slow_every_process_gets_sigterm() {
     for scope in [SignalScope::Tree, SignalScope::TreeFromBelow] {
         check_stop_and_resume(&suite(&["tidy"], local_target), |_, run| scope.send(run, SIGTERM));
     }
 }
 
 #[test]
-fn the_guards_get_sigterm_but_not_the_suite() {
+fn slow_the_guards_get_sigterm_but_not_the_suite() {
     check_stop_and_resume(&suite(&["tidy"], local_target), |suite, run| {
         processes::guards(suite.scratch.path()).iter().for_each(|guard| guard.signal(SIGTERM));
         run.signal(SIGTERM);
@@ -124,7 +124,7 @@ fn the_guards_get_sigterm_but_not_the_suite() {
 }
 
 #[test]
-fn a_suite_in_pods_is_torn_down() {
+fn slow_a_suite_in_pods_is_torn_down() {
     let lab = Lab::new();
     let cluster = lab.cluster("a");
     cluster.server.run_pods();
@@ -140,7 +140,7 @@ fn a_suite_in_pods_is_torn_down() {
 }
 
 #[test]
-fn a_service_tears_down_only_what_no_other_worker_uses() {
+fn slow_a_service_tears_down_only_what_no_other_worker_uses() {
     let suite = suite(&["tidy"], local_target);
     let system = System::without_workers(&suite.scratch);
     let worker = |data| system.worker_with("a", "a", data, &["--processes", "1"]);
@@ -158,7 +158,7 @@ fn a_service_tears_down_only_what_no_other_worker_uses() {
 }
 
 #[test]
-fn a_second_ctrl_c_cancels_and_still_tears_down() {
+fn slow_a_second_ctrl_c_cancels_and_still_tears_down() {
     let suite = suite(&["pause+tidy"], local_target);
     let run = start(&suite);
     run.signal(SIGINT);
@@ -173,7 +173,7 @@ fn a_second_ctrl_c_cancels_and_still_tears_down() {
 }
 
 #[test]
-fn a_later_sigterm_or_the_time_limit_cuts_the_clean_up_short() {
+fn slow_a_later_sigterm_or_the_time_limit_cuts_the_clean_up_short() {
     for grace in ["1h", "3s"] {
         let suite = suite(&["hang", "hang", "pass"], |file| {
             local_target(file).set(&["limits", "grace"], grace)
@@ -192,7 +192,7 @@ fn a_later_sigterm_or_the_time_limit_cuts_the_clean_up_short() {
 }
 
 #[test]
-fn a_before_suite_that_hangs_is_reported_until_the_resume() {
+fn slow_a_before_suite_that_hangs_is_reported_until_the_resume() {
     let suite = GeneratedSuite::new(&[
         node("BeforeSuite", &["step=creating machines+pause", "pass"]),
         it("works", &[]),

@@ -23,7 +23,7 @@ fn with_known_failure(other_behavior: &str) -> GeneratedSuite {
 }
 
 #[test]
-fn a_resume_detects_a_failure_that_the_stop_masked() {
+fn slow_a_resume_detects_a_failure_that_the_stop_masked() {
     for (signal, behavior, status) in
         [(Signal::SIGINT, "leak", 1), (Signal::SIGKILL, "leak", 1), (Signal::SIGINT, "pass", 0)]
     {
@@ -93,7 +93,7 @@ fn a_merge_reports_a_job_that_did_not_check_test_main() {
 }
 
 #[test]
-fn on_services_the_status_and_the_files_report_an_unchecked_test_main() {
+fn slow_on_services_the_status_and_the_files_report_an_unchecked_test_main() {
     let suite = with_known_failure("pass");
     suite.run_file(|file| file.target("t", &["b"]).set(&["notes"], "known.txt"));
     let system = System::start(&suite.scratch);

@@ -4,7 +4,7 @@ use multibeam_e2e::{Scratch, suites, zoo};
 use serde_json::{Value, json};
 
 #[test]
-fn no_command_of_a_suite_reaches_a_runner() {
+fn slow_no_command_of_a_suite_reaches_a_runner() {
     let scratch = Scratch::new();
     // A spec fails, because it cannot create this file, and names it.
     let hostile_path = "/none/a\n::error::b ##[error]c\n ::stop-commands::d ##vso[task.complete] section_start:1:e";

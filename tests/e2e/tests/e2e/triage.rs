@@ -82,7 +82,7 @@ fn job_summary(scratch: &Scratch, run: &Results) -> String {
 }
 
 #[test]
-fn failed_specs_run_again_alone_on_their_cluster_and_change_no_result() {
+fn slow_failed_specs_run_again_alone_on_their_cluster_and_change_no_result() {
     let scratch = Scratch::new();
     scratch.run_file("run.yaml", three_specs(&scratch).target("t", &["a", "b"]));
     let (printed, run) = new_run(&scratch, "run -f run.yaml --confirm-failures", 1);

@@ -106,7 +106,7 @@ fn a_hung_before_suite_holds_nothing_up(on_services: bool) {
 }
 
 #[test]
-fn a_cluster_that_skips_everything() {
+fn slow_a_cluster_that_skips_everything() {
     skips_hide_no_failure(false);
 }
 
@@ -147,7 +147,7 @@ fn slow_a_bug_that_fails_everywhere_sets_no_cluster_aside() {
 }
 
 #[test]
-fn a_run_frees_a_cluster_while_it_waits_for_a_worker_of_another() {
+fn slow_a_run_frees_a_cluster_while_it_waits_for_a_worker_of_another() {
     let suite = GeneratedSuite::new(&[it("works", &["pass"])]);
     let system = System::without_workers(&suite.scratch);
     let _worker = system.worker("a", "a", "data");

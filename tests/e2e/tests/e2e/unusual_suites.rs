@@ -27,7 +27,7 @@ fn failed_processes(results: &Results, target: &str) -> Vec<Value> {
 }
 
 #[test]
-fn a_process_that_fails_outside_of_its_specs_fails_its_target() {
+fn slow_a_process_that_fails_outside_of_its_specs_fails_its_target() {
     let scratch = Scratch::new();
     let cases = [
         ("test", "failed after its suite was over (exit status 1)", "something is left behind"),
@@ -77,7 +77,7 @@ fn assert_process_failure_is_kept(results: &Results) {
 }
 
 #[test]
-fn a_resume_does_not_forget_a_failed_process() {
+fn slow_a_resume_does_not_forget_a_failed_process() {
     let scratch = Scratch::new();
     let path = scratch.run_file("run.yaml", fails_early(&scratch).target("t", &["a"]));
     let program = scratch.start(["run", "--plain", "-f", path.to_str().unwrap()]);
@@ -91,7 +91,7 @@ fn a_resume_does_not_forget_a_failed_process() {
 }
 
 #[test]
-fn a_takeover_does_not_forget_a_failed_process() {
+fn slow_a_takeover_does_not_forget_a_failed_process() {
     let scratch = Scratch::new();
     let mut system = System::with_coordinators(&scratch, 2);
     let run = system.submit(fails_early(&scratch).target("t", &["b"]));
@@ -106,7 +106,7 @@ fn a_takeover_does_not_forget_a_failed_process() {
 }
 
 #[test]
-fn a_suite_that_skips_itself_has_not_failed_but_certifies_nothing() {
+fn slow_a_suite_that_skips_itself_has_not_failed_but_certifies_nothing() {
     let quirks = ["skip", "skip-everywhere"];
     for certified in [false, true] {
         let scratch = Scratch::new();
@@ -132,7 +132,7 @@ fn a_suite_that_skips_itself_has_not_failed_but_certifies_nothing() {
 }
 
 #[test]
-fn a_process_with_another_suite_is_refused_at_once() {
+fn slow_a_process_with_another_suite_is_refused_at_once() {
     let scratch = Scratch::new();
     let cases = [
         ("uneven", "has 8 specs instead of 7"),

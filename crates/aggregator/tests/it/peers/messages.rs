@@ -115,7 +115,7 @@ async fn messages_flow_again_after_a_partition_and_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_silent_partition_is_detected() {
+async fn slow_a_silent_partition_is_detected() {
     let (mut a, mut b) = (member(1), member(2));
     let proxy = Proxy::in_front_of(&b.address).await;
     a.set_members(&[(2, &proxy.address)]);
@@ -125,7 +125,7 @@ async fn a_silent_partition_is_detected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn dead_members_do_not_delay_the_others() {
+async fn slow_dead_members_do_not_delay_the_others() {
     let (mut a, mut b, c) = (member(1), member(2), member(3));
     let silent = Proxy::in_front_of(&c.address).await;
     silent.set(Mode::Silent);

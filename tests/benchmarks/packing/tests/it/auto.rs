@@ -51,7 +51,7 @@ fn a_spec_of_unknown_duration_starts_early() {
 }
 
 #[test]
-fn the_time_left_is_close_to_the_true_one_in_a_replay() {
+fn slow_the_time_left_is_close_to_the_true_one_in_a_replay() {
     // README.md says where the errors come from.
     let cases = [
         (1, None, 0.15),
@@ -69,7 +69,7 @@ fn the_time_left_is_close_to_the_true_one_in_a_replay() {
 }
 
 #[test]
-fn nothing_fails_on_clusters_that_slow_down() {
+fn slow_nothing_fails_on_clusters_that_slow_down() {
     for (name, world) in WORLDS {
         let [auto, four, many] =
             [None, Some(4), Some(25)].map(|processes| World { processes, ..world }.run(1));

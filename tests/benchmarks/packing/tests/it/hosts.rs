@@ -51,7 +51,7 @@ fn three_clusters_on_a_host_run_no_more_at_once_than_one() {
 }
 
 #[test]
-fn on_a_large_host_clusters_lose_nothing_by_sharing_it() {
+fn slow_on_a_large_host_clusters_lose_nothing_by_sharing_it() {
     for clusters in [2, 3] {
         let shared = plan(&RealRun::on_one_host(clusters, 8 * clusters)).end();
         let apart = plan(&RealRun::new(clusters, None)).end();

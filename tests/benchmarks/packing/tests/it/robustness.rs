@@ -34,7 +34,7 @@ fn a_common_factor_does_not_matter() {
 /// The bounds are loose, because no schedule can know everything: the longest serial group takes as long as
 /// the whole run on four clusters should.
 #[test]
-fn estimates_off_by_three_cost_little() {
+fn slow_estimates_off_by_three_cost_little() {
     let truth = conformance::plan();
     for (clusters, slots, at_most) in [(1, 8, 1.03), (3, 8, 1.45), (4, 16, 1.6)] {
         let mut all: Vec<f64> = (0..9)

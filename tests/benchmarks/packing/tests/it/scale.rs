@@ -5,7 +5,7 @@ use multibeam_packing::cost;
 
 /// 1,000 workers with eight processes each on ten clusters. The benchmark binary simulates the same with 100,000 specs.
 #[test]
-fn eight_thousand_processes_are_kept_busy() {
+fn slow_eight_thousand_processes_are_kept_busy() {
     let scenario = cost::instance(10, 800, 32_000);
     let simulated = simulate(&scenario, &ActualDurations::new()).expect("it ends");
     let plan = &scenario.targets[0].plan;
@@ -20,7 +20,7 @@ fn eight_thousand_processes_are_kept_busy() {
 /// A full pass costs more with more processes, so it has to come less often. Otherwise the cost of a run would
 /// grow with the square of its size.
 #[test]
-fn full_passes_are_rarer_with_many_processes() {
+fn slow_full_passes_are_rarer_with_many_processes() {
     let full_pass_share = |slots, groups| {
         let inputs = cost::inputs(1, slots, groups);
         cost::replay(1, slots, groups, &inputs) as f64 / inputs.len() as f64

@@ -39,7 +39,7 @@ fn assert_finished(before: &Results, after: &Results) {
 }
 
 #[test]
-fn results() {
+fn slow_results() {
     for stored in every_release() {
         stored.assert_runs("results", &[]);
         let history =
@@ -64,7 +64,7 @@ fn results() {
 }
 
 #[test]
-fn a_stopped_run_and_coverage() {
+fn slow_a_stopped_run_and_coverage() {
     for stored in releases_since("0.2.0") {
         let location = ["--results", "stopped"];
         stored.assert_runs("stopped", &location);
@@ -100,7 +100,7 @@ fn assert_resumes(stored: &StoredReleaseData, dir: &str, variables: &[(&str, &st
 }
 
 #[test]
-fn a_run_with_automatic_processes() {
+fn slow_a_run_with_automatic_processes() {
     for stored in releases_since("0.3.0") {
         assert_resumes(&stored, "auto", &[]);
     }
@@ -108,7 +108,7 @@ fn a_run_with_automatic_processes() {
 
 /// The suite fails unless it gets both secrets.
 #[test]
-fn a_run_with_secrets_and_a_report_directory() {
+fn slow_a_run_with_secrets_and_a_report_directory() {
     const SECRETS: [(&str, &str); 2] =
         [("DB_PASSWORD", "dummy-password-not-real"), ("api-token", "dummy-token-not-real")];
     for (with_key, without_key) in releases_since("0.3.0").into_iter().zip(releases_since("0.3.0"))
@@ -133,7 +133,7 @@ fn a_run_with_secrets_and_a_report_directory() {
 }
 
 #[test]
-fn shards_a_merged_run_and_durations() {
+fn slow_shards_a_merged_run_and_durations() {
     for stored in releases_since("0.3.0") {
         for dir in ["shards/1", "shards/2"] {
             stored.assert_runs(dir, &["--results", dir]);
@@ -174,7 +174,7 @@ fn shards_a_merged_run_and_durations() {
 }
 
 #[test]
-fn evidence_a_plugin_and_a_snapshot_of_a_real_cluster() {
+fn slow_evidence_a_plugin_and_a_snapshot_of_a_real_cluster() {
     let stored = releases_since("0.3.0").remove(0);
     stored.unpack("real-cluster.tar.zst");
     let results_args = ["--results", "real-cluster"];
@@ -213,7 +213,7 @@ fn files() {
 }
 
 #[test]
-fn a_ledger_of_one() {
+fn slow_a_ledger_of_one() {
     for stored in every_release() {
         let checked = stored.json(&["aggregator", "check", "--json", "ledger"]);
         assert_eq!(checked["sound"], true, "{checked}");

@@ -104,7 +104,7 @@ fn progress_reports_come_while_the_spec_runs() {
 }
 
 #[test]
-fn fail_fast_and_abort_interrupt_the_other_process() {
+fn slow_fail_fast_and_abort_interrupt_the_other_process() {
     for (quirk, flag) in [("fails-beside", "--fail-fast"), ("aborts-beside", "")] {
         for mode in [PARALLEL, ENGINE] {
             let (project, output) = run(quirk, &format!("{mode} {flag} --focus=Runner"));
@@ -119,7 +119,7 @@ fn fail_fast_and_abort_interrupt_the_other_process() {
 }
 
 #[test]
-fn reporting_nodes_see_specs_that_do_not_run_and_can_fail_for_them() {
+fn slow_reporting_nodes_see_specs_that_do_not_run_and_can_fail_for_them() {
     for (quirk, status) in [("pending", 0), ("pending-fails", 1)] {
         for mode in [PARALLEL, ENGINE] {
             let (project, output) = run(quirk, &format!("{mode} --skip=left.out"));
@@ -136,7 +136,7 @@ fn reporting_nodes_see_specs_that_do_not_run_and_can_fail_for_them() {
 }
 
 #[test]
-fn timings_of_a_suite_that_has_changed_lose_no_spec() {
+fn slow_timings_of_a_suite_that_has_changed_lose_no_spec() {
     let project = project(suites::KUBERNETES);
     for (seed, quirk) in ["long", "long", "long-regrouped", "long"].into_iter().enumerate() {
         project.write("notes", "");
@@ -221,7 +221,7 @@ fn no_process_outlives_a_killed_command() {
 }
 
 #[test]
-fn on_a_terminal_the_console_has_ginkgos_lines_and_colours() {
+fn slow_on_a_terminal_the_console_has_ginkgos_lines_and_colours() {
     let project = project(suites::NEWEST);
     for flags in ["", "-vv"] {
         let [theirs, ours] = [suites::built(suites::NEWEST, "ginkgo"), "tools/ginkgo".into()].map(|program| {
@@ -239,7 +239,7 @@ fn on_a_terminal_the_console_has_ginkgos_lines_and_colours() {
 }
 
 #[test]
-fn require_suite_fails_whatever_is_printed_around_gos_warning() {
+fn slow_require_suite_fails_whatever_is_printed_around_gos_warning() {
     let project = project(suites::NEWEST);
     let empty = r#"./quirks.test -test.run=none "$@""#;
     for script in [format!("printf 'setting up... '; {empty}"), format!("{empty}; seq 200000")] {

@@ -47,7 +47,7 @@ fn go_mod_selects_the_version_and_the_ginkgo_to_delegate_to() {
 }
 
 #[test]
-fn merge_adds_up_the_coverage_of_the_last_attempt_of_each_shard() {
+fn slow_merge_adds_up_the_coverage_of_the_last_attempt_of_each_shard() {
     let project = project(suites::NEWEST);
     let _ = start(&project, "--procs=2 --coverprofile=whole.out bin/covered.test").wait().expect(0);
     for shard in [1, 2, 2] {
@@ -85,7 +85,7 @@ fn the_old_profile_of_a_package_that_does_not_run_is_left_out() {
 }
 
 #[test]
-fn merge_has_the_coverage_of_a_command_without_a_run() {
+fn slow_merge_has_the_coverage_of_a_command_without_a_run() {
     let project = project(suites::NEWEST);
     project.write("pkg/broken/x_test.go", "package plain");
     let script = r#"printf 'mode: count\nplain.go:1.1,2.2 1 %s\n' "$COUNT" > "${1#*=}""#;

@@ -13,7 +13,7 @@ const ENGINE: &str = "MULTIBEAM_RESULTS=results multibeam ginkgo";
 const RUN: &str = "multibeam run --suite unit/unit.test --processes 1";
 
 #[test]
-fn the_binary_is_built_in_its_package_even_while_another_command_runs() {
+fn slow_the_binary_is_built_in_its_package_even_while_another_command_runs() {
     let module = Witness::new(suites::NEWEST);
     let first = Program::start(module.script("WITNESS=waits exec multibeam ginkgo unit"));
     first.wait_for_output("waiting");
@@ -23,7 +23,7 @@ fn the_binary_is_built_in_its_package_even_while_another_command_runs() {
 }
 
 #[test]
-fn a_read_only_package_runs_and_finds_its_files() {
+fn slow_a_read_only_package_runs_and_finds_its_files() {
     let script = "chmod a-w unit; trap 'chmod u+w unit' EXIT
         [ $UID != 0 ] || as_user='setpriv --inh-caps=-dac_override --bounding-set=-dac_override'
         WITNESS=beside-program $as_user multibeam ginkgo --junit-report=r.xml unit; grep 'does its task' r.xml";
@@ -33,7 +33,7 @@ fn a_read_only_package_runs_and_finds_its_files() {
 }
 
 #[test]
-fn a_suite_gets_only_the_requested_report_flags() {
+fn slow_a_suite_gets_only_the_requested_report_flags() {
     let module = Witness::built(suites::NEWEST);
     for mode in [SINGLE, PARALLEL, ENGINE] {
         let script = format!(
@@ -55,7 +55,7 @@ fn a_suite_gets_only_the_requested_report_flags() {
 }
 
 #[test]
-fn a_masked_value_is_hidden_by_the_runner_or_by_us() {
+fn slow_a_masked_value_is_hidden_by_the_runner_or_by_us() {
     let module = Witness::built(suites::NEWEST);
     let is_clean = |text: &str| {
         text.contains("with [redacted] or [redacted]")
@@ -81,7 +81,7 @@ fn a_masked_value_is_hidden_by_the_runner_or_by_us() {
 }
 
 #[test]
-fn no_output_is_lost() {
+fn slow_no_output_is_lost() {
     let module = Witness::built(suites::NEWEST);
     let lines =
         [SINGLE, PARALLEL, ENGINE].map(|mode| (format!("WITNESS=floods {mode} unit/unit.test"), 1));
@@ -114,7 +114,7 @@ fn no_output_is_lost() {
 }
 
 #[test]
-fn a_closed_output_pipe_ends_the_command_with_a_failure() {
+fn slow_a_closed_output_pipe_ends_the_command_with_a_failure() {
     let module = Witness::built(suites::NEWEST);
     for mode in [SINGLE, PARALLEL, ENGINE] {
         let _ =
@@ -134,7 +134,7 @@ fn a_closed_output_pipe_ends_the_command_with_a_failure() {
 }
 
 #[test]
-fn the_command_line_is_interpreted_as_by_the_projects_ginkgo_version() {
+fn slow_the_command_line_is_interpreted_as_by_the_projects_ginkgo_version() {
     let module = Witness::new(suites::VERSIONS[0]);
     let script = "mkdir e2e; echo broken > e2e/x_test.go
         multibeam ginkgo -r --coverprofile=./c.out '' ./unit --focus nothing; test -s c.out";

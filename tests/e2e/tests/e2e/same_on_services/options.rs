@@ -46,7 +46,7 @@ fn assert_has(text: &str, part: &str) {
 }
 
 #[test]
-fn a_prefix_of_an_id_is_enough() {
+fn slow_a_prefix_of_an_id_is_enough() {
     let fixture = SuiteOnServices::new(&[it("waits", &["fail", "pause+hang", "pass"])]);
     let first = fixture.detach("");
     fixture.output(&format!("attach {}", &first[..10]), 1);
@@ -73,7 +73,7 @@ fn a_prefix_of_an_id_is_enough() {
 }
 
 #[test]
-fn options_that_services_do_not_support_are_named() {
+fn slow_options_that_services_do_not_support_are_named() {
     let fixture = SuiteOnServices::new(&[it("works", &["pass"])]);
     fixture.suite.scratch.write("plugin.yaml", "");
     for (flags, name) in [
@@ -111,7 +111,7 @@ fn options_that_services_do_not_support_are_named() {
 }
 
 #[test]
-fn failures_of_a_detached_run_are_confirmed_with_no_client_attached() {
+fn slow_failures_of_a_detached_run_are_confirmed_with_no_client_attached() {
     let fixture = SuiteOnServices::new(&[
         ordered("A basket", &[it("is filled", &["pass"]), it("is paid", &["fail"])]),
         it("wavers", &["fail", "pass"]),
@@ -142,7 +142,7 @@ fn failures_of_a_detached_run_are_confirmed_with_no_client_attached() {
 }
 
 #[test]
-fn a_resume_with_other_known_failures_reads_the_retries_of_the_coordinator() {
+fn slow_a_resume_with_other_known_failures_reads_the_retries_of_the_coordinator() {
     let fixture = SuiteOnServices::new(&[
         it("breaks", &["fail"]),
         it("wavers", &["fail", "pass"]),
@@ -173,7 +173,7 @@ fn a_resume_with_other_known_failures_reads_the_retries_of_the_coordinator() {
 }
 
 #[test]
-fn a_retry_that_runs_out_of_time_has_not_failed() {
+fn slow_a_retry_that_runs_out_of_time_has_not_failed() {
     let fixture = SuiteOnServices::new(&[it("hangs later", &["fail", "hang"])]);
     let output = fixture.output("run -f run.yaml --confirm-failures --confirm-timeout 3s", 1);
     assert_has(&output, "no result alone: out of time");
@@ -181,7 +181,7 @@ fn a_retry_that_runs_out_of_time_has_not_failed() {
 }
 
 #[test]
-fn rounds_of_a_detached_run_are_counted() {
+fn slow_rounds_of_a_detached_run_are_counted() {
     let fixture = SuiteOnServices::new(&[it("wavers", &["fail", "pass"])]);
     fixture.detach("--repeat 3");
     assert_has(&fixture.output("attach", 1), "flaky, failed 1 of 3");

@@ -21,7 +21,7 @@ fn wait_for_exit_status(address: &str, name: &str, status: Option<u64>) {
 }
 
 #[test]
-fn the_gate_and_the_metrics_of_a_name_follow_only_its_runs() {
+fn slow_the_gate_and_the_metrics_of_a_name_follow_only_its_runs() {
     let suite = GeneratedSuite::new(&[it("known", &["fail"]), it("new", &["pass", "fail"])]);
     let scratch = &suite.scratch;
     let mut system = System::without_workers(scratch);
@@ -63,7 +63,7 @@ fn the_gate_and_the_metrics_of_a_name_follow_only_its_runs() {
 }
 
 #[test]
-fn a_run_without_clusters_uses_those_of_the_site() {
+fn slow_a_run_without_clusters_uses_those_of_the_site() {
     let (suite, lab) = (GeneratedSuite::new(&[it("passes", &["pass"])]), Lab::new());
     let (scratch, hub) = (&suite.scratch, lab.cluster("hub"));
     let mut system = System::without_workers(scratch);

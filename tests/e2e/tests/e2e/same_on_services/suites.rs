@@ -27,7 +27,7 @@ fn create_fake_release(scratch: &Scratch, name: &str) {
 }
 
 #[test]
-fn a_worker_asks_for_the_release_that_its_cluster_has_at_each_run() {
+fn slow_a_worker_asks_for_the_release_that_its_cluster_has_at_each_run() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let mut first = lab.cluster("a");
     let install = |kubeconfig: &Path| {
@@ -64,7 +64,7 @@ fn a_worker_asks_for_the_release_that_its_cluster_has_at_each_run() {
 }
 
 #[test]
-fn workers_with_the_suite_at_different_paths_serve_one_target_and_check_its_cluster() {
+fn slow_workers_with_the_suite_at_different_paths_serve_one_target_and_check_its_cluster() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("a");
     let system = System::without_workers(&scratch);

@@ -26,7 +26,7 @@ fn a_note_may_have_labels_and_an_unmatched_note_is_reported() {
 }
 
 #[test]
-fn a_note_tells_specs_apart_by_their_labels() {
+fn slow_a_note_tells_specs_apart_by_their_labels() {
     let suite = GeneratedSuite::new(
         &["Label=red", "Label=blue"].map(|label| marked(label, it("dries", &["fail"]))),
     );
@@ -63,7 +63,7 @@ fn a_spec_runs_again_with_its_ordered_container() {
 }
 
 #[test]
-fn a_name_that_changes_does_not_prevent_retries_of_other_specs() {
+fn slow_a_name_that_changes_does_not_prevent_retries_of_other_specs() {
     let suite = GeneratedSuite::new(&[
         marked("RandomName", it("makes a queue", &["fail"])),
         it("lists queues", &["fail"]),

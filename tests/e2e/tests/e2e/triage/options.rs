@@ -12,7 +12,7 @@ fn conclusion(stdout: &str) -> Value {
 }
 
 #[test]
-fn a_resumed_run_keeps_its_original_options() {
+fn slow_a_resumed_run_keeps_its_original_options() {
     let suite = GeneratedSuite::new(&[it("keeps a route", &["pause+hang", "fail"])]);
     let notes = suite.scratch.write("notes", "known keeps a route");
     let _ = suite
@@ -24,7 +24,7 @@ fn a_resumed_run_keeps_its_original_options() {
 }
 
 #[test]
-fn a_resumed_run_asks_for_the_version_if_it_did_so_at_first() {
+fn slow_a_resumed_run_asks_for_the_version_if_it_did_so_at_first() {
     let suite = GeneratedSuite::from_description(
         json!({"version": "v2.1.0", "nodes": [it("works", &["pause+hang", "pass"])]}),
     );
@@ -37,7 +37,7 @@ fn a_resumed_run_asks_for_the_version_if_it_did_so_at_first() {
 }
 
 #[test]
-fn a_saved_run_has_all_options() {
+fn slow_a_saved_run_has_all_options() {
     let suite = GeneratedSuite::new(&[it("works", &["fail"])]);
     suite.scratch.write("notes", "known works");
     let flags =

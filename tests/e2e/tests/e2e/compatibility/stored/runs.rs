@@ -98,7 +98,7 @@ fn gate(stored: &StoredReleaseData, dirs: &str) -> Value {
 }
 
 #[test]
-fn runs_keep_their_phases_and_results() {
+fn slow_runs_keep_their_phases_and_results() {
     for (stored, expected) in RELEASES.map(open) {
         assert_states(&stored, &expected, "results", "--results results");
         let runs = &expected["results"];

@@ -29,7 +29,7 @@ fn states(run: &Results) -> Value {
 }
 
 #[test]
-fn findings_are_shown() {
+fn slow_findings_are_shown() {
     for stored in releases_since("0.4.0") {
         stored.assert_runs("triaged", &["--results", "triaged"]);
         output(&stored, "report --results triaged -o page.html", 0);
@@ -43,7 +43,7 @@ fn findings_are_shown() {
 }
 
 #[test]
-fn stopped_runs_get_their_retries_and_rounds() {
+fn slow_stopped_runs_get_their_retries_and_rounds() {
     for stored in releases_since("0.4.0") {
         stored.assert_runs("confirm", &["--results", "confirm"]);
         output(&stored, "run --resume --results confirm --confirm-failures --notes notes.txt", 0);
@@ -61,7 +61,7 @@ fn stopped_runs_get_their_retries_and_rounds() {
 }
 
 #[test]
-fn a_merge_keeps_findings_and_its_failures_run_again() {
+fn slow_a_merge_keeps_findings_and_its_failures_run_again() {
     for stored in releases_since("0.4.0") {
         output(&stored, "merge confirmed-shards --results plain", 1);
         output(&stored, "merge confirmed-shards --notes notes.txt --results again", 0);

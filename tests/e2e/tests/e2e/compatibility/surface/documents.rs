@@ -25,7 +25,7 @@ fn add(surface: &mut Surface, name: &str, stored: &StoredReleaseData, args: &[&s
 
 /// This uses runs of the oldest release, which every later one can read.
 #[test]
-fn json_output_of_commands() {
+fn slow_json_output_of_commands() {
     let stored = every_release().remove(0);
     let file = |name: &str| stored.file("files").join(name).to_str().unwrap().to_owned();
     let surface = &mut Surface::default();

@@ -66,7 +66,7 @@ fn any_aggregator_may_be_killed_or_hang_in_the_middle_of_a_run() {
 
 /// Disks of the same size fill up at the same time. No member may exit then, because all would.
 #[test]
-fn three_equal_disks_that_are_full_stop_a_run_only_until_they_are_enlarged() {
+fn slow_three_equal_disks_that_are_full_stop_a_run_only_until_they_are_enlarged() {
     let scratch = Scratch::new();
     let mut disks = Vec::new();
     for node in 1..=3 {
@@ -110,7 +110,7 @@ fn three_equal_disks_that_are_full_stop_a_run_only_until_they_are_enlarged() {
 }
 
 #[test]
-fn a_member_that_has_lost_its_directory_stops() {
+fn slow_a_member_that_has_lost_its_directory_stops() {
     let mut system = System::start();
     wait_for("all three", || {
         system.members()?.iter().all(|member| member["alive"] == true).then_some(())
@@ -130,7 +130,7 @@ fn a_member_that_has_lost_its_directory_stops() {
 }
 
 #[test]
-fn a_member_is_replaced_in_the_middle_of_a_run() {
+fn slow_a_member_is_replaced_in_the_middle_of_a_run() {
     let mut system = System::start();
     let run = start_run(&system);
     let leader = system.leader();
@@ -163,7 +163,7 @@ fn a_member_is_replaced_in_the_middle_of_a_run() {
 }
 
 #[test]
-fn adding_a_member_that_does_not_start_explains_possible_reasons() {
+fn slow_adding_a_member_that_does_not_start_explains_possible_reasons() {
     let system = System::start();
     let unused_url = system.urls[3].clone();
     let mut args = strings(&["aggregator", "add", "4", &unused_url]);
