@@ -118,8 +118,8 @@ struct PendingCaller {
     _budget: Option<OwnedSemaphorePermit>,
 }
 
-struct OwnerThread<D> {
-    disk: D,
+struct OwnerThread {
+    disk: Box<dyn Disk>,
     shared: Arc<SharedLedgerState>,
     peers: Option<Peers>,
     /// The other members, as last passed to `peers`.
@@ -135,7 +135,7 @@ struct OwnerThread<D> {
     progress: Arc<AtomicU64>,
 }
 
-impl<D: Disk> OwnerThread<D> {
+impl OwnerThread {
     /// Runs the event loop until shutdown. Each iteration feeds a tick, peer events, or requests to the Raft node, then
     /// performs the resulting I/O.
     async fn run(
@@ -245,7 +245,7 @@ impl<D: Disk> OwnerThread<D> {
     }
 }
 
-impl<D> Drop for OwnerThread<D> {
+impl Drop for OwnerThread {
     /// Releases the storage, so that another process can open it.
     fn drop(&mut self) {
         self.shared.close_reader();

@@ -17,10 +17,12 @@ use multibeam_proto::aggregator::v1::group_server::GroupServer;
 use multibeam_proto::aggregator::v1::ledger_server::LedgerServer;
 use multibeam_proto::aggregator::v1::results_server::ResultsServer;
 use tonic::Status;
+use tonic::service::Routes;
 
 pub use crate::compat::services_names::*;
 use crate::error::LedgerError;
 use crate::handle::LedgerHandle;
+use crate::peers::Peers;
 use crate::render::FileError;
 use crate::store::PeerIdentities;
 
@@ -44,6 +46,33 @@ pub fn ledger_server(
     forward: Option<LeaderForwarder>,
 ) -> LedgerServer<LedgerService> {
     server(LedgerService::new(ledger, forward))
+}
+
+/// Adds the services that the workers and the coordinator of a single run need from its own ledger.
+#[doc(hidden)]
+#[must_use]
+pub fn add_embedded_services(routes: Routes, ledger: &LedgerHandle) -> Routes {
+    routes
+        .add_service(embedded_ledger_server(ledger.clone()))
+        .add_service(reports_server(ledger.clone()))
+}
+
+/// All services of a member of a group. tonic's code for a service is compiled in the crate that adds it to routes.
+#[doc(hidden)]
+#[must_use]
+pub fn member_routes(
+    ledger: &LedgerHandle,
+    forward: LeaderForwarder,
+    identities: Arc<PeerIdentities>,
+    backups: &BackupService,
+    peers: &Peers,
+) -> Routes {
+    Routes::new(ledger_server(ledger.clone(), Some(forward.clone())))
+        .add_service(group_server(ledger.clone(), Some(forward), identities))
+        .add_service(results_server(ledger.clone()))
+        .add_service(reports_server(ledger.clone()))
+        .add_service(backups.server())
+        .add_service(peers.server())
 }
 
 /// The service for the ledger of a single run, which is stored in its results directory.

@@ -90,6 +90,11 @@ impl Hub {
         let claimed = ledger.claim_active_role(name, true).await;
         let claimed = claimed.map_err(|status| HubError::Claim(status.message().to_owned()))?;
         let epoch = claimed.map_err(|other| HubError::Claim(format!("{} is active", other.0)))?;
+        Ok(Self::active(ledger, epoch, spawner))
+    }
+
+    /// Not async, so that the hub's task is compiled in this crate.
+    fn active(ledger: Ledger, epoch: Epoch, spawner: &Spawner) -> Self {
         let (inbox, messages) = mpsc::channel(HubTask::INBOX_CAPACITY);
         let active = ActiveHub { epoch, inbox };
         let metrics = CoordinatorMetrics::default();
@@ -102,7 +107,7 @@ impl Hub {
             task.run(messages, stop_signals).await;
             role_tx.send_replace(Role::Standby("none".to_owned()));
         });
-        Ok(Self {
+        Self {
             spawner: spawner.clone(),
             ledger,
             run_sync: Arc::default(),
@@ -110,7 +115,7 @@ impl Hub {
             role,
             metrics,
             has_reported_role: false,
-        })
+        }
     }
 
     /// Waits on standby at the ledger behind `aggregator`. Once no other coordinator is active, takes over all runs in

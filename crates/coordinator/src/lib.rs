@@ -31,6 +31,7 @@ pub mod plan;
 pub mod progress;
 mod proxy;
 mod reconcile;
+mod routes;
 mod run;
 mod service;
 pub mod spec;
@@ -43,6 +44,8 @@ mod workers;
 
 pub use election::{Hub, HubError};
 pub use proxy::ResultsProxy;
+#[doc(hidden)]
+pub use routes::coordinator_routes;
 pub use service::spec_filter::CatalogFilter;
 pub use service::{CoordinatorService, new_run_id, random_seed};
 

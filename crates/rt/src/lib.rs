@@ -23,6 +23,8 @@ pub mod random;
 #[doc(hidden)]
 pub mod replicas;
 pub mod reverse;
+#[doc(hidden)]
+pub mod server;
 pub mod tasks;
 pub mod telemetry;
 pub mod tls;

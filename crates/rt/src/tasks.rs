@@ -10,8 +10,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use tokio::sync::watch;
-use tokio::task::AbortHandle;
+use tokio::task::{AbortHandle, JoinSet};
 use tracing::Instrument;
 
 /// The tasks of one service. Dropping the group aborts them all.
@@ -47,6 +48,19 @@ pub struct TaskPanicked {
     pub task: String,
     /// The message of the panic.
     pub message: String,
+}
+
+/// Like [`JoinSet::spawn`], but tokio's code for a task is compiled once for each `T`, and not for each future.
+#[doc(hidden)]
+pub trait SpawnBoxed<T> {
+    /// Starts `future` in this set.
+    fn spawn_boxed(&mut self, future: impl Future<Output = T> + Send + 'static) -> AbortHandle;
+}
+
+impl<T: Send + 'static> SpawnBoxed<T> for JoinSet<T> {
+    fn spawn_boxed(&mut self, future: impl Future<Output = T> + Send + 'static) -> AbortHandle {
+        self.spawn(future.boxed())
+    }
 }
 
 /// How many tasks of this process have panicked, in all groups.
@@ -152,7 +166,11 @@ impl Spawner {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let name = name.into();
+        self.spawn_boxed(name.into(), future.boxed())
+    }
+
+    /// Not generic, so that tokio's code for a task is compiled only once.
+    fn spawn_boxed(&self, name: Cow<'static, str>, future: BoxFuture<'static, ()>) -> Task {
         // A task may outlive the span in which it is started, and must not keep it open.
         let span = tracing::info_span!(parent: None, "task", task = %name);
         let id = {
@@ -195,6 +213,14 @@ impl Spawner {
     where
         F: Future<Output = ()> + Send + 'static,
     {
+        self.spawn_boxed_until_drain(name.into(), future.boxed())
+    }
+
+    fn spawn_boxed_until_drain(
+        &self,
+        name: Cow<'static, str>,
+        future: BoxFuture<'static, ()>,
+    ) -> Task {
         let drain = self.drain_signal();
         self.spawn(name, async move {
             tokio::select! {

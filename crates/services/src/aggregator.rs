@@ -8,9 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_aggregator::peers::{PeerConfig, Peers};
-use multibeam_aggregator::services::{
-    BackupService, LeaderForwarder, group_server, ledger_server, reports_server, results_server,
-};
+use multibeam_aggregator::services::{BackupService, LeaderForwarder, member_routes};
 use multibeam_aggregator::store::{Identity, MemberDirectory, PeerIdentities};
 use multibeam_aggregator::{
     Aggregator, BootstrapMode, LedgerError, LedgerHandle, Limits, Member, NodeId, Setup,
@@ -21,6 +19,7 @@ use multibeam_rt::drain::Signals;
 use multibeam_rt::limits::DRAIN_GRACE;
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::metrics::calls::CallMetrics;
+use multibeam_rt::server;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::Security;
 use multibeam_rt::trace::ExtractLayer;
@@ -146,21 +145,13 @@ async fn serve_until_stopped(
         Arc::clone(&peer_identities),
         spawner.clone(),
     );
-    let router = security
-        .server()
-        .layer(call_metrics)
-        .layer(roles::deadlines())
-        .layer(roles::aggregator().accept_plaintext(plaintext))
-        .layer(ExtractLayer)
-        .add_service(ledger_server(ledger.clone(), Some(forwarder.clone())))
-        .add_service(group_server(ledger.clone(), Some(forwarder), peer_identities))
-        .add_service(results_server(ledger.clone()))
-        .add_service(reports_server(ledger.clone()))
-        .add_service(backups.server())
-        .add_service(peers.server());
+    let role = roles::aggregator().accept_plaintext(plaintext);
+    let layers = (call_metrics, roles::deadlines(), role, ExtractLayer);
+    let routes = member_routes(&ledger, forwarder, peer_identities, &backups, &peers);
     watch_certificates(&security, &spawner, &metrics, &readiness);
     let connection_closer = incoming.take_closer();
-    let server = router.serve_with_incoming_shutdown(incoming, spawner.drain_signal().requested());
+    let drained = spawner.drain_signal().requested();
+    let server = server::serve(security.server(), layers, routes, incoming, drained);
     spawn_server(&spawner, "aggregator", connection_closer, server);
     write_address_file(bound_address, settings.addresses.file.as_deref())?;
     tracing::info!(address = %bound_address, %node, data = %settings.data.display(), "aggregator ready");

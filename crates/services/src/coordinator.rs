@@ -7,17 +7,16 @@ use multibeam_coordinator::files::FilesService;
 use multibeam_coordinator::last_runs::LastRunMetrics;
 use multibeam_coordinator::progress::ProgressService;
 use multibeam_coordinator::worker_counts::WorkerCountService;
-use multibeam_coordinator::{CoordinatorService, Hub, ResultsProxy};
+use multibeam_coordinator::{CoordinatorService, Hub, ResultsProxy, coordinator_routes};
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::aggregator::v1::results_server::ResultsServer;
-use multibeam_proto::coordinator::v1::coordinator_server::CoordinatorServer;
 use multibeam_proto::workers::workers_server::WorkersServer;
 use multibeam_rt::admin::Readiness;
-use multibeam_rt::memory;
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::metrics::calls::CallMetrics;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::Security;
+use multibeam_rt::{memory, server};
 use multibeam_runner::runs::last_runs::export_last_runs;
 use multibeam_runner::services::served::RunClient;
 use multibeam_runner::services::server::{host_name, listen, server_url, spawn_server};
@@ -88,20 +87,13 @@ pub async fn serve(
     let files = FilesService::with_temporary_storage(service.clone());
     let progress = ProgressService::server(service.clone());
     let workers = WorkersServer::new(WorkerCountService(hub.clone()));
-    let service = CoordinatorServer::new(service)
-        .max_decoding_message_size(MAX_MESSAGE_BYTES)
-        .max_encoding_message_size(MAX_MESSAGE_BYTES);
     let results = ResultsServer::new(ResultsProxy::new(aggregator, tasks.spawner()))
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
     let (connector, local_incoming) = memory::duplex();
-    let router = memory::server()
-        .layer(roles::deadlines())
-        .layer(roles::coordinator())
-        .add_service(service.clone())
-        .add_service(files.clone())
-        .add_service(results.clone());
-    let server =
-        router.serve_with_incoming_shutdown(local_incoming, spawner.drain_signal().requested());
+    let routes = coordinator_routes(service, files).add_service(results);
+    let drained = || spawner.drain_signal().requested();
+    let layers = (roles::deadlines(), roles::coordinator());
+    let server = server::serve(memory::server(), layers, routes.clone(), local_incoming, drained());
     spawn_server(&spawner, "coordinator", (), server);
     // Each client has its own connection, so that one's unread data cannot block the other.
     let local_client = || RunClient::from_endpoints(connector.channel().into(), String::new());
@@ -124,18 +116,11 @@ pub async fn serve(
     start_clients(local_client(), server_url(address, &security), &spawner);
     let plaintext = matches!(security, Security::Plaintext);
     let call_metrics = metrics.register(CallMetrics::register);
-    let router = security
-        .server()
-        .layer(call_metrics)
-        .layer(roles::deadlines())
-        .layer(roles::coordinator().accept_plaintext(plaintext))
-        .add_service(service)
-        .add_service(files)
-        .add_service(progress)
-        .add_service(workers)
-        .add_service(results);
+    let layers =
+        (call_metrics, roles::deadlines(), roles::coordinator().accept_plaintext(plaintext));
+    let routes = routes.add_service(progress).add_service(workers);
     let connection_closer = incoming.take_closer();
-    let server = router.serve_with_incoming_shutdown(incoming, spawner.drain_signal().requested());
+    let server = server::serve(security.server(), layers, routes, incoming, drained());
     spawn_server(&spawner, "coordinator", connection_closer, server);
     write_address_file(address, settings.addresses.file.as_deref())?;
     tracing::info!(%address, "coordinator ready");

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use multibeam_rt::server::serve;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::{Incoming, Security};
 use multibeam_runner::error::Error;
@@ -73,12 +74,12 @@ impl WebServer {
         ));
         let website =
             Website::new(source, auth.path_prefix(), known_failures_file, spawner.drain_signal());
-        let router = router(website.clone(), auth);
-        spawn_server(spawner, "web site", incoming.take_closer(), async move {
-            let server = security.server().accept_http1(true);
-            let result = server
-                .serve_with_incoming_shutdown(router, incoming, website.wait_for_shutdown())
-                .await;
+        let (routes, closer) = (router(website.clone(), auth).into(), incoming.take_closer());
+        let watched = website.clone();
+        let shutdown = async move { watched.wait_for_shutdown().await };
+        let server = serve(security.server().accept_http1(true), (), routes, incoming, shutdown);
+        spawn_server(spawner, "web site", closer, async move {
+            let result = server.await;
             website.wait_until_idle().await;
             result
         });

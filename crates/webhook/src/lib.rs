@@ -108,9 +108,7 @@ impl Webhook {
             warning: Once::new(),
             warn: Box::new(warn),
         };
-        let mut server = JoinSet::new();
-        server.spawn(serve(security.incoming(listener), Arc::new(handler)));
-        Ok(Self { url, batches, _server: server })
+        Ok(Self { url, batches, _server: spawn_server(security.incoming(listener), handler) })
     }
 
     /// Waits for the next list.
@@ -132,6 +130,13 @@ impl AuditEventBatch {
 /// When the address cannot be used.
 pub async fn bind(address: SocketAddr) -> Result<TcpListener, WebhookError> {
     TcpListener::bind(address).await.map_err(|source| WebhookError::Bind { address, source })
+}
+
+/// Not async, so that the HTTP server is compiled in this crate.
+fn spawn_server(incoming: Incoming, handler: RequestHandler) -> JoinSet<()> {
+    let mut server = JoinSet::new();
+    server.spawn(serve(incoming, Arc::new(handler)));
+    server
 }
 
 async fn serve(mut incoming: Incoming, handler: Arc<RequestHandler>) {

@@ -10,7 +10,7 @@ use multibeam_model::command::{Change, Command};
 
 use super::OwnerThread;
 use crate::error::LedgerError;
-use crate::store::{Disk, DiskSpace};
+use crate::store::DiskSpace;
 
 /// The time between two checks of the disk.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -43,7 +43,7 @@ impl DiskSpaceMonitor {
     }
 }
 
-impl<D: Disk> OwnerThread<D> {
+impl OwnerThread {
     /// Measures free disk space if a check is due. While the disk is nearly full, large commands are rejected, and a
     /// leader tries to hand over its leadership.
     pub(super) fn check_disk_space(&mut self) -> Result<(), LedgerError> {

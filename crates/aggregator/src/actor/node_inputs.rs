@@ -5,9 +5,8 @@ use multibeam_ledger::node::io::Input;
 use super::{NodeRequest, OwnerRequest, OwnerThread};
 use crate::error::LedgerError;
 use crate::peers::PeerEvent;
-use crate::store::Disk;
 
-impl<D: Disk> OwnerThread<D> {
+impl OwnerThread {
     /// Converts a caller's request into an input for the Raft node. Returns `None` for a request that needs no further
     /// handling by the node.
     pub(super) fn request_to_node_input(&mut self, owner_request: OwnerRequest) -> Option<Input> {

@@ -6,9 +6,8 @@ use tokio::time::Instant;
 
 use super::{CompactionPhase, OwnerThread};
 use crate::error::LedgerError;
-use crate::store::Disk;
 
-impl<D: Disk> OwnerThread<D> {
+impl OwnerThread {
     /// Performs the node's pending work until none is left. Each round writes to disk, reports the write to the node,
     /// and then does the follow-up work that had to wait for the write. Payloads are deleted when their snapshot was
     /// not needed (`unstage`) or when they have expired (`forget`).

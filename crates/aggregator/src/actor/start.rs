@@ -108,6 +108,13 @@ impl Aggregator {
     /// # Errors
     /// If the disk cannot be read, or belongs to another member.
     pub fn start<D: Disk>(setup: Setup<D>) -> Result<LedgerHandle, LedgerError> {
+        let Setup { disk, identity, membership, peers, config, limits, looks } = setup;
+        let disk: Box<dyn Disk> = Box::new(disk);
+        Self::start_boxed(Setup { disk, identity, membership, peers, config, limits, looks })
+    }
+
+    /// Not generic, so that the ledger's thread is compiled in this crate.
+    fn start_boxed(setup: Setup<Box<dyn Disk>>) -> Result<LedgerHandle, LedgerError> {
         let Setup { mut disk, identity, membership, peers, config, limits, looks: schedule } =
             setup;
         let (peers, events) = match peers {
@@ -115,7 +122,7 @@ impl Aggregator {
             None => (None, mpsc::channel(1).1),
         };
         // With damaged files, the storage engine returns errors or panics.
-        let open = AssertUnwindSafe(|| open(&mut disk, &identity, membership, config));
+        let open = AssertUnwindSafe(|| open(&mut *disk, &identity, membership, config));
         let opened = catch_unwind(open);
         let (node, reader) = opened.unwrap_or(Err(LedgerError::Stopped))?;
         let (queue, requests) = mpsc::channel(limits.queue);
@@ -188,8 +195,8 @@ fn report_exit(stopped: &watch::Sender<ExitResult>, result: Result<(), LedgerErr
 }
 
 /// Opens the node stored on `disk`. A new disk is initialized first, with `Disk::found`.
-fn open<D: Disk>(
-    disk: &mut D,
+fn open(
+    disk: &mut dyn Disk,
     identity: &Identity,
     membership: BootstrapMode,
     config: NodeConfig,
@@ -217,7 +224,7 @@ fn open<D: Disk>(
     Ok((node, reader))
 }
 
-impl<D: Disk> OwnerThread<D> {
+impl OwnerThread {
     /// Does the work that is due before the first request: a group of one applies its whole log.
     fn initialize(&mut self) -> Result<(), LedgerError> {
         self.perform_pending_io()?;

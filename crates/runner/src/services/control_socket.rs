@@ -13,11 +13,13 @@ use futures::channel::mpsc::{UnboundedReceiver, UnboundedSender, unbounded};
 use multibeam_proto::control::control_server::{self, ControlServer};
 use multibeam_proto::control::{CancelRequest, Empty};
 use multibeam_results::layout::RunDirectory;
+use multibeam_rt::server::serve;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::uds;
 use multibeam_state::{Activity, Phase, observe_phase};
 use tokio::net::UnixStream;
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
+use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 
 use super::disk::FILE_SYSTEM_HINT;
@@ -78,16 +80,10 @@ impl ControlSocket {
             write_requests: writes,
             spawner: spawner.clone(),
         };
-        let router = uds::server().add_service(ControlServer::new(service.clone()));
-        spawn_server(
-            &spawner,
-            "control socket",
-            (),
-            router.serve_with_incoming_shutdown(
-                control_connections,
-                spawner.drain_signal().requested(),
-            ),
-        );
+        let (routes, drained) =
+            (Routes::new(ControlServer::new(service.clone())), spawner.drain_signal().requested());
+        let server = serve(uds::server(), (), routes, control_connections, drained);
+        spawn_server(&spawner, "control socket", (), server);
         Ok(Self { service, coordinator, write_requests: Mutex::new(requests), tasks, file })
     }
 

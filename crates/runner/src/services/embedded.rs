@@ -5,22 +5,22 @@ use std::time::Duration;
 
 use multibeam_aggregator::LedgerHandle;
 use multibeam_aggregator::render::SpecReportFeed;
-use multibeam_aggregator::services::{embedded_ledger_server, reports_server, results_server};
+use multibeam_aggregator::services::{add_embedded_services, results_server};
 use multibeam_coordinator::files::FilesService;
 use multibeam_coordinator::progress::ProgressService;
-use multibeam_coordinator::{CoordinatorService, Hub};
+use multibeam_coordinator::{CoordinatorService, Hub, coordinator_routes};
 use multibeam_history::History;
 use multibeam_model::measurement::Measurement;
 use multibeam_model::run::RunSpec;
 use multibeam_model::{RunId, TargetId};
-use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::coordinator::v1::SubmitRequest;
-use multibeam_proto::coordinator::v1::coordinator_server::CoordinatorServer;
 use multibeam_results::layout::RunDirectory;
+use multibeam_rt::server::serve;
 use multibeam_rt::tasks::TaskGroup;
 use multibeam_rt::trace::ExtractLayer;
 use multibeam_rt::{memory, reverse, uds};
 use multibeam_state::Phase;
+use tonic::service::Routes;
 
 use super::disk::DiskStallMonitor;
 use super::locked_run::LockedRun;
@@ -243,14 +243,10 @@ async fn start_services(
     // Start the ledger's server first, because `Hub` (the coordinator's core) calls the ledger as soon as the hub
     // starts.
     let (ledger_connector, ledger_incoming) = memory::duplex();
-    let ledger_router = memory::server()
-        .layer(roles::aggregator())
-        .layer(ExtractLayer)
-        .add_service(embedded_ledger_server(ledger.clone()))
-        .add_service(reports_server(ledger.clone()))
-        .add_service(results_server(ledger.clone()));
-    let ledger_server = ledger_router
-        .serve_with_incoming_shutdown(ledger_incoming, spawner.drain_signal().requested());
+    let drained = || spawner.drain_signal().requested();
+    let routes = add_embedded_services(Routes::new(results_server(ledger.clone())), ledger);
+    let layers = (roles::aggregator(), ExtractLayer);
+    let ledger_server = serve(memory::server(), layers, routes, ledger_incoming, drained());
     spawn_server(spawner, "aggregator", (), ledger_server);
     let aggregator = ledger_connector.channel();
 
@@ -277,28 +273,16 @@ async fn start_services(
         "stalls",
         service.clone().pause_timeouts_on_stalls(resources.disk.subscribe_to_stalls()),
     );
-    let service = CoordinatorServer::new(service)
-        .max_decoding_message_size(MAX_MESSAGE_BYTES)
-        .max_encoding_message_size(MAX_MESSAGE_BYTES);
-    let router = memory::server()
-        .layer(roles::coordinator())
-        .add_service(service.clone())
-        .add_service(files.clone())
-        .add_service(progress.clone())
-        .add_service(results_server(ledger.clone()));
-    let served = router.serve_with_incoming_shutdown(incoming, spawner.drain_signal().requested());
+    let routes = coordinator_routes(service, files).add_service(progress);
+    let local_routes = routes.clone().add_service(results_server(ledger.clone()));
+    let served =
+        serve(memory::server(), roles::coordinator(), local_routes.clone(), incoming, drained());
     spawn_server(spawner, "coordinator", (), served);
 
     let (connections, control) = locked_run.socket.route_to_coordinator();
-    let router = uds::server()
-        .layer(roles::control_socket())
-        .add_service(control)
-        .add_service(files.clone())
-        .add_service(progress.clone())
-        .add_service(service.clone())
-        .add_service(results_server(ledger.clone()));
+    let socket_routes = local_routes.add_service(control);
     let served =
-        router.serve_with_incoming_shutdown(connections, spawner.drain_signal().requested());
+        serve(uds::server(), roles::control_socket(), socket_routes, connections, drained());
     let deadline =
         stopped_run_deadline(ledger.clone(), RunId(directory.name()), spawner.drain_signal());
     spawn_server(spawner, "control socket", (), async {
@@ -328,16 +312,8 @@ async fn start_services(
         return Ok((served, workers, coordinator));
     };
     let (opener, pod_connections) = reverse::connections();
-    let router = reverse::server()
-        .layer(roles::pods())
-        .layer(ExtractLayer)
-        .add_service(service)
-        .add_service(files)
-        .add_service(progress)
-        .add_service(embedded_ledger_server(ledger.clone()))
-        .add_service(reports_server(ledger.clone()));
-    let pod_server =
-        router.serve_with_incoming_shutdown(pod_connections, spawner.drain_signal().requested());
+    let (layers, routes) = ((roles::pods(), ExtractLayer), add_embedded_services(routes, ledger));
+    let pod_server = serve(reverse::server(), layers, routes, pod_connections, drained());
     spawn_server(spawner, "worker pods", (), pod_server);
     // Connect the worker pods before submitting. On a resume, the submit waits until the pods confirm that their
     // earlier suite processes have exited.

@@ -20,10 +20,12 @@ use multibeam_results::layout::RunDirectory;
 use multibeam_results::plugins::PLUGINS;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::memory;
+use multibeam_rt::server::serve;
 use multibeam_rt::tasks::TaskGroup;
 use multibeam_state::RunDirOwner;
 use nix::unistd::{AccessFlags, access};
 use tempfile::TempDir;
+use tonic::service::Routes;
 
 use super::access::lock_run_for_reading;
 use super::checksums::{remove_regenerated_checksums, verify_plugin_checksums};
@@ -103,12 +105,11 @@ impl OfflineLedger {
         };
         let tasks = TaskGroup::new();
         let (connector, incoming) = memory::duplex();
-        let router =
-            memory::server().layer(roles::aggregator()).add_service(results_server(ledger.clone()));
-        let drain = tasks.spawner().drain_signal();
-        tasks.spawner().spawn("ledger", async move {
-            let _ = router.serve_with_incoming_shutdown(incoming, drain.requested()).await;
-        });
+        let (routes, drain) =
+            (Routes::new(results_server(ledger.clone())), tasks.spawner().drain_signal());
+        let server =
+            serve(memory::server(), roles::aggregator(), routes, incoming, drain.requested());
+        tasks.spawner().spawn("ledger", async move { drop(server.await) });
         let results = ResultsClient::new(connector.channel().into())
             .max_decoding_message_size(multibeam_proto::MAX_MESSAGE_BYTES);
         Ok(Self {
