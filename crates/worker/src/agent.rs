@@ -46,13 +46,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use multibeam_model::link::{CoordinatorMessage, Hello, ORDER_FORMAT, WorkerMessage};
 use multibeam_model::load::AUTO;
 use multibeam_model::{Epoch, WorkerId};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::replicas::Replicas;
 use multibeam_rt::tasks::TaskGroup;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
 pub use cluster::{InvalidKubeconfig, ReadinessCheckConfig, check_kubeconfig};
 #[doc(hidden)]
@@ -211,9 +212,39 @@ impl Agent {
     /// # Errors
     /// [`AgentError`] if the coordinator refuses the worker permanently.
     pub async fn serve(
-        mut self,
+        self,
         shutdown: impl Future<Output = ()>,
         force: impl Future<Output = ()>,
+    ) -> Result<(), AgentError> {
+        let ((shutdown_tx, shutdown_rx), (force_tx, force_rx)) =
+            (oneshot::channel(), oneshot::channel());
+        let relay = async {
+            shutdown.await;
+            let _ = shutdown_tx.send(());
+            force.await;
+            let _ = force_tx.send(());
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            never = relay => never,
+            result = self.serve_boxed(shutdown_rx, force_rx) => result,
+        }
+    }
+
+    /// An `async fn` is compiled in each crate that polls it. This keeps the worker's loop in this one.
+    fn serve_boxed(
+        self,
+        shutdown: oneshot::Receiver<()>,
+        force: oneshot::Receiver<()>,
+    ) -> BoxFuture<'static, Result<(), AgentError>> {
+        Box::pin(self.serve_until(shutdown, force))
+    }
+
+    async fn serve_until(
+        mut self,
+        mut shutdown: oneshot::Receiver<()>,
+        force: oneshot::Receiver<()>,
     ) -> Result<(), AgentError> {
         let (hello_tx, hello) = watch::channel(self.hello());
         let (outgoing, outgoing_rx) = mpsc::channel(EVENT_QUEUE_CAPACITY);
@@ -241,7 +272,6 @@ impl Agent {
         prune_timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         // Pruning waits for the first heartbeat reply, by which time the coordinator has named all active runs.
         let mut knows_active_runs = false;
-        tokio::pin!(shutdown);
         let result = loop {
             // A new run may need more frequent heartbeats than the earlier ones.
             let now = tokio::time::Instant::now();
@@ -249,7 +279,7 @@ impl Agent {
                 last_heartbeat.map_or(now, |last| last + self.runs.heartbeat_interval());
             self.config.metrics.set_counts(self.runs.process_count(), self.events.len());
             tokio::select! {
-                () = &mut shutdown => break Ok(()),
+                _ = &mut shutdown => break Ok(()),
                 message = received.recv() => match message {
                     Some(LinkEvent::Message { message, trace_contexts: contexts }) => {
                         let changes_hello = matches!(
@@ -300,7 +330,7 @@ impl Agent {
         if result.is_ok() {
             tokio::select! {
                 biased;
-                () = force => {}
+                _ = force => {}
                 () = self.shut_down_gracefully(&outgoing, &mut received) => {}
             }
         }

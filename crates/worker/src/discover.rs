@@ -23,6 +23,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use futures::future::OptionFuture;
 use multibeam_ginkgo::argv::SuiteOptions;
 #[doc(hidden)]
@@ -96,7 +97,16 @@ pub async fn discover(
 }
 
 /// Like [`discover`], but a worker reuses a discovery that was just made in this OS process.
-pub(crate) async fn discover_or_reuse(
+pub(crate) fn discover_or_reuse<'a>(
+    guard: &'a GuardProgram,
+    options: &'a DiscoverOptions,
+    is_worker: bool,
+) -> BoxFuture<'a, Result<Discovery, DiscoverError>> {
+    // Boxed, or each crate that discovers a suite would compile all of this.
+    Box::pin(list_or_load_specs(guard, options, is_worker))
+}
+
+async fn list_or_load_specs(
     guard: &GuardProgram,
     options: &DiscoverOptions,
     is_worker: bool,

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use multibeam_rt::background::{Priority, in_background};
+use multibeam_rt::tasks::SpawnBoxed as _;
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -53,7 +54,7 @@ impl CacheWarmer {
         let lock = Arc::clone(&shared.config.limits.cache_warming_lock);
         let mut stop = self.stop.subscribe();
         let mut process_idle = self.process_idle.subscribe();
-        self.tasks.spawn(async move {
+        self.tasks.spawn_boxed(async move {
             let lock = async {
                 let _ = process_idle.changed().await;
                 lock.lock_owned().await

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 
 use multibeam_model::RunId;
+use multibeam_rt::tasks::SpawnBoxed as _;
 use tokio::task::{AbortHandle, JoinError, JoinSet};
 
 /// Uploads in progress.
@@ -19,7 +20,7 @@ impl CatalogUploads {
     pub(super) fn start(&mut self, run: RunId, upload: impl Future<Output = ()> + Send + 'static) {
         let handles = self.by_run.entry(run).or_default();
         handles.retain(|upload| !upload.is_finished());
-        handles.push(self.tasks.spawn(upload));
+        handles.push(self.tasks.spawn_boxed(upload));
     }
 
     /// Aborts the uploads of a run that is over.

@@ -15,6 +15,7 @@ use multibeam_kubernetes::{
 use multibeam_model::link::{ClusterIdentity, PrepareError};
 use multibeam_model::remark::ClusterFinding;
 use multibeam_model::{RunId, cleanup};
+use multibeam_rt::tasks::SpawnBoxed as _;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -280,7 +281,7 @@ impl ClusterConnection {
         {
             let mut checks = self.readiness_checks.lock().unwrap_or_else(PoisonError::into_inner);
             while checks.try_join_next().is_some() {}
-            checks.spawn(async move {
+            checks.spawn_boxed(async move {
                 drop(sender.send(cluster.authenticated_readiness(deadline).await))
             });
         }

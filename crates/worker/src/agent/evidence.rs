@@ -21,6 +21,7 @@ use multibeam_model::{AttemptId, ProcessId, RunId, TargetId, Timestamp};
 use multibeam_probe::needs::UnmetNeed;
 use multibeam_redact::SecretCleaner;
 use multibeam_rt::clock::wall_ns;
+use multibeam_rt::tasks::SpawnBoxed as _;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -102,13 +103,15 @@ impl ClusterObserver {
         });
         let (running, mut background_tasks) =
             (watch::Sender::new(RunningSpec::default()), JoinSet::new());
-        background_tasks.spawn(wait_notes::warn_of_watch_errors(Arc::clone(&context)));
-        background_tasks.spawn(wait_notes::report_waits(Arc::clone(&context), running.subscribe()));
-        background_tasks.spawn(admission::check_admission_for_slow_specs(
+        background_tasks.spawn_boxed(wait_notes::warn_of_watch_errors(Arc::clone(&context)));
+        background_tasks
+            .spawn_boxed(wait_notes::report_waits(Arc::clone(&context), running.subscribe()));
+        background_tasks.spawn_boxed(admission::check_admission_for_slow_specs(
             Arc::clone(&context),
             running.subscribe(),
         ));
-        background_tasks.spawn(collect::prefetch_logs(Arc::clone(&context), running.subscribe()));
+        background_tasks
+            .spawn_boxed(collect::prefetch_logs(Arc::clone(&context), running.subscribe()));
         Some(Self {
             context,
             running,
@@ -177,9 +180,9 @@ impl ClusterObserver {
             .is_some()
         {}
         self.background_tasks
-            .spawn(wait_notes::warn_of_likely_cause(Arc::clone(&context), spec.name.clone()));
+            .spawn_boxed(wait_notes::warn_of_likely_cause(Arc::clone(&context), spec.name.clone()));
         let overlapped_probe_pods = context.target.probe_pods.existed_since(started_at);
-        self.collection_tasks.spawn(async move {
+        self.collection_tasks.spawn_boxed(async move {
             collect_failure_evidence(
                 &context,
                 &directory,

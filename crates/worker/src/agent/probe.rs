@@ -26,6 +26,7 @@ use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use multibeam_probe::{Mode, spec_needs_network};
+use multibeam_rt::tasks::SpawnBoxed as _;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -170,7 +171,7 @@ impl ProbeScheduler {
         // probes.
         let earlier =
             (trigger == ProbeTrigger::AfterSpecs).then(|| std::mem::take(&mut self.tasks));
-        self.tasks.spawn(async move {
+        self.tasks.spawn_boxed(async move {
             if let Some(mut earlier) = earlier {
                 while earlier.join_next().await.is_some() {}
                 control.send_modify(|control| control.is_exclusive = true);

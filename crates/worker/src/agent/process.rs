@@ -22,6 +22,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use multibeam_ginkgo::protocol::{Answer, Request};
 use multibeam_model::link::{ProcessEvent, ProcessOrder, StopMode, WorkerMessage};
 use multibeam_model::outcome::ProcessEnd;
+use multibeam_rt::tasks::SpawnBoxed as _;
 use multibeam_text::format_error_chain;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{AbortHandle, JoinSet};
@@ -150,7 +151,7 @@ pub(super) async fn start_and_supervise(
         context,
     };
     supervisor.start_permit_task = permit.map(|permit| {
-        supervisor.cancellable_tasks.spawn(async move {
+        supervisor.cancellable_tasks.spawn_boxed(async move {
             tokio::time::sleep(start_queue::MAX_PERMIT_TIME).await;
             drop(permit);
             TaskOutcome::Completed

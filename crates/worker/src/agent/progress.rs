@@ -11,6 +11,7 @@ use multibeam_model::{ProcessId, RunId, TargetId};
 use multibeam_proto::progress::progress_client::ProgressClient;
 use multibeam_proto::progress::{AnswerRequest, ListenRequest, Report};
 use multibeam_rt::endpoints::Endpoints;
+use multibeam_rt::tasks::SpawnBoxed as _;
 use multibeam_text::truncate_to_bytes;
 use tokio::sync::broadcast;
 use tokio::task::JoinSet;
@@ -70,7 +71,7 @@ impl ProgressResponder {
             let (processes, mut task) =
                 (broadcast::Sender::new(MAX_QUEUED_REQUESTS), JoinSet::new());
             let request = ListenRequest { run: run.clone(), target };
-            task.spawn(listen(client.clone(), request, processes.clone()));
+            task.spawn_boxed(listen(client.clone(), request, processes.clone()));
             Arc::new(RequestStream { processes, _task: task })
         });
         *slot = Arc::downgrade(&stream);

@@ -24,6 +24,7 @@ use multibeam_proto::progress::progress_client::ProgressClient;
 use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::replicas::Replicas;
+use multibeam_rt::tasks::SpawnBoxed as _;
 use multibeam_rt::trace::{TRACE_TARGET, child_span_of};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
@@ -248,7 +249,7 @@ impl ActiveRuns {
         for run in self.timings.keys() {
             let Some(notices) = self.notice_sender(run) else { continue };
             let AgentConfig { worker, cluster, .. } = self.worker_state.config.clone();
-            self.tasks.spawn(async move {
+            self.tasks.spawn_boxed(async move {
                 notices.send_finding(&cluster, ClusterFinding::WorkerShuttingDown(worker)).await
             });
         }
@@ -345,16 +346,16 @@ impl ActiveRuns {
             let event = WorkerMessage::Prepared { run, target, result };
             let _ = worker_state.events.send(event).await;
         };
-        self.tasks.spawn(task.instrument(span));
+        self.tasks.spawn_boxed(task.instrument(span));
         if std::mem::replace(&mut self.monitors_started, true) {
             return;
         }
         let worker_state = Arc::clone(&self.worker_state);
-        self.tasks.spawn(async move { worker_state.measure_load().await });
+        self.tasks.spawn_boxed(async move { worker_state.measure_load().await });
         if self.worker_state.config.kubeconfig.is_some() {
             let worker_state = Arc::clone(&self.worker_state);
             let epoch = self.epoch.subscribe();
-            self.tasks.spawn(async move { worker_state.monitor_cluster(epoch).await });
+            self.tasks.spawn_boxed(async move { worker_state.monitor_cluster(epoch).await });
         }
     }
 
@@ -397,7 +398,7 @@ impl ActiveRuns {
             let _ =
                 worker_state.events.send(WorkerMessage::CleanedUp { run, process, removed }).await;
         };
-        self.tasks.spawn(task.instrument(span));
+        self.tasks.spawn_boxed(task.instrument(span));
     }
 
     fn drop_run(&mut self, run: &RunId) {
@@ -416,7 +417,8 @@ impl ActiveRuns {
         self.worker_state.cluster_holds.unregister_run(run);
         let (worker_state, run) = (Arc::clone(&self.worker_state), run.clone());
         // An API server that does not answer must not delay the worker's heartbeats.
-        self.lock_releases.spawn(async move { worker_state.cluster_holds.release(&run).await });
+        self.lock_releases
+            .spawn_boxed(async move { worker_state.cluster_holds.release(&run).await });
         self.prune_output();
     }
 

@@ -11,6 +11,7 @@ use multibeam_kubernetes::watch::{Change, Kind, watch};
 use multibeam_kubernetes::{Cluster, ClusterError, SuiteMark};
 use multibeam_model::{RunId, TargetId, Timestamp};
 use multibeam_rt::clock::wall_ns;
+use multibeam_rt::tasks::SpawnBoxed as _;
 use serde_json::Value;
 use tokio::sync::watch::Sender;
 use tokio::task::JoinSet;
@@ -88,7 +89,7 @@ impl ClusterWatcher {
         let outcomes = Sender::default();
         let mut tasks = JoinSet::new();
         for (resource, kind) in WATCHED_KINDS {
-            tasks.spawn(watch_into_store(
+            tasks.spawn_boxed(watch_into_store(
                 cluster.clone(),
                 resource,
                 kind,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use multibeam_ginkgo::protocol::Answer;
+use multibeam_rt::tasks::SpawnBoxed as _;
 use tokio::sync::oneshot;
 
 use super::extra_groups::invariant_marker_groups;
@@ -26,7 +27,7 @@ impl ProcessSupervisor {
         let (cancel_wait, interrupted) = oneshot::channel();
         self.cancel_report_wait = Some(cancel_wait);
         let reports = Arc::clone(&self.context.end_reports);
-        self.cancellable_tasks.spawn(async move {
+        self.cancellable_tasks.spawn_boxed(async move {
             let answer = tokio::select! {
                 answer = reports.merged_report_for(request) => answer,
                 // `TooEarly` makes the process repeat its request.

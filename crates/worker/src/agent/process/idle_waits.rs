@@ -12,6 +12,7 @@ use multibeam_ginkgo::protocol::Answer;
 use multibeam_kubernetes::ClusterError;
 use multibeam_kubernetes::pods::placeholders::PlaceholderPods;
 use multibeam_model::idle_waits::{IDLE_WAIT_TIME, are_skipped, has_idle_wait};
+use multibeam_rt::tasks::SpawnBoxed as _;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::timeout;
 
@@ -71,7 +72,7 @@ impl IdleWaitSkipper {
 
     fn remove_placeholders(&mut self) {
         if let Some(placeholders) = self.placeholders.take() {
-            self.removals.spawn(placeholders.remove());
+            self.removals.spawn_boxed(placeholders.remove());
         }
     }
 }
@@ -95,7 +96,7 @@ impl ProcessSupervisor {
         }
         out.remove(index);
         let placeholders = skipper.placeholders.insert(PlaceholderPods::new(&job.cluster)).clone();
-        let task = self.cancellable_tasks.spawn(async move {
+        let task = self.cancellable_tasks.spawn_boxed(async move {
             if let Err(error) = start_placeholders(&job, &placeholders).await {
                 // Remove the pods. If they started late, they would end the spec's wait before the pods of earlier
                 // specs are deleted.

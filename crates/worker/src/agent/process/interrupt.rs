@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use multibeam_ginkgo::protocol::{Answer, Request};
 use multibeam_ginkgo::report::ProgressReport;
+use multibeam_rt::tasks::SpawnBoxed as _;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{ProcessInbox, ProcessSupervisor, TaskOutcome};
@@ -84,7 +85,7 @@ impl ProcessSupervisor {
 
     fn enter_timed_stage(&mut self, stage: InterruptStage, duration: Duration) {
         self.interrupt_state.stage = stage;
-        self.cancellable_tasks.spawn(async move {
+        self.cancellable_tasks.spawn_boxed(async move {
             sleep(duration).await;
             TaskOutcome::InterruptTimer
         });

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use multibeam_ginkgo::protocol::{Answer, Request};
+use multibeam_rt::tasks::SpawnBoxed as _;
 
 use super::{ProcessSupervisor, TaskOutcome};
 use crate::driver::{Driver, is_non_interrupt_failure};
@@ -47,7 +48,7 @@ impl ProcessSupervisor {
 
     pub(super) async fn interrupt_again(&mut self) {
         self.guard_control.signal(Signal::Interrupt).await;
-        self.cancellable_tasks.spawn(async {
+        self.cancellable_tasks.spawn_boxed(async {
             tokio::time::sleep(INTERRUPT_INTERVAL).await;
             TaskOutcome::NextInterruptDue
         });

@@ -6,6 +6,7 @@ use multibeam_ginkgo::protocol::SpecReport;
 use multibeam_kubernetes::Readiness;
 use multibeam_model::incident::OutputCut;
 use multibeam_model::link::ProcessEvent;
+use multibeam_rt::tasks::SpawnBoxed as _;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
@@ -22,7 +23,7 @@ impl ProcessSupervisor {
         let cluster =
             self.context.cluster.clone().filter(|_| self.context.process.number.is_first());
         let (Some(cluster), notices) = (cluster, self.context.notices.clone()) else { return };
-        self.required_tasks.spawn(async move {
+        self.required_tasks.spawn_boxed(async move {
             // Without this check, a cluster that is gone would be asked until the deadline.
             let check = timeout(cluster.readiness_config().deadline, cluster.check_readiness());
             if check.await == Ok(Readiness::Ready) {
@@ -74,7 +75,7 @@ impl ProcessSupervisor {
     pub(super) fn forward_progress(&mut self, report: &Bytes) {
         progress::publish(report.clone());
         if let Some(answer) = self.context.progress.send_if_requested(report) {
-            self.cancellable_tasks.spawn(async move {
+            self.cancellable_tasks.spawn_boxed(async move {
                 answer.await;
                 TaskOutcome::Completed
             });

@@ -1,6 +1,7 @@
 //! Performs the I/O that a process's [`Driver`] asks for, and turns its results into the driver's next inputs.
 
 use multibeam_model::spec_text::collapse_white_space;
+use multibeam_rt::tasks::SpawnBoxed as _;
 use std::time::Duration;
 
 use multibeam_model::link::ProcessEvent;
@@ -20,7 +21,7 @@ impl ProcessSupervisor {
     /// Sends a warning, even if the process exits meanwhile.
     pub(super) fn warn(&mut self, warning: String) {
         let notices = self.context.notices.clone();
-        self.required_tasks.spawn(async move {
+        self.required_tasks.spawn_boxed(async move {
             notices.warn(warning).await;
             TaskOutcome::Completed
         });
@@ -102,7 +103,7 @@ impl ProcessSupervisor {
                             Err(error) => TaskOutcome::UploadRefused(error.to_string()),
                         }
                     };
-                    self.required_tasks.spawn(upload.instrument(span));
+                    self.required_tasks.spawn_boxed(upload.instrument(span));
                 }
                 Output::CheckCluster(ticket) => {
                     self.context.probes.on_spec_failure();
@@ -116,14 +117,14 @@ impl ProcessSupervisor {
                     };
                     let failure = self.last_failure.get_or_insert_with(unreported).clone();
                     let cluster = self.context.cluster.clone();
-                    self.cluster_checks.spawn(async move {
+                    self.cluster_checks.spawn_boxed(async move {
                         let outage = async { cluster?.outage_during(&failure).await };
                         TaskOutcome::ClusterChecked(ticket, outage.await)
                     });
                 }
                 Output::AwaitCluster(ticket) => {
                     let cluster = self.context.cluster.clone();
-                    self.cancellable_tasks.spawn(async move {
+                    self.cancellable_tasks.spawn_boxed(async move {
                         if let Some(cluster) = cluster {
                             cluster.wait_until_ready().await;
                         }
@@ -131,7 +132,7 @@ impl ProcessSupervisor {
                     });
                 }
                 Output::AwaitAbort(ticket) => {
-                    self.cancellable_tasks.spawn(async move {
+                    self.cancellable_tasks.spawn_boxed(async move {
                         tokio::time::sleep(ABORT_REACTION_TIME).await;
                         TaskOutcome::Input(Input::AbortSeen { ticket })
                     });

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use multibeam_ginkgo::protocol::{Answer, MessageError, Request};
 use multibeam_model::link::{ProcessEvent, ProcessOrder, StopMode};
+use multibeam_rt::tasks::SpawnBoxed as _;
 
 use super::last_report::URGENT_REPORT_TIME;
 use super::{ProcessInbox, ProcessMessage, ProcessSupervisor, TaskOutcome, send_event};
@@ -114,7 +115,7 @@ impl ProcessSupervisor {
     }
 
     pub(super) fn kill_after(&mut self, grace: Duration) {
-        self.cancellable_tasks.spawn(async move {
+        self.cancellable_tasks.spawn_boxed(async move {
             tokio::time::sleep(grace).await;
             TaskOutcome::GracePeriodEnded
         });

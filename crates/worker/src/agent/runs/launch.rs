@@ -6,6 +6,7 @@ use std::sync::Arc;
 use multibeam_model::link::{ProcessEvent, StartProcess, WorkerMessage};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{ProcessId, RunId};
+use multibeam_rt::tasks::SpawnBoxed as _;
 use multibeam_rt::trace::{TRACE_TARGET, child_span_of};
 use tokio::sync::mpsc;
 use tracing::{Instrument as _, Span, info_span};
@@ -42,7 +43,7 @@ impl ActiveRuns {
             let last_output = format!("target {} is not prepared on this worker", start.target);
             let end = ProcessEnd::NotStarted;
             let event = ProcessEvent::Ended { end, complete: false, last_output };
-            self.tasks.spawn(async move {
+            self.tasks.spawn_boxed(async move {
                 // Sending fails only if the worker is shutting down.
                 let _ = worker_state
                     .events
@@ -119,7 +120,7 @@ impl ActiveRuns {
             worker_state.aggregators.wait_until_usable().await;
             wait_for_node_flags(probe_job).await
         };
-        self.process_tasks.spawn(
+        self.process_tasks.spawn_boxed(
             process::start_and_supervise(context, node_flags, queue, inbox).instrument(span),
         );
         self.started_processes.insert((run.clone(), process));
