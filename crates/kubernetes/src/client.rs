@@ -9,6 +9,7 @@ mod connection;
 pub(crate) mod credentials;
 pub(crate) mod error;
 mod explain;
+pub(crate) mod json;
 pub mod kubeconfig;
 pub(crate) mod login;
 mod proxy;

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::definition::PluginDefinition;
 use super::nodes::can_run_on_node;
 use super::objects::{PluginManifests, PluginRunSettings, SERVICE_ACCOUNT_NAME};
-use crate::client::{Cluster, ClusterError, read};
+use crate::client::{Cluster, ClusterError, json, read};
 use crate::pods::namespace::allow_privileged_pods;
 use crate::pods::{RunNamespace, RunPods};
 
@@ -56,7 +56,7 @@ impl PluginDeployment {
     /// # Errors
     /// If the nodes cannot be listed.
     pub async fn nodes(&self) -> Result<Vec<String>, ClusterError> {
-        let spec: PodSpec = serde_json::from_value(self.manifests.pod_spec()).unwrap_or_default();
+        let spec: PodSpec = json::from_value(&self.manifests.pod_spec()).unwrap_or_default();
         let (nodes, params) = (Api::<Node>::all(self.pods.client()), ListParams::default());
         let keep = |node: Node| can_run_on_node(&spec, &node).then(|| node.name_any());
         let names = read::list_mapped(&self.cluster, "the nodes", &nodes, params, keep).await?;

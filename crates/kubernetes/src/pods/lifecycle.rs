@@ -19,7 +19,7 @@ use super::namespace;
 use super::nodes::nodes_to_avoid;
 use super::objects::{RUN_LABEL, RunNamespace, WORKER_PORT, WORKER_SERVICE_ACCOUNT, WorkerPod};
 use super::state::{WorkerPodState, WorkerPodSummary, worker_pod_state};
-use crate::client::{Cluster, ClusterError, RetryBudget, UnreachableReason};
+use crate::client::{Cluster, ClusterError, RetryBudget, UnreachableReason, json};
 use crate::diagnosis::doctor::load::NodeRequests;
 use crate::diagnosis::doctor::node::NodeView;
 
@@ -213,8 +213,7 @@ impl RunPods {
         if let Some(secret) = &worker.secret {
             // The Secret can be created after the pod, because the pod waits for it.
             let secrets = Api::<Secret>::namespaced(self.client(), &self.run_namespace.namespace);
-            let secret =
-                serde_json::from_value(self.run_namespace.secret_manifest(secret, &name, &uid));
+            let secret = json::from_value(&self.run_namespace.secret_manifest(secret, &name, &uid));
             let (params, secret) = (PostParams::default(), secret.expect("a test reads it"));
             let created =
                 self.with_error_context("create a secret", secrets.create(&params, &secret)).await;
@@ -345,7 +344,7 @@ impl RunPods {
         K: Clone + Debug + DeserializeOwned + Serialize,
     {
         let name = object["metadata"]["name"].as_str().unwrap_or_default().to_owned();
-        let object: K = serde_json::from_value(object).expect("a test reads these objects");
+        let object: K = json::from_value(&object).expect("a test reads these objects");
         let params = PostParams::default();
         let created = api.create(&params, &object);
         match self.with_error_context(&format!("create the {kind} {name}"), created).await {

@@ -14,7 +14,7 @@ use multibeam_model::load::{Capacity, HostId};
 use super::node::NodeView;
 use super::pod::PodView;
 use super::quantity::parse_quantity;
-use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped, read, server_now};
+use crate::client::{Cluster, ClusterError, RetryBudget, json, list_mapped, read, server_now};
 pub use crate::compat::doctor_load_names::*;
 use crate::pods::namespace::ScratchPurpose;
 
@@ -195,7 +195,7 @@ pub async fn median_pending_pod_age(cluster: &Cluster, deadline: Duration) -> Op
         .get_with_timeout(PENDING_PODS_PATH, RetryBudget::None, deadline)
         .await
         .ok()?;
-    let pods: List<Pod> = serde_json::from_slice(&response.body).ok()?;
+    let pods: List<Pod> = json::from_bytes(&response.body).ok()?;
     Some(median_wait(&pods.items, server_now(&response.headers)))
 }
 
