@@ -322,7 +322,11 @@ fn lost_attempts(
 
 /// The message of a failed spec, up to [`MAX_EXCUSED_FAILURE_BYTES`].
 fn failure_text(ledger: &LedgerHandle, report: &ReportRecord) -> Result<String, PayloadError> {
-    let text = read_report(ledger, report.payload)?.failure.message_with_panic();
+    let text = match read_report(ledger, report.payload) {
+        // No result file has this report, so it must not cost the run its summary.
+        Err(PayloadError::Report { .. }) => String::new(),
+        report => report?.failure.message_with_panic(),
+    };
     let kept = truncate_to_bytes(&text, MAX_EXCUSED_FAILURE_BYTES);
     Ok(if kept.len() < text.len() { format!("{kept}…") } else { text })
 }
