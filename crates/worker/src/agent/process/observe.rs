@@ -24,11 +24,12 @@ impl ProcessSupervisor {
             self.context.cluster.clone().filter(|_| self.context.process.number.is_first());
         let (Some(cluster), notices) = (cluster, self.context.notices.clone()) else { return };
         self.required_tasks.spawn_boxed(async move {
-            // Without this check, a cluster that is gone would be asked until the deadline.
-            let check = timeout(cluster.readiness_config().deadline, cluster.check_readiness());
-            if check.await == Ok(Readiness::Ready) {
-                cluster.report_identity([notices]).await;
-            }
+            let report = async {
+                // Without this check, a cluster that is gone would be asked until the deadline.
+                cluster.check_readiness().await == Readiness::Ready
+                    && cluster.report_identity([notices]).await
+            };
+            let _ = timeout(cluster.readiness_config().deadline, report).await;
             TaskOutcome::Completed
         });
     }
