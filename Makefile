@@ -25,7 +25,7 @@ test: ## the tests of all crates, and the end-to-end tests, except the slow ones
 	@tools/need cargo go
 	tools/test
 
-test-slow: ## what `make test` leaves out: searches, simulations, large inputs, long outages, all Ginkgo versions
+test-slow: ## what `make test` leaves out: longer end-to-end tests, searches, simulations, large inputs, long outages, all Ginkgo versions
 	@tools/need cargo go
 	tools/test --slow
 

@@ -6,6 +6,8 @@ use clap::CommandFactory as _;
 use multibeam::args::Cli;
 use multibeam_runner::runs::paste::{RunAt, format_command};
 
+use crate::common::{multibeam, run};
+
 /// Help is wrapped at 100 columns, which tears apart the lines of examples and tables.
 #[test]
 fn examples_and_tables_are_not_wrapped() {
@@ -63,4 +65,16 @@ fn the_usual_flags_of_run_fit_the_first_screen() {
     let compact = help(["multibeam", "run", "--help"]);
     assert!(compact.lines().take(24).any(|line| line.contains("--registry")), "{compact}");
     assert!(help(["multibeam", "help", "run"]).contains("$KUBECONFIG"));
+}
+
+#[test]
+fn completions_and_man_pages_have_the_commands() {
+    let home = tempfile::tempdir().unwrap();
+    let (code, script, stderr) = run(multibeam(home.path()).args(["completions", "bash"]));
+    assert_eq!(code, 0, "{stderr}");
+    assert!(script.contains("--resume"), "{script}");
+    let (code, _, stderr) = run(multibeam(home.path()).arg("man").arg(home.path().join("man1")));
+    assert_eq!(code, 0, "{stderr}");
+    let page = std::fs::read_to_string(home.path().join("man1/multibeam-run.1")).unwrap();
+    assert!(page.contains("resume"), "{page}");
 }

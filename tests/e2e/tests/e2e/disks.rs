@@ -116,7 +116,7 @@ fn slow_a_run_waits_for_the_disk_while_it_opens_its_ledger() {
 }
 
 #[test]
-fn slow_a_process_whose_start_waits_for_the_disk_holds_up_nothing_else() {
+fn a_process_whose_start_waits_for_the_disk_holds_up_nothing_else() {
     let (suite, disk, line) = paused_suite(&[]);
     disk.stall();
     let mut run = suite.start(&format!("DISK=frozen TOKIO_WORKER_THREADS=1 {line}"));

@@ -195,7 +195,7 @@ fn a_before_suite_that_fails() {
 }
 
 #[test]
-fn slow_an_after_suite_that_fails() {
+fn an_after_suite_that_fails() {
     let scratch = Scratch::new();
     let (_, results) = run(&scratch, file(json!({"ZOO_AFTERSUITE_FAIL": "1"}), &[]), 1);
     assert_eq!(results.target("sick")["verdict"], "failed");

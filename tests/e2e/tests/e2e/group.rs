@@ -163,7 +163,7 @@ fn slow_a_member_is_replaced_in_the_middle_of_a_run() {
 }
 
 #[test]
-fn slow_adding_a_member_that_does_not_start_explains_possible_reasons() {
+fn adding_a_member_that_does_not_start_explains_possible_reasons() {
     let system = System::start();
     let unused_url = system.urls[3].clone();
     let mut args = strings(&["aggregator", "add", "4", &unused_url]);

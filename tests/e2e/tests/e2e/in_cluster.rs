@@ -190,7 +190,7 @@ fn slow_abandoned_pods_remove_themselves_and_new_ones_clean_up() {
 }
 
 #[test]
-fn slow_a_pod_that_cannot_start_is_named_and_nothing_is_left() {
+fn a_pod_that_cannot_start_is_named_and_nothing_is_left() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     east.server.run_pods();

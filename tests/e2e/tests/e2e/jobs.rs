@@ -124,7 +124,7 @@ fn slow_a_run_that_fails_after_its_suite_has_passed_does_not_pass_a_merge() {
 }
 
 #[test]
-fn slow_a_corrupted_byte_is_detected_in_a_directory_and_in_an_archive() {
+fn a_corrupted_byte_is_detected_in_a_directory_and_in_an_archive() {
     let project = project("quirks.test");
     create_passed_runs(&project, &["t"]);
     let _ = sh(&project, "cd jobs/t/*/; sha256sum --check --strict checksums.sha256").expect(0);

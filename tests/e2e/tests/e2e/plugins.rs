@@ -336,7 +336,7 @@ fn slow_the_reason_for_missing_plugin_results_is_reported() {
 }
 
 #[test]
-fn slow_a_missing_image_or_an_endless_plugin_does_not_hang_the_run() {
+fn a_missing_image_or_an_endless_plugin_does_not_hang_the_run() {
     let lab = Lab::new();
     let fixture = PluginFixture::new(&lab);
     fixture.write_plugin("endless", "Job", "raw", "sleep 1000", |_| {});

@@ -88,7 +88,7 @@ fn slow_a_renamed_directory_causes_no_panic() {
 }
 
 #[test]
-fn slow_a_run_under_way_cannot_be_resumed() {
+fn a_run_under_way_cannot_be_resumed() {
     let scratch = Scratch::new();
     let file = scratch.run_file("run.yaml", one_spec_run().env("ZOO_HANG_POLITE", "1"));
     let program = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
@@ -100,7 +100,7 @@ fn slow_a_run_under_way_cannot_be_resumed() {
 }
 
 #[test]
-fn slow_results_that_cannot_be_written_can_go_elsewhere() {
+fn results_that_cannot_be_written_can_go_elsewhere() {
     let scratch = Scratch::new();
     let file = scratch.run_file("run.yaml", one_spec_run().env("ZOO_HANG_POLITE", "1"));
     let program = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);

@@ -106,7 +106,7 @@ fn the_commands_from_the_guides_work_in_order() {
 
 /// The scripts of Antrea, k0s, and k3s find their verdicts this way.
 #[test]
-fn slow_failed_tests_are_found_where_scripts_look() {
+fn failed_tests_are_found_where_scripts_look() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let scratch = scratch_with_tools(&east);

@@ -106,7 +106,7 @@ fn a_hung_before_suite_holds_nothing_up(on_services: bool) {
 }
 
 #[test]
-fn slow_a_cluster_that_skips_everything() {
+fn a_cluster_that_skips_everything() {
     skips_hide_no_failure(false);
 }
 

@@ -22,7 +22,7 @@ fn files_readable_by_others(path: &Path) -> Vec<PathBuf> {
 }
 
 #[test]
-fn slow_ledgers_backups_and_output_are_private_even_in_open_directories() {
+fn ledgers_backups_and_output_are_private_even_in_open_directories() {
     let scratch = Scratch::new();
     // These directories are world-readable, like mounted volumes. Workers create `a-1` and `a-2` themselves.
     for name in ["ledger", "b-1", "volume"] {
