@@ -78,8 +78,15 @@ enum PendingRequest {
     ClusterCheck { report: Report, done: ProcessEvent },
     /// The process waits for its cluster to recover, because the next spec would fail too.
     ClusterRecovery,
-    /// The request stays unanswered until the coordinator orders the process to stop.
+    /// The request stays unanswered until the coordinator orders the process to stop, or the process is dead.
     Stop,
+}
+
+impl PendingRequest {
+    /// Whether the answer is withheld to keep the process from going on.
+    fn holds_process(&self) -> bool {
+        matches!(self, Self::ClusterRecovery | Self::Stop)
+    }
 }
 
 /// The protocol state machine for one suite process.
@@ -109,6 +116,8 @@ pub struct Driver {
     interruption: InterruptState,
     /// Whether the worker shuts down. Specs that it interrupts run again elsewhere.
     is_shutting_down: bool,
+    /// Whether the worker is killing the process without an order. It starts nothing more, so nothing more is lost.
+    pub(crate) is_being_killed: bool,
     teardown: TeardownPermission,
     /// Ginkgo's progress report for the node that was interrupted.
     progress_at_interrupt: Option<ProgressReport>,
@@ -165,6 +174,7 @@ impl Driver {
             stop_mode: None,
             interruption: InterruptState::default(),
             is_shutting_down: false,
+            is_being_killed: false,
             teardown: TeardownPermission::Denied,
             progress_at_interrupt: None,
             may_have_old_ledger: false,
@@ -318,6 +328,9 @@ impl Driver {
                 None if self.stop_mode.is_some() => BeforeSuite::interrupted().answer(),
                 None => Answer::TooEarly,
             },
+            Request::Counter | Request::HaveNonprimaryProcsFinished if self.is_being_killed => {
+                return self.pending_requests.push((ticket, PendingRequest::Stop));
+            }
             Request::Counter if self.has_mismatch || self.is_shutting_down => {
                 self.parallel.no_more_groups_answer()
             }
@@ -382,7 +395,8 @@ impl Driver {
             // The supervisor starts the process before it creates the driver.
             ProcessOrder::Start(_) => {}
             ProcessOrder::HandOut { attempt } => {
-                if self.stop_mode.is_some() || self.retirement != Retirement::NotRetiring {
+                let is_retiring = self.retirement != Retirement::NotRetiring;
+                if self.stop_mode.is_some() || self.is_being_killed || is_retiring {
                     self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
                 } else if let Some((ticket, answer, started)) = self.parallel.assign(attempt) {
                     self.emit_started(Some(started), out);
@@ -447,10 +461,8 @@ impl Driver {
     /// Answers held requests, because the process has to end.
     fn release_held(&mut self, out: &mut Vec<Output>) {
         self.release_recalled(out);
-        let (held, pending) =
-            std::mem::take(&mut self.pending_requests).into_iter().partition(|(_, pending)| {
-                matches!(pending, PendingRequest::ClusterRecovery | PendingRequest::Stop)
-            });
+        let requests = std::mem::take(&mut self.pending_requests).into_iter();
+        let (held, pending) = requests.partition(|(_, pending)| pending.holds_process());
         self.pending_requests = pending;
         out.extend(held.into_iter().map(|(ticket, _)| Output::Answer(ticket, Answer::Ok)));
     }

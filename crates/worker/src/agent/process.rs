@@ -277,7 +277,7 @@ impl ProcessSupervisor {
                 // let the process continue with its stale credentials. After the last spec, the change stays unread
                 // unless that spec turns out to be lost, because no other process would repeat the after-suite.
                 Some(()) = async { credential_changes.as_mut()?.changed().await.ok() }, if !driver.has_finished_specs() => {
-                    self.restart_with_new_credentials(&driver).await;
+                    self.restart_with_new_credentials(&mut driver).await;
                     continue;
                 }
                 Some(outcome) = self.required_tasks.join_next() => match self.on_task_outcome(outcome, &mut driver).await {
@@ -345,7 +345,7 @@ impl ProcessSupervisor {
                     continue;
                 }
                 reason = memory.kill_requested(), if self.kill_reason.is_none() => {
-                    self.kill_reason = Some(reason);
+                    (self.kill_reason, driver.is_being_killed) = (Some(reason), true);
                     self.guard_control.kill().await;
                     continue;
                 }

@@ -80,9 +80,8 @@ impl Driver {
             }
         } else if self.is_shutting_down && !self.has_mismatch && self.suite_end.is_none() {
             self.report_killed_spec(ticket, GoTime::from_unix_nanos(at.0), out);
-        } else if self.waits_for_cluster() {
-            // The process was waiting for its cluster to recover from an outage, so it has not started its next serial
-            // group.
+        } else if self.is_held() {
+            // The process has not started its next serial group.
             for attempt in self.serial.unreported_attempts() {
                 self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
             }
@@ -185,15 +184,14 @@ impl Driver {
         self.report_before_suite.is_some_and(SpecState::is_failure)
     }
 
-    /// Whether the process is held until its cluster has recovered from an outage.
-    fn waits_for_cluster(&self) -> bool {
-        let mut pending = self.pending_requests.iter();
-        pending.any(|(_, pending)| matches!(pending, PendingRequest::ClusterRecovery))
+    /// Whether the process is kept from going on, by an outage of its cluster or because it has to end.
+    fn is_held(&self) -> bool {
+        self.pending_requests.iter().any(|(_, pending)| pending.holds_process())
     }
 
-    /// Whether only nodes such as `AfterSuite` remain for the process, and no outage keeps it from running them.
+    /// Whether only nodes such as `AfterSuite` remain for the process, and nothing keeps it from running them.
     pub(crate) fn has_finished_specs(&self) -> bool {
-        self.phase() == ProcessPhase::Finishing && !self.waits_for_cluster()
+        self.phase() == ProcessPhase::Finishing && !self.is_held()
     }
 
     fn phase(&self) -> ProcessPhase {

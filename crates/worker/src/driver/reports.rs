@@ -253,7 +253,7 @@ impl Driver {
         // - A process that must give up its serial specs (a recall) has to be held at its group's last report.
         // - A process that is being killed must not start another spec.
         // - The report is a substitute for one that the process never sent.
-        let killed = self.stop_mode == Some(StopMode::Kill);
+        let killed = self.is_being_killed || self.stop_mode == Some(StopMode::Kill);
         let is_substitute = self.postponed_request.is_some();
         let answer_early =
             !state.is_failure() && !self.recall.is_ordered() && !killed && !is_substitute;
@@ -395,8 +395,11 @@ impl Driver {
         Some(self.pending_requests.swap_remove(index).1)
     }
 
-    /// Lets the process continue after a spec.
+    /// Lets the process continue after a spec, unless it is being killed.
     pub(super) fn continue_process(&mut self, ticket: Ticket, out: &mut Vec<Output>) {
+        if self.is_being_killed {
+            return self.pending_requests.push((ticket, PendingRequest::Stop));
+        }
         self.emit_next_serial_start(out);
         out.push(Output::Answer(ticket, Answer::Ok));
     }

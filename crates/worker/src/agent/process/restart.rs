@@ -10,13 +10,14 @@ use crate::driver::Driver;
 impl ProcessSupervisor {
     /// Kills the process, unless it is about to end anyway. It must not clean up with the old credentials, but a spec that
     /// has already failed is still reported.
-    pub(super) async fn restart_with_new_credentials(&mut self, driver: &Driver) {
+    pub(super) async fn restart_with_new_credentials(&mut self, driver: &mut Driver) {
         if self.interrupted || self.killed || self.kill_reason.is_some() {
             return;
         }
         self.kill_reason = Some(
             "it was restarted, because the credentials of its cluster were replaced".to_owned(),
         );
+        driver.is_being_killed = true;
         let warning = format!(
             "the credentials of cluster {} were replaced, so its suite processes were killed and restarted, without their after-suite",
             self.context.cluster_name

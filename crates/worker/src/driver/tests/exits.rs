@@ -198,3 +198,51 @@ fn a_before_suite_skipped_by_a_signal_does_not_skip_the_suite() {
         assert_eq!(shipped, expected, "{number} {announced:?} {calls_skip} {leaves}");
     }
 }
+
+/// What the coordinator learns about the start of groups, from `out` to the death of the process.
+fn starts_until_death(mut harness: DriverHarness, mut out: Vec<Output>) -> Vec<ProcessEvent> {
+    let (ticket, end, at) = (Ticket(99), ProcessEnd::Signal(9), Timestamp(1));
+    let exit = ProcessExitEvent { ticket, end, killed: true, at, output: String::new() };
+    out.extend(harness.input(Input::Ended(exit)));
+    let events = process_events(&out).into_iter().cloned();
+    events
+        .filter(|event| matches!(event, ProcessEvent::Started { .. } | ProcessEvent::NotRun { .. }))
+        .collect()
+}
+
+#[test]
+fn a_serial_spec_is_not_lost_if_its_process_is_killed_before_it() {
+    for (state, is_outage) in [("passed", false), ("failed", false), ("failed", true)] {
+        let mut harness = in_serial_part();
+        (harness.driver.has_cluster, harness.driver.is_being_killed) = (true, true);
+        let (ticket, mut out) = harness.send_request(report(3, "s", state, ""));
+        if out.contains(&Output::CheckCluster(ticket)) {
+            out.extend(harness.input(Input::ClusterChecked { ticket, unreachable: is_outage }));
+        }
+        let reply = if is_outage { Reply::Done } else { Reply::Sealed };
+        out.extend(harness.input(Input::Shipped { ticket, reply }));
+        if is_outage {
+            out.extend(harness.input(Input::ClusterBack { ticket }));
+        }
+        assert_eq!(
+            starts_until_death(harness, out),
+            [ProcessEvent::NotRun { attempt: attempt(3) }],
+            "{state} {is_outage}"
+        );
+    }
+}
+
+#[test]
+fn a_process_that_is_being_killed_starts_no_parallel_group() {
+    let (mut harness, ticket) = with_report_in_flight();
+    harness.input(Input::Shipped { ticket, reply: Reply::Sealed });
+    harness.driver.is_being_killed = true;
+    let (_, out) = harness.send_request(Request::Counter);
+    assert_eq!(starts_until_death(harness, out), []);
+
+    let mut harness = DriverHarness::new(2, None);
+    harness.send_request(Request::Counter);
+    harness.driver.is_being_killed = true;
+    let out = harness.order(ProcessOrder::HandOut { attempt: attempt(0) });
+    assert_eq!(starts_until_death(harness, out), [ProcessEvent::NotRun { attempt: attempt(0) }]);
+}
