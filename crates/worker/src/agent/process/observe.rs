@@ -6,6 +6,7 @@ use multibeam_ginkgo::protocol::SpecReport;
 use multibeam_kubernetes::Readiness;
 use multibeam_model::incident::OutputCut;
 use multibeam_model::link::ProcessEvent;
+use multibeam_model::remark::ClusterFinding;
 use multibeam_rt::tasks::SpawnBoxed as _;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -24,12 +25,16 @@ impl ProcessSupervisor {
             self.context.cluster.clone().filter(|_| self.context.process.number.is_first());
         let (Some(cluster), notices) = (cluster, self.context.notices.clone()) else { return };
         self.required_tasks.spawn_boxed(async move {
-            let report = async {
+            let read = async {
                 // Without this check, a cluster that is gone would be asked until the deadline.
-                cluster.check_readiness().await == Readiness::Ready
-                    && cluster.report_identity([notices]).await
+                match cluster.check_readiness().await {
+                    Readiness::Ready => cluster.identify().await.ok(),
+                    _ => None,
+                }
             };
-            let _ = timeout(cluster.readiness_config().deadline, report).await;
+            if let Ok(Some(identity)) = timeout(cluster.readiness_config().deadline, read).await {
+                notices.send_finding(cluster.name(), ClusterFinding::Identity(identity)).await;
+            }
             TaskOutcome::Completed
         });
     }
