@@ -81,40 +81,43 @@ impl Candidate<'_> {
     /// Whether this candidate should be submitted instead of `other`. It must be for the same submission, and have a
     /// higher [`RunPurpose`], or the same purpose and a later start.
     fn replaces(&self, other: &Self, candidates: &[Self]) -> bool {
+        let is_later = self.is_later_than(other);
+        if other.target.suite.is_none() && (!is_later || self.purpose < other.purpose) {
+            false
+        } else if self.repeats_unidentified(other) {
+            is_later
+        } else {
+            self.repeats_submission(other, candidates)
+                && (self.purpose, is_later) > (other.purpose, false)
+        }
+    }
+
+    /// Whether `other` is the same target, but has no suite or no known release, so that only names can tell.
+    fn repeats_unidentified(&self, other: &Self) -> bool {
         let has_same_name = self.target.name == other.target.name;
-        let is_unstarted = other.target.suite.is_none();
-        if is_unstarted && (!self.is_later_than(other) || self.purpose < other.purpose) {
-            return false;
-        }
-        // Without a suite or a release, only names can tell that two targets are the same.
-        let is_release_unknown = other.destination.is_none();
-        let has_same_clusters =
-            is_unstarted && is_release_unknown && self.target.clusters == other.target.clusters;
-        if (is_unstarted || is_release_unknown)
-            && (has_same_name || has_same_clusters)
-            && self.product_labels() == other.product_labels()
-        {
-            return self.is_later_than(other);
-        } else if is_release_unknown {
-            return false;
-        }
-        let is_same_submission = |a: &Self, b: &Self| {
-            a.destination == b.destination && a.product_labels() == b.product_labels()
+        let is_same = match (&other.target.suite, &other.destination) {
+            (Some(_), Some(_)) => false,
+            (None, None) => has_same_name || self.target.clusters == other.target.clusters,
+            _ => has_same_name,
         };
-        // A target's name may include its cluster's version, and so change between runs. Names must match only if a run
-        // has several targets for the same submission.
+        is_same && self.product_labels() == other.product_labels()
+    }
+
+    /// Whether `other` is the same target of the same submission. A target's name may include its cluster's version,
+    /// and so change between runs. Names must match only if a run has several targets for one submission.
+    fn repeats_submission(&self, other: &Self, candidates: &[Self]) -> bool {
+        let is_for_submission = |entry: &Self| {
+            entry.destination == other.destination
+                && entry.product_labels() == other.product_labels()
+        };
         let is_unique_in_run = |candidate: &Self| {
-            candidates
-                .iter()
-                .filter(|entry| {
-                    entry.run.run == candidate.run.run && is_same_submission(entry, candidate)
-                })
-                .count()
-                == 1
+            let in_run = candidates.iter().filter(|entry| entry.run.run == candidate.run.run);
+            in_run.filter(|entry| is_for_submission(entry)).count() == 1
         };
-        is_same_submission(self, other)
-            && (has_same_name || is_unique_in_run(self) && is_unique_in_run(other))
-            && (self.purpose, self.is_later_than(other)) > (other.purpose, false)
+        other.destination.is_some()
+            && is_for_submission(self)
+            && (self.target.name == other.target.name
+                || is_unique_in_run(self) && is_unique_in_run(other))
     }
 
     /// Explains why the target is not submitted, or returns `None` if it is submitted.
