@@ -26,7 +26,9 @@ pub use junit::{Case, Junit};
 pub use multibeam_fixtures::{WAIT_TIMEOUT, loopback, suites, wait_for};
 pub use oracle::assert_rendered_as_by_ginkgo;
 pub use outcome::{Outcome, assert_plain_zoo, assert_same};
-pub use program::{Program, ProgramOutput, copy as copy_program, path as program_path};
+pub use program::{
+    Program, ProgramOutput, copy as copy_program, path as program_path, send_signal,
+};
 pub use report::{Report, SpecLine};
 pub use results::Results;
 pub use runfile::{RunFile, zoo};

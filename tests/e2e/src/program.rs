@@ -1,5 +1,6 @@
 //! Runs the binary under test as a child process, and captures its output.
 
+use std::fs;
 use std::os::fd::AsFd;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
@@ -32,6 +33,30 @@ pub fn path() -> PathBuf {
 pub fn copy(from: &Path, to: &Path) {
     let copied = Command::new("cp").arg(from).arg(to).status().unwrap();
     assert!(copied.success(), "cp {} {}: {copied}", from.display(), to.display());
+}
+
+/// Sends a signal to a process. After `SIGSTOP`, it waits until no thread is active, because on a busy machine they can
+/// go on for long enough to answer a request.
+///
+/// # Errors
+///
+/// If the process does not exist.
+pub fn send_signal(pid: i32, signal: Signal) -> nix::Result<()> {
+    kill(Pid::from_raw(pid), signal)?;
+    if signal == Signal::SIGSTOP {
+        wait_for("a process to be suspended", || (!has_active_thread(pid)).then_some(()));
+    }
+    Ok(())
+}
+
+fn has_active_thread(pid: i32) -> bool {
+    let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    threads.filter_map(|thread| fs::read_to_string(thread.path().join("status")).ok()).any(
+        |status| {
+            let state = status.lines().find_map(|line| line.strip_prefix("State:\t"));
+            state.is_some_and(|state| state.starts_with(['R', 'S', 'D']))
+        },
+    )
 }
 
 /// A running program. It is killed when this is dropped. If the test has failed, the end of its output is
@@ -119,7 +144,7 @@ impl Program {
 
     /// Sends it a signal.
     pub fn signal(&self, signal: Signal) {
-        kill(Pid::from_raw(self.pid()), signal).unwrap();
+        send_signal(self.pid(), signal).unwrap();
     }
 
     /// Sends another signal after a pause, because Multibeam ignores one that follows within half a second. The caller

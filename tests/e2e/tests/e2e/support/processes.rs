@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
-use multibeam_e2e::{Program, Scratch, wait_for};
+use multibeam_e2e::{Program, Scratch, send_signal, wait_for};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -21,7 +21,7 @@ pub(crate) struct Process {
 impl Process {
     /// Sends it a signal. It may have ended already.
     pub(crate) fn signal(&self, signal: Signal) {
-        let _ = kill(Pid::from_raw(self.pid), signal);
+        let _ = send_signal(self.pid, signal);
     }
 
     /// Whether it belongs to a cluster.
