@@ -147,7 +147,7 @@ fn slow_random_corruption_is_detected_or_harmless() {
 }
 
 #[test]
-fn a_cut_off_file_is_an_error_or_harmless() {
+fn slow_a_cut_off_file_is_an_error_or_harmless() {
     let temp = tempfile::tempdir().unwrap();
     let good = temp.path().join("good");
     fill(&good);

@@ -70,7 +70,7 @@ fn run_and_kill(dir: &Path, round: usize, after: usize) -> Vec<String> {
 }
 
 #[test]
-fn acknowledged_proposals_survive_sigkill() {
+fn slow_acknowledged_proposals_survive_sigkill() {
     let temp = tempfile::tempdir().unwrap();
     let mut acknowledged = Vec::new();
     let mut before = 0;

@@ -64,7 +64,7 @@ async fn the_doctor_says_whether_clusters_are_ready() {
 }
 
 #[tokio::test]
-async fn a_cluster_of_a_run_file_that_does_not_answer_is_named() {
+async fn slow_a_cluster_of_a_run_file_that_does_not_answer_is_named() {
     let home = tempfile::tempdir().unwrap();
     let (mut server, kubeconfig) = cluster(&["a", "b"]).await;
     let file = format!(
@@ -158,7 +158,7 @@ async fn a_run_file_gives_the_release_the_mirror_and_its_logins() {
 }
 
 #[tokio::test]
-async fn a_list_from_windows_has_the_same_images() {
+async fn slow_a_list_from_windows_has_the_same_images() {
     let home = tempfile::tempdir().unwrap();
     let text = "\u{feff}x\r\n\r\n";
     let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();

@@ -168,7 +168,7 @@ fn the_gate_fails_for_new_operations_without_a_test() {
 }
 
 #[test]
-fn an_unknown_release_falls_back_to_older_operations_with_a_warning() {
+fn slow_an_unknown_release_falls_back_to_older_operations_with_a_warning() {
     let home = tempfile::tempdir().unwrap();
     let coverage = |args: &[&str]| run(multibeam(home.path()).arg("coverage").args(args));
     let log = event(1, "list", "/api/v1/pods").replace("v1.36", "v1.99");

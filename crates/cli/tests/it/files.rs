@@ -9,7 +9,7 @@ use crate::common::{multibeam, run};
 use crate::results::results;
 
 #[test]
-fn endless_input_is_refused() {
+fn slow_endless_input_is_refused() {
     let home = tempfile::tempdir().unwrap();
     results(home.path(), "20260101-000000-aaaa", 0, &[]);
     for (args, expected) in [

@@ -190,7 +190,7 @@ exec "{suite}" "$@"
 }
 
 #[test]
-fn a_run_tells_its_suite_about_the_mirror() {
+fn slow_a_run_tells_its_suite_about_the_mirror() {
     let home = tempfile::tempdir().unwrap();
     write_recording_suite(home.path());
     let text = "apiVersion: multibeam.dev/v1

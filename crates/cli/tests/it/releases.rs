@@ -60,7 +60,7 @@ fn a_test_with_its_tags_in_another_order_is_compared_with_itself() {
 }
 
 #[test]
-fn durations_of_another_release_count() {
+fn slow_durations_of_another_release_count() {
     let home = tempfile::tempdir().unwrap();
     results(home.path());
     let binary = suite("shaped.test");

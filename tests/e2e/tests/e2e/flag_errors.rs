@@ -51,7 +51,7 @@ fn a_binary_in_place_of_an_archive_gets_a_hint() {
 }
 
 #[test]
-fn the_specs_of_a_named_suite_are_listed_without_a_cluster() {
+fn slow_the_specs_of_a_named_suite_are_listed_without_a_cluster() {
     let suite = with_kubernetes_suite();
     for flags in ["--suite e2e.test", "--suite v1.36.2 --registry ."] {
         let listed = suite.output(&format!("KUBECONFIG=nowhere list --counts {flags}"), 0);

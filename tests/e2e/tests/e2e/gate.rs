@@ -62,7 +62,7 @@ fn slow_a_nightly_run_without_results_stays_the_newest_when_an_older_one_is_merg
 }
 
 #[test]
-fn a_killed_run_is_inconclusive_until_it_is_resumed() {
+fn slow_a_killed_run_is_inconclusive_until_it_is_resumed() {
     let suite = history(&[
         NightlyRun::from_letters(&["P"]),
         NightlyRun { is_killed: true, ..NightlyRun::from_letters(&["P"]) },
@@ -115,7 +115,7 @@ fn slow_a_cell_that_was_removed_from_the_run_file_is_retired() {
 }
 
 #[test]
-fn the_known_failures_of_the_run_file_hold_for_merge_and_gate() {
+fn slow_the_known_failures_of_the_run_file_hold_for_merge_and_gate() {
     let suite = history(&[]);
     assert_eq!(
         NightlyRun {

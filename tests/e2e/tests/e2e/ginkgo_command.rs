@@ -394,7 +394,7 @@ fn slow_sigterm_to_the_process_group_interrupts_specs_and_leaves_reports() {
 }
 
 #[test]
-fn a_lost_process_is_replaced_and_the_run_has_an_html_report() {
+fn slow_a_lost_process_is_replaced_and_the_run_has_an_html_report() {
     let project = project(suites::NEWEST);
     let line = "CRASH_BY_KILL=1 ZOO_CRASH_ONCE=$D/once MULTIBEAM_RESULTS=results ginkgo -procs=2 --label-filter=!red bin/zoo.test";
     let output = Program::start(command(&program_path(), &project, line)).wait().expect(0);

@@ -37,7 +37,7 @@ fn json_of(suite: &GeneratedSuite, line: &str, status: i32) -> Value {
 }
 
 #[test]
-fn specs_that_start_skipping_themselves_are_named_with_their_reason() {
+fn slow_specs_that_start_skipping_themselves_are_named_with_their_reason() {
     let suite = suite(&["pass"], &["pass", "skip"]);
     assert!(!suite.output(RUN, 0).contains("skipped themselves"));
     suite.output(STRICT_GATE, 0);

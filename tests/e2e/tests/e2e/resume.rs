@@ -254,7 +254,7 @@ fn slow_a_cancelled_run_is_only_resumed_with_force() {
 }
 
 #[test]
-fn a_stopped_run_is_resumed_and_passes() {
+fn slow_a_stopped_run_is_resumed_and_passes() {
     let scratch = Scratch::new();
     // Specs that do not listen to the interrupt end within this time.
     let limits = serde_json::json!({"grace": "5m", "lease": "1h"});

@@ -22,7 +22,7 @@ fn shaped(scale: u32) -> RunFile {
 }
 
 #[test]
-fn services_give_the_same_results_as_a_local_run() {
+fn slow_services_give_the_same_results_as_a_local_run() {
     let scratch = Scratch::new();
     let system = System::start(&scratch);
     let file = || zoo(VERSION).set(&["seed"], 5).target("t", &["a", "b"]);

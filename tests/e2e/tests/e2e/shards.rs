@@ -42,7 +42,7 @@ fn cause(results: &Results) -> String {
 }
 
 #[test]
-fn shards_of_the_zoo_give_the_results_of_one_run() {
+fn slow_shards_of_the_zoo_give_the_results_of_one_run() {
     let (merge_job, mut executions) = (Scratch::new(), Vec::new());
     let jobs =
         [("1/3", "1", 1), ("2/3", "7", 2), ("3/3", "1", 3)].map(|(shard, seed, processes)| {

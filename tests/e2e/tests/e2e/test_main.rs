@@ -79,7 +79,7 @@ fn a_suite_behind_a_script_is_checked_too() {
 }
 
 #[test]
-fn a_merge_reports_a_job_that_did_not_check_test_main() {
+fn slow_a_merge_reports_a_job_that_did_not_check_test_main() {
     let suite = with_known_failure("pass");
     suite.output("MULTIBEAM_SHARD=1/1 ginkgo s.test", 1);
     for line in ["merge results --notes known.txt", "status", "results", "attach"] {

@@ -97,7 +97,7 @@ fn no_module_comes_from_another_crate() {
 }
 
 #[test]
-fn imports_use_the_path_of_the_file() {
+fn slow_imports_use_the_path_of_the_file() {
     let planted = reexports("mod a; mod b; pub use a::{inner, Item}; pub use other::Foreign;");
     let text = "use crate::{inner::x, a::Item, Foreign}; fn f(_: crate::Item) {}";
     assert_eq!(paths_via_reexports(text, &planted), ["crate::inner::x", "crate::Item"]);

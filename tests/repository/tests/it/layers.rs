@@ -56,7 +56,7 @@ fn layers_use_only_what_the_table_allows() {
 }
 
 #[test]
-fn a_planted_cycle_is_found() {
+fn slow_a_planted_cycle_is_found() {
     let planted = |file: [&str; 2], extra_code: &str| {
         let mut sources = Sources::read_cli();
         let text = sources.0.get_mut(&file.map(str::to_owned)[..]).unwrap();

@@ -140,7 +140,7 @@ fn check_paths(counts: &EventCounts) {
 }
 
 #[test]
-fn the_same_seed_gives_the_same_trace() {
+fn slow_the_same_seed_gives_the_same_trace() {
     for seed in 0..40 {
         assert!(trace(seed, None).1 == trace(seed, None).1, "seed {seed}");
     }

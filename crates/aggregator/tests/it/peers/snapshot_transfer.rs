@@ -39,7 +39,7 @@ async fn a_snapshot_omits_entries_that_the_receiver_has() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_broken_transfer_is_reported_on_both_sides_and_the_retry_works() {
+async fn slow_a_broken_transfer_is_reported_on_both_sides_and_the_retry_works() {
     let (mut a, mut b) = (member(1), member(2));
     let proxy = Proxy::in_front_of(&b.address).await;
     a.set_members(&[(2, &proxy.address)]);
@@ -63,7 +63,7 @@ async fn a_broken_transfer_is_reported_on_both_sides_and_the_retry_works() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_aborted_transfer_is_reported_on_both_sides() {
+async fn slow_an_aborted_transfer_is_reported_on_both_sides() {
     let (mut a, mut b) = (member(1), member(2));
     a.set_members(&[(2, &b.address)]);
     let log = Arc::new(GeneratedLog::new(50_000));

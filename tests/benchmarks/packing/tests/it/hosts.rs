@@ -80,7 +80,7 @@ fn mostly_idle_specs_do_not_all_start_at_once() {
 }
 
 #[test]
-fn the_range_of_a_plan_allows_for_a_slow_host() {
+fn slow_the_range_of_a_plan_allows_for_a_slow_host() {
     let run = RealRun::on_one_host(3, 2);
     let planned = run.environment.initial_forecasts(&run.scenario).expect("it can run")[&TARGET];
     println!("{planned:?}");

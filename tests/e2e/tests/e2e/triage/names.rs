@@ -51,7 +51,7 @@ fn names_with_labels_in_junit_run_again() {
 }
 
 #[test]
-fn a_spec_runs_again_with_its_ordered_container() {
+fn slow_a_spec_runs_again_with_its_ordered_container() {
     let suite = GeneratedSuite::new(&[ordered(
         "An order",
         &[it("is placed", &["pass"]), it("is paid", &["fail", "needs=2"])],

@@ -31,7 +31,7 @@ fn id<'a>(expected: &'a Value, name: &str) -> &'a str {
 }
 
 #[test]
-fn conclusions_stay_without_the_file_of_known_failures() {
+fn slow_conclusions_stay_without_the_file_of_known_failures() {
     let (stored, expected) = open();
     for id in expected["results"].as_object().unwrap().keys() {
         for command in ["results", "logs", "report -o report.html"] {

@@ -217,7 +217,7 @@ fn assert_ledger(stored: &StoredReleaseData, expected: &Value, ledger: &str) {
 
 /// The gate gets neither the run file nor the file of known failures.
 #[test]
-fn the_gate_knows_the_cells_and_known_failures_of_each_night() {
+fn slow_the_gate_knows_the_cells_and_known_failures_of_each_night() {
     for (release, whole, half) in [
         ("0.6.0", "cells", "cells/iptables"),
         ("0.7.0", "cells/101", "cells/100/iptables cells/101/ipvs"),

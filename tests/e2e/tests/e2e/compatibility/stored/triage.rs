@@ -90,7 +90,7 @@ fn slow_a_merge_keeps_findings_and_its_failures_run_again() {
 }
 
 #[test]
-fn checksums_commands_and_errors_of_jobs_still_count() {
+fn slow_checksums_commands_and_errors_of_jobs_still_count() {
     for stored in releases_since("0.4.0") {
         let shard = stored.only_run("confirmed-shards/1");
         fs::write(shard.path().join("v1.34/e2e.log"), shard.read("v1.34/e2e.log") + "\n").unwrap();

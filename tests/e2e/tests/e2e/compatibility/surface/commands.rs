@@ -128,7 +128,7 @@ fn command_lines_in(page: &str) -> Vec<String> {
 
 /// Users have these in scripts, because they followed the documentation.
 #[test]
-fn documented_command_lines() {
+fn slow_documented_command_lines() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let docs = std::fs::read_dir(root.join("docs")).unwrap().map(|entry| entry.unwrap().path());
     let pages = docs.chain([root.join("README.md"), root.join("deploy/README.md")]);
