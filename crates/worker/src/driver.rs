@@ -102,8 +102,8 @@ pub struct Driver {
     output_queue: OutputQueue,
     report_before_suite: Option<SpecState>,
     before_suite: Option<Bytes>,
-    /// Whether process 1 has announced its before-suite as skipped.
-    is_before_suite_skipped: bool,
+    /// The state that process 1 has announced for its before-suite.
+    before_suite_state: Option<SpecState>,
     /// How many suite nodes were reported so far.
     suite_node_count: u32,
     pending_requests: Vec<(Ticket, PendingRequest)>,
@@ -166,7 +166,7 @@ impl Driver {
             output_queue: OutputQueue::default(),
             report_before_suite: None,
             before_suite: None,
-            is_before_suite_skipped: false,
+            before_suite_state: None,
             suite_node_count: 0,
             pending_requests: Vec::new(),
             postponed_request: None,
@@ -437,11 +437,20 @@ impl Driver {
         out.extend(self.parallel.close_queue());
     }
 
+    /// Whether process 1 has announced that its part of the before-suite has passed.
+    pub(crate) fn has_before_suite_passed(&self) -> bool {
+        self.before_suite_state == Some(SpecState::Passed)
+    }
+
+    fn is_before_suite_skipped(&self) -> bool {
+        self.before_suite_state == Some(SpecState::Skipped)
+    }
+
     fn record_before_suite_result(&mut self, result: SessionFact) {
         match result {
             SessionFact::ReportBeforeSuite { state } => self.report_before_suite = Some(state),
             SessionFact::BeforeSuite { data, state } => {
-                self.is_before_suite_skipped = state == SpecState::Skipped;
+                self.before_suite_state = Some(state);
                 self.before_suite = Some(data.unwrap_or_default().into());
             }
         }

@@ -2,6 +2,7 @@
 //! tasks that upload its reports to the ledger (the run's durable record). The [`Driver`] decides how the process's
 //! requests are answered.
 
+mod before_suite;
 pub(super) mod extra_groups;
 mod gather_reports;
 mod hang_detection;
@@ -137,6 +138,7 @@ pub(super) async fn start_and_supervise(
         polls: polls::IdlePolls::default(),
         stderr_pipe: StderrPipe::default(),
         kill_reason: None,
+        before_suite_check: None,
         last_report: Instant::now(),
         last_failure: None,
         unreported_exit: None,
@@ -197,6 +199,8 @@ pub(super) struct ProcessSupervisor {
     pub(super) stderr_pipe: StderrPipe,
     /// Why the worker killed the process without an order.
     pub(super) kill_reason: Option<String>,
+    /// The check of the cluster that precedes the process's part of the before-suite.
+    before_suite_check: Option<AbortHandle>,
     /// When the last spec or suite node that ran was reported.
     last_report: Instant,
     /// The failed spec for which the cluster is checked.
@@ -263,7 +267,7 @@ impl ProcessSupervisor {
                         let _ = incoming.reply.send(if self.is_aborting { Answer::Gone } else { Answer::Ok });
                         continue;
                     }
-                    if self.waits_for_probe(&incoming.request) {
+                    if self.waits_for_probe(&incoming.request) || self.waits_for_cluster(&incoming.request, &driver) {
                         let _ = incoming.reply.send(Answer::TooEarly);
                         continue;
                     }

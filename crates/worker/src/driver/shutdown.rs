@@ -61,7 +61,7 @@ impl Driver {
     /// looks almost the same as that of a `BeforeSuite` that called `Skip()`.
     pub(crate) fn is_skipped_by_signal(&self, node: &SpecHeader) -> bool {
         let inherits_skip_from_process_1 =
-            self.is_before_suite_skipped && !self.process.number.is_first();
+            self.is_before_suite_skipped() && !self.process.number.is_first();
         matches!(&*node.leaf_node_type, "BeforeSuite" | "SynchronizedBeforeSuite")
             && node.was_skipped_without_running()
             && !inherits_skip_from_process_1
@@ -83,7 +83,7 @@ impl Driver {
             && message != Some(WAIT_REFUSED_MESSAGE)
             && !node.leaf_node_type.ends_with("BeforeSuite");
         // A before-suite that a signal skipped must be reported, or the suite would pass as if it had called `Skip()`.
-        let corrects_skip = self.is_before_suite_skipped && self.is_skipped_by_signal(node);
+        let corrects_skip = self.is_before_suite_skipped() && self.is_skipped_by_signal(node);
         if corrects_skip
             || has_failed
                 && self.parallel.has_started()

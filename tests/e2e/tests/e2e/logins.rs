@@ -7,8 +7,9 @@ use multibeam_apiserver::Reply;
 use multibeam_e2e::{Program, RunFile, wait_for};
 use serde_json::{Value, json};
 
-use crate::support::generated::{GeneratedSuite, it, marked, node};
+use crate::support::generated::{GeneratedSuite, it, marked, node, synchronized};
 use crate::support::lab::{Cluster, Lab, target};
+use crate::support::processes::suites;
 
 /// The token of [`Lab::cluster`].
 const INITIAL_TOKEN: &str = "sesame-open";
@@ -79,6 +80,53 @@ fn slow_specs_wait_while_the_credentials_are_refused() {
         assert_eq!(excused_failures(&suite), ["Unauthorized"]);
         assert!(suite.results().read("index.html").contains("<pre>Unauthorized"));
     }
+}
+
+/// Starts two processes. The second gets to its part of the before-suite, which needs the credentials, during an outage.
+fn start_second_process_in_outage(
+    cluster: &Cluster<'_>,
+    change: impl FnOnce(RunFile) -> RunFile,
+) -> (GeneratedSuite, Program) {
+    let set_up = synchronized("SynchronizedBeforeSuite", &["pause"], &["pass", "request"]);
+    let suite = GeneratedSuite::new(&[set_up, it("one", &["request"]), it("two", &["request"])]);
+    suite.run_file(|file| change(file).processes(2).target_json(target("t", &[cluster])));
+    let mut run = suite.start_paused("run -f run.yaml");
+    wait_for("both processes", || (suites(suite.scratch.path()).len() == 2).then_some(()));
+    accept_only(cluster, "nothing");
+    run.wait_for_output(ADVICE);
+    let checks = || cluster.server.log().iter().filter(|request| request.path == "/api").count();
+    let mut wait_for_checks = || {
+        let before = checks();
+        wait_for("further checks", || (checks() > before + 2 || run.has_ended()).then_some(()));
+    };
+    wait_for_checks();
+    suite.unpause();
+    wait_for_checks();
+    (suite, run)
+}
+
+#[test]
+fn slow_a_process_that_starts_during_an_outage_waits_with_its_before_suite() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    let (suite, run) = start_second_process_in_outage(&cluster, |file| file);
+    wait_for("the first process's set-up", || suite.runs_of("All").pop());
+    accept_only(&cluster, INITIAL_TOKEN);
+    let _ = run.wait().expect(0);
+    assert_eq!((suite.runs_of("It").len(), lost_attempts(&suite)), (2, 0));
+}
+
+#[test]
+fn slow_a_process_that_waits_with_its_before_suite_ends_when_its_cluster_is_given_up() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    let (suite, run) = start_second_process_in_outage(&cluster, |file| {
+        file.set(&["limits", "clusterUnreadyGiveUp"], "10s")
+    });
+    assert!(run.wait().expect(4).stdout.contains("given up"));
+    accept_only(&cluster, INITIAL_TOKEN);
+    suite.output("run --resume", 0);
+    assert_eq!(suite.results().report("t").count("passed"), 2);
 }
 
 #[test]
@@ -284,7 +332,11 @@ fn slow_a_failing_exec_plugin_is_started_once_in_ten_seconds() {
 
 /// Starts specs on a cluster whose exec plugin prints the file `token`, which never expires, or fails without that
 /// file. The plugin adds a line to `starts`.
-fn start_with_session(cluster: &Cluster<'_>, specs: &[Value]) -> (GeneratedSuite, Program) {
+fn start_with_session(
+    cluster: &Cluster<'_>,
+    specs: &[Value],
+    processes: u32,
+) -> (GeneratedSuite, Program) {
     let script = format!(
         r#"cd {}; echo >> starts; token=$(cat token) && echo "{{status: {{token: $token}}}}""#,
         cluster.server.dir.path().display()
@@ -293,7 +345,7 @@ fn start_with_session(cluster: &Cluster<'_>, specs: &[Value]) -> (GeneratedSuite
     fs::write(cluster.server.dir.path().join("token"), INITIAL_TOKEN).unwrap();
     cluster.server.kubeconfig(&json!({"exec": exec}).to_string());
     let suite = GeneratedSuite::new(specs);
-    suite.run_file(|file| file.target_json(target("t", &[cluster])));
+    suite.run_file(|file| file.processes(processes).target_json(target("t", &[cluster])));
     let run = suite.start_paused("run -f run.yaml");
     (suite, run)
 }
@@ -302,7 +354,7 @@ fn start_with_session(cluster: &Cluster<'_>, specs: &[Value]) -> (GeneratedSuite
 fn slow_a_401_that_the_plugin_mends_at_once_excuses_no_failure() {
     let lab = Lab::new();
     let cluster = lab.cluster("a");
-    let (suite, run) = start_with_session(&cluster, &[it("is flaky", &["pause+fail", "pass"])]);
+    let (suite, run) = start_with_session(&cluster, &[it("is flaky", &["pause+fail", "pass"])], 1);
     fs::write(cluster.server.dir.path().join("token"), "sesame-new").unwrap();
     accept_only(&cluster, "sesame-new");
     wait_for("the new token", || {
@@ -319,7 +371,7 @@ fn slow_a_session_that_ends_before_its_token_is_an_outage() {
     let lab = Lab::new();
     let cluster = lab.cluster("a");
     let (suite, run) =
-        start_with_session(&cluster, &[it("calls kubectl", &["pause+fail", "pass"])]);
+        start_with_session(&cluster, &[it("calls kubectl", &["pause+fail", "pass"])], 1);
     let token = cluster.server.dir.path().join("token");
     fs::remove_file(&token).unwrap();
     suite.unpause();
@@ -335,12 +387,28 @@ fn slow_a_session_that_ends_before_its_token_is_an_outage() {
 }
 
 #[test]
+fn slow_an_ended_session_is_found_before_a_further_process_runs_its_before_suite() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    let set_up = synchronized("SynchronizedBeforeSuite", &["pause"], &[]);
+    let (suite, run) = start_with_session(&cluster, &[set_up, it("one", &[]), it("two", &[])], 2);
+    wait_for("both processes", || (suites(suite.scratch.path()).len() == 2).then_some(()));
+    let token = cluster.server.dir.path().join("token");
+    fs::remove_file(&token).unwrap();
+    suite.unpause();
+    run.wait_for_output("specs wait until you log in again");
+    assert!(suite.runs_of("All").len() <= 1);
+    fs::write(token, INITIAL_TOKEN).unwrap();
+    let _ = run.wait().expect(0);
+}
+
+#[test]
 fn slow_many_failures_do_not_each_start_the_exec_plugin() {
     let lab = Lab::new();
     let cluster = lab.cluster("a");
     let specs =
         Vec::from_iter((0..30).map(|number| it(&format!("fails {number}"), &["pause+fail"])));
-    let (suite, run) = start_with_session(&cluster, &specs);
+    let (suite, run) = start_with_session(&cluster, &specs, 1);
     let (starts, began) = (cluster.server.dir.path().join("starts"), Instant::now());
     fs::write(&starts, "").unwrap();
     suite.unpause();
@@ -354,7 +422,7 @@ fn slow_a_check_of_the_plugin_does_not_hide_that_the_older_token_expires() {
     let lab = Lab::new();
     let cluster = lab.cluster("a");
     let specs = [it("fails", &["pause+fail"]), marked("Serial", it("waits", &["hang", "pass"]))];
-    let (suite, run) = start_with_session(&cluster, &specs);
+    let (suite, run) = start_with_session(&cluster, &specs, 1);
     fs::write(cluster.server.dir.path().join("token"), "sesame-new").unwrap();
     suite.unpause();
     run.wait_for_output("failed: fails");
