@@ -3,7 +3,7 @@
 use multibeam_model::SpecState;
 use multibeam_model::remark::ClusterFinding;
 
-use crate::rig::{Rig, parallel};
+use crate::rig::{Rig, parallel, serial};
 
 /// Two clusters with one process each, and `groups` groups. Both processes have requested a group.
 fn two_clusters(groups: u32) -> Rig {
@@ -58,4 +58,26 @@ fn an_after_suite_that_takes_much_longer_than_another_gives_one_warning() {
     rig.wait(100);
     assert_eq!(rig.warnings.len(), 1, "{:?}", rig.warnings);
     assert!(rig.warnings[0].starts_with("a process of target t0 on cluster c1 has not ended 30 s"));
+}
+
+#[test]
+fn a_suspect_cluster_does_not_wait_for_one_that_stays_in_its_teardown() {
+    let mut rig = Rig::new(&[&[0, 1]], 2).with_health_tracking();
+    rig.worker("a", 0, 1);
+    rig.worker("b", 1, 1);
+    rig.plan(0, (0..8).map(|id| parallel(id, 1)).chain([serial(8, 100)]).collect());
+    rig.goes_serial("s1p1");
+    rig.goes_serial("s2p1");
+    rig.runs("s1p1", "g8#1", SpecState::Passed);
+    for attempt in ["g0#1", "g1#1", "g2#1"] {
+        rig.runs("s2p1", attempt, SpecState::Failed);
+    }
+    rig.clear_outputs();
+    // The other cluster may end its session in a moment, and open another one for these groups.
+    rig.runs("s2p1", "g3#1", SpecState::Failed);
+    rig.expect_outputs([]);
+    rig.wait(60);
+    rig.expect_outputs(["g4#1 to s2p1"]);
+    rig.runs("s2p1", "g4#1", SpecState::Failed);
+    rig.expect_outputs(["g5#1 to s2p1"]);
 }

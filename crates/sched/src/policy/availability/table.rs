@@ -12,8 +12,9 @@ use crate::state::group::Group;
 use crate::state::health::ClusterHealth;
 use crate::state::process::Process;
 use crate::state::run::Run;
+use crate::state::session::Session;
 use crate::state::target::{SampledBatch, Target};
-use crate::tuning::PREPARE_TIMEOUT;
+use crate::tuning::{MAX_SUSPECT_WAIT, PREPARE_TIMEOUT};
 
 impl Target {
     /// Whether a cluster may run a parallel group.
@@ -93,7 +94,9 @@ impl Run {
         );
         let has_healthy_reference_cluster = table.available_now().any(|other| {
             *table.health(other) == ClusterHealth::Healthy
-                && self.session_on(other).is_none_or(|session| session.target == id)
+                && self
+                    .session_on(other)
+                    .is_none_or(|session| session.target == id && !self.lingers(session))
         });
         for row in table.0.values_mut().filter(|_| has_healthy_reference_cluster) {
             if let ClusterHealth::Suspect(resume_at) = row.health {
@@ -101,6 +104,13 @@ impl Run {
             }
         }
         table
+    }
+
+    /// Whether a session has run out of specs but does not end, so that its cluster gives no further results. Its
+    /// after-suite may be stalled, or its `ReportAfterSuite` may be waiting for the specs of the suspect cluster.
+    fn lingers(&self, session: &Session) -> bool {
+        let since = session.first_process().and_then(Process::teardown_since);
+        since.is_some_and(|since| since + MAX_SUSPECT_WAIT <= self.now)
     }
 
     /// Computes a cluster's row, without its throttle and restrictions. A cluster without a prepared worker has a
