@@ -23,7 +23,7 @@ pub use spec::{
     AdditionalFailure, EntryValue, Failure, FunctionCall, Goroutine, Location, ProgressReport,
     ReportEntry, SpecEvent, SpecReport, TimelineLocation,
 };
-pub use stream::read_reports;
+pub use stream::{read_raw_reports, read_reports};
 pub use substitute::SyntheticOutcome;
 pub use suite::{PreRunStats, Report, SuiteConfig, SuiteHeader, parse_reports};
 pub use summary::SpecSummary;

@@ -9,7 +9,7 @@ use multibeam_evidence::message::condense_object_dumps;
 use multibeam_ginkgo::render::{MemorySource, ReportSource as _};
 use multibeam_ginkgo::report::amend::further_failure_offsets;
 use multibeam_ginkgo::report::{
-    Location, ReportError, SpecReport, SpecSummary, SuiteHeader, read_reports,
+    Location, ReportError, SpecReport, SpecSummary, SuiteHeader, read_raw_reports,
 };
 use multibeam_ginkgo::spec::SpecState;
 use multibeam_reader::roster::SpecRoster;
@@ -164,18 +164,19 @@ pub struct ReportExtras {
 /// # Errors
 /// As [`read`].
 #[doc(hidden)]
-pub fn read_with_extras(report: impl Read) -> Result<(ReportedResults, ReportExtras), ReportError> {
+pub fn read_with_extras(
+    mut report: impl Read,
+) -> Result<(ReportedResults, ReportExtras), ReportError> {
     let (mut collector, mut roster) = (ReportCollector::default(), SpecRoster::default());
-    let suites = read_reports(report, |raw: Box<RawValue>| {
-        match SpecSummary::parse(raw.get().as_bytes()) {
+    let suites =
+        read_raw_reports(&mut report, &mut |raw| match SpecSummary::parse(raw.get().as_bytes()) {
             Ok(summary) => {
                 add(&mut collector.reported.outcomes, &summary);
                 roster.add(&summary);
-                collector.record_spec(&summary, &raw);
+                collector.record_spec(&summary, raw);
             }
             Err(error) => collector.record_error(error),
-        }
-    })?;
+        })?;
     let further_failures = std::mem::take(&mut collector.further_failures);
     let mut reported = collector.finish()?;
     finish_target(&mut reported.outcomes);

@@ -43,6 +43,19 @@ pub fn read_reports<T: DeserializeOwned>(
     Ok(headers)
 }
 
+/// Like [`read_reports`], with each spec report unparsed. It is not generic, so the parser is compiled once, and
+/// is optimised even if its caller is not.
+///
+/// # Errors
+/// As for [`read_reports`].
+#[doc(hidden)]
+pub fn read_raw_reports(
+    json: &mut dyn Read,
+    on_spec: &mut dyn FnMut(&RawValue),
+) -> Result<Vec<SuiteHeader>, ReportError> {
+    read_reports(json, |raw: Box<RawValue>| on_spec(&raw))
+}
+
 /// Maximum JSON size of a suite report without its specs. The limit is low because parsed JSON can take forty times as
 /// much memory as its text.
 const MAX_HEADER_BYTES: usize = 4 << 20;

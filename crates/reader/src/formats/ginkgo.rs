@@ -4,7 +4,9 @@ use std::io::Read;
 use std::time::Duration;
 
 use multibeam_ginkgo::compat::SpecDisposition;
-use multibeam_ginkgo::report::{NodeType, ReportError, SpecSummary, SuiteHeader, read_reports};
+use multibeam_ginkgo::report::{
+    NodeType, ReportError, SpecSummary, SuiteHeader, read_raw_reports, read_reports,
+};
 use multibeam_ginkgo::spec::{self, match_text};
 use multibeam_model::outcome::{SUITE_PROCESS, SpecState};
 use multibeam_results::run_json::timestamp_from_go;
@@ -74,16 +76,16 @@ pub(crate) fn collect_results(
 
 /// Adds a report's results to `content`, and also passes each spec to `observer`.
 pub(crate) fn collect_results_observed(
-    report: impl Read,
+    mut report: impl Read,
     content: &mut FileResults,
     observer: &mut dyn FnMut(&SpecSummary, &RawValue),
 ) -> Result<(), FileError> {
     let mut result = Ok(());
-    let suites = read_reports(report, |raw: Box<RawValue>| {
+    let suites = read_raw_reports(&mut report, &mut |raw| {
         if result.is_ok() {
             result = SpecSummary::parse(raw.get().as_bytes()).map_err(FileError::from).and_then(
                 |summary| {
-                    observer(&summary, &raw);
+                    observer(&summary, raw);
                     add_test(content, &summary)
                 },
             );

@@ -1,14 +1,13 @@
 //! Adds the API requests in a run's audit logs to the API coverage database.
 
 use std::collections::BTreeMap;
-use std::io::BufReader;
 use std::path::Path;
 
 use multibeam_conformance::MinorRelease;
 use multibeam_coverage::answers::Counts;
 use multibeam_coverage::schedule::{Schedule, SpecExecution};
 use multibeam_coverage::{AuditLogSet, ReleaseFallback, Store, StoreError};
-use multibeam_ginkgo::report::{SpecSummary, read_reports};
+use multibeam_ginkgo::report::{SpecSummary, read_raw_reports};
 use multibeam_results::TargetJson;
 use multibeam_results::layout::REPORT_JSON;
 use multibeam_results::run_json::timestamp_from_go;
@@ -150,12 +149,12 @@ fn read_spec_executions(
     run_results: &RunResults,
     target: &TargetJson,
 ) -> Result<Vec<Option<SpecExecution>>, Error> {
-    let (file, _) = run_results.open_target_file(target, REPORT_JSON)?;
+    let (mut file, _) = run_results.open_target_file(target, REPORT_JSON)?;
     let mut executions = Vec::new();
-    let on_report = |raw: Box<RawValue>| {
+    let mut on_report = |raw: &RawValue| {
         executions.push(SpecSummary::parse(raw.get().as_bytes()).ok().and_then(spec_execution))
     };
-    read_reports(BufReader::new(file), on_report).or_fail(ErrorKind::Input)?;
+    read_raw_reports(&mut file, &mut on_report).or_fail(ErrorKind::Input)?;
     Ok(executions)
 }
 

@@ -2,18 +2,17 @@
 //! spooled to a temporary file, so only one at a time is in memory.
 
 use std::fs::File;
-use std::io::{self, BufReader, BufWriter, Write as _};
+use std::io::{self, BufWriter, Write as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
 use multibeam_ginkgo::render::{
     MatrixTarget, ReportDialect, ReportSource, json, junit, matrix_junit,
 };
-use multibeam_ginkgo::report::{SpecSummary, SuiteHeader, read_reports};
+use multibeam_ginkgo::report::{SpecSummary, SuiteHeader, read_raw_reports};
 use multibeam_ginkgo::version::Version;
 use multibeam_results::layout::{JUNIT, MATRIX_JUNIT, REPORT_JSON};
 use multibeam_results::run_json::{RunJson, TargetJson};
-use serde_json::value::RawValue;
 
 use crate::support::error::{Error, ErrorKind};
 use crate::support::files::{read_error, write_atomically, write_file_with};
@@ -61,7 +60,7 @@ impl ReportFile {
         let sibling = tempfile::tempfile_in(path.parent().unwrap_or(path));
         let mut spool = BufWriter::new(sibling.or_else(|_| tempfile::tempfile())?);
         let (mut specs, mut offset) = (Vec::new(), 0);
-        let suites = read_reports(BufReader::new(File::open(path)?), |raw: Box<RawValue>| {
+        let suites = read_raw_reports(&mut File::open(path)?, &mut |raw| {
             let raw = raw.get().as_bytes();
             let summary = spool.write_all(raw).map(|()| SpecSummary::parse(raw));
             let summary = summary.and_then(|summary| summary.map_err(io::Error::other));
