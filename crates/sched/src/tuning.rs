@@ -11,6 +11,9 @@ use std::time::Duration;
 pub(crate) const SUSPECT_STREAK: u32 = 3;
 /// How long a suspect cluster waits for a result from another cluster, which may be running a long spec.
 pub(crate) const MAX_SUSPECT_WAIT: Duration = Duration::from_secs(60);
+/// How long it waits for a cluster that has run out of specs, and may open another session. Kubernetes' after-suite
+/// takes a few seconds.
+pub(crate) const MAX_TEARDOWN_WAIT: Duration = Duration::from_secs(10);
 /// The fewest failures that quarantine a cluster. The specs of a container tend to fail together.
 pub(crate) const MIN_QUARANTINE_FAILURES: u32 = 8;
 /// A cluster is quarantined if the probability of its failures, at another cluster's failure rate, is below this level.

@@ -75,8 +75,9 @@ fn a_suspect_cluster_does_not_wait_for_one_that_stays_in_its_teardown() {
     rig.clear_outputs();
     // The other cluster may end its session in a moment, and open another one for these groups.
     rig.runs("s2p1", "g3#1", SpecState::Failed);
+    rig.wait(9);
     rig.expect_outputs([]);
-    rig.wait(60);
+    rig.wait(1);
     rig.expect_outputs(["g4#1 to s2p1"]);
     rig.runs("s2p1", "g4#1", SpecState::Failed);
     rig.expect_outputs(["g5#1 to s2p1"]);

@@ -4,7 +4,7 @@
 //! take it now. Quarantined clusters rank last, and among the rest, those that have already lost an attempt of the
 //! group. Even the worst cluster gets the groups that no other cluster can run.
 
-use multibeam_model::{ClusterId, TargetId};
+use multibeam_model::{ClusterId, Moment, TargetId};
 
 use super::{Ineligibility, refuse_if};
 use crate::state::availability::{Availability, AvailabilityRow, AvailabilityTable};
@@ -14,7 +14,7 @@ use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
 use crate::state::target::{SampledBatch, Target};
-use crate::tuning::{MAX_SUSPECT_WAIT, PREPARE_TIMEOUT};
+use crate::tuning::{MAX_TEARDOWN_WAIT, PREPARE_TIMEOUT};
 
 impl Target {
     /// Whether a cluster may run a parallel group.
@@ -92,25 +92,24 @@ impl Run {
         let mut table = AvailabilityTable(
             clusters.map(|cluster| (*cluster, self.availability_row(id, *cluster))).collect(),
         );
-        let has_healthy_reference_cluster = table.available_now().any(|other| {
-            *table.health(other) == ClusterHealth::Healthy
-                && self
-                    .session_on(other)
-                    .is_none_or(|session| session.target == id && !self.lingers(session))
-        });
-        for row in table.0.values_mut().filter(|_| has_healthy_reference_cluster) {
+        let healthy =
+            table.available_now().filter(|other| *table.health(*other) == ClusterHealth::Healthy);
+        let limit = healthy.filter_map(|other| self.results_expected_until(id, other)).max();
+        for row in table.0.values_mut() {
             if let ClusterHealth::Suspect(resume_at) = row.health {
-                row.throttled_until = Some(resume_at);
+                row.throttled_until = limit.map(|limit| resume_at.min(limit));
             }
         }
         table
     }
 
-    /// Whether a session has run out of specs but does not end, so that its cluster gives no further results. Its
-    /// after-suite may be stalled, or its `ReportAfterSuite` may be waiting for the specs of the suspect cluster.
-    fn lingers(&self, session: &Session) -> bool {
-        let since = session.first_process().and_then(Process::teardown_since);
-        since.is_some_and(|since| since + MAX_SUSPECT_WAIT <= self.now)
+    /// Until when it is worth waiting for a cluster's results for a target. `None` if it is not. A session that has run
+    /// out of specs may never end by itself: its `ReportAfterSuite` waits for the specs of the other clusters.
+    fn results_expected_until(&self, id: TargetId, cluster: ClusterId) -> Option<Moment> {
+        let session = self.session_on(cluster);
+        let teardown = session.and_then(Session::first_process).and_then(Process::teardown_since);
+        let until = teardown.map_or(Moment(u64::MAX), |since| since + MAX_TEARDOWN_WAIT);
+        (session.is_none_or(|session| session.target == id) && self.now < until).then_some(until)
     }
 
     /// Computes a cluster's row, without its throttle and restrictions. A cluster without a prepared worker has a
