@@ -13,7 +13,8 @@
 //!
 //! Ginkgo also polls on a timer, half a second after it starts. A quiet probe waits for that poll, so as not to
 //! attribute it to a spec. A *hasty* probe does not wait, because a small suite usually finishes before the timer
-//! fires. If the timer fires first, a wrong count of selected specs reveals the mistake.
+//! fires. If the timer fires first, a wrong count of selected specs reveals the mistake. A probe that is only to show
+//! the order never waits.
 //!
 //! If Ginkgo is too old for a quiet probe, a *plain* probe is started with a focus that matches nothing. It runs
 //! reporting nodes. No probe runs `BeforeSuite`, so none touches a cluster.
@@ -45,7 +46,8 @@ const QUIET_MIN_VERSION: Version = Version::new(2, 12, 0);
 #[derive(Debug)]
 pub struct Probe {
     kind: ProbeKind,
-    is_hasty: bool,
+    /// The probe waits for Ginkgo's timer poll if the suite has more specs than this.
+    max_specs_without_wait: u32,
     /// The indices of the groups to list, if not all.
     group_filter: Option<Vec<u32>>,
     phase: Phase,
@@ -183,7 +185,13 @@ impl Probe {
     /// A quiet probe that is faster for a small suite. It may count one poll too many in [`ListedSpec::questions`],
     /// which makes [`ProbeOutcome::is_selection_reliable`] false.
     pub fn hasty() -> Self {
-        Self { is_hasty: true, ..Self::quiet() }
+        Self { max_specs_without_wait: HASTY_MAX_SPECS, ..Self::quiet() }
+    }
+
+    /// A quiet probe that shows the groups and their order, but not reliably which specs are selected.
+    #[doc(hidden)]
+    pub fn order_only() -> Self {
+        Self { max_specs_without_wait: u32::MAX, ..Self::quiet() }
     }
 
     /// A quiet probe whose process skips everything, for [`ProbeOutcome::select_against`].
@@ -194,12 +202,12 @@ impl Probe {
     /// A quiet probe that lists nothing. The process only reports its number of specs, and exits normally.
     #[doc(hidden)]
     pub fn count_only() -> Self {
-        Self { group_filter: Some(Vec::new()), ..Self::new(ProbeKind::CountOnly) }
+        Self { kind: ProbeKind::CountOnly, ..Self::for_groups(Vec::new()) }
     }
 
-    /// A hasty probe that lists only the parallel groups with these indices.
+    /// Like [`Self::order_only`], for the parallel groups with these indices.
     pub(crate) fn for_groups(indices: Vec<u32>) -> Self {
-        Self { group_filter: Some(indices), ..Self::hasty() }
+        Self { group_filter: Some(indices), ..Self::order_only() }
     }
 
     /// A probe whose process runs reporting nodes, but does not select any spec.
@@ -210,7 +218,7 @@ impl Probe {
     fn new(kind: ProbeKind) -> Self {
         Self {
             kind,
-            is_hasty: false,
+            max_specs_without_wait: 0,
             group_filter: None,
             phase: Phase::Starting,
             parallel: Vec::new(),
@@ -276,8 +284,7 @@ impl Probe {
             // Ginkgo is too old, or the suite's own code sets the filters.
             _ => return Err(ProbeError::NotQuiet),
         }
-        let timer_poll_done = self.kind == ProbeKind::CountOnly
-            || self.is_hasty && stats.total_specs <= HASTY_MAX_SPECS;
+        let timer_poll_done = stats.total_specs <= self.max_specs_without_wait;
         self.phase = Phase::Interrupting { received: 0, timer_poll_done };
         Ok(ProbeAction::Hold)
     }

@@ -163,3 +163,23 @@ fn a_slow_suite_is_not_told_to_stop_before_it_starts() {
     let probe = after_interrupts(probe, 1);
     assert_eq!((probe.abort_polls, probe.polled_uncaptured), (0, false));
 }
+
+#[test]
+fn only_a_probe_that_needs_the_selection_waits_for_the_timer_poll() {
+    let waits = |mut probe: Probe, specs: u32| {
+        let stats = format!(r#"{{"TotalSpecs":{specs},"SpecsThatWillRun":1}}"#);
+        let suite =
+            format!(r#"{{"PreRunStats":{stats},"SuiteConfig":{{"MustPassRepeatedly":0}}}}"#);
+        probe.handle(post("/suite-will-begin", suite), false).unwrap();
+        let actions = (0..INTERRUPT_COUNT)
+            .map(|_| probe.handle(post("/progress-report", "{}".into()), false).unwrap());
+        !Vec::from_iter(actions).contains(&ProbeAction::Release(Answer::Ok))
+    };
+    let large = HASTY_MAX_SPECS + 1;
+    assert!(waits(Probe::quiet(), 1));
+    assert!(waits(Probe::hasty(), large));
+    assert!(!waits(Probe::hasty(), HASTY_MAX_SPECS));
+    for probe in [Probe::order_only(), Probe::for_groups(vec![0]), Probe::count_only()] {
+        assert!(!waits(probe, large));
+    }
+}

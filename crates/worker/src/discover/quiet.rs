@@ -122,7 +122,7 @@ impl Discoverer<'_> {
         let seed = self.options.seed.wrapping_add_unsigned(number as u64);
         let args = |host: &str| self.options.options.shuffled().quiet_probe_args(host, seed);
         let probe_run =
-            run_probe(self, &format!("probe-{number}.log"), Probe::hasty(), args).await?;
+            run_probe(self, &format!("probe-{number}.log"), Probe::order_only(), args).await?;
         let mut probe = self.probe_outcome(probe_run)?;
         align_spec_names(&earlier[0], &mut probe);
         Ok(probe)
