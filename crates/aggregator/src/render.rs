@@ -15,7 +15,7 @@ mod unchecked_skips;
 
 use std::io::Write;
 
-use multibeam_ginkgo::admission::DiscoveryRecord;
+use multibeam_ginkgo::admission::{DiscoveryRecord, DiscoveryRecordError};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_ginkgo::render::{
     MatrixTarget, RenderError, ReportDialect, console, json, junit, matrix_junit,
@@ -95,7 +95,7 @@ pub enum FileError {
     Spec(#[source] serde_json::Error),
     /// The stored discovery result (the catalog and the dry run) cannot be decoded.
     #[error("the stored catalog cannot be read")]
-    Admission(#[source] multibeam_ginkgo::admission::DiscoveryRecordError),
+    Admission(#[source] DiscoveryRecordError),
     /// The stored dry run cannot be read.
     #[error("the stored dry run cannot be read")]
     DryRun(#[source] multibeam_ginkgo::report::ReportError),
@@ -251,17 +251,17 @@ fn read_report(ledger: &LedgerHandle, reference: PayloadRef) -> Result<SpecRepor
         .map_err(|source| PayloadError::Report { index: reference.index, source })
 }
 
-/// A target's stored discovery result (its catalog and dry run), if there is one.
-fn read_discovery_result(
+/// Decodes a target's stored discovery result (its catalog and dry run), if there is one.
+fn read_discovery_result<T>(
     ledger: &LedgerHandle,
     record: &RunRecord,
     target: TargetId,
-) -> Result<Option<DiscoveryRecord>, FileError> {
+    decode: fn(Vec<u8>) -> Result<T, DiscoveryRecordError>,
+) -> Result<Option<T>, FileError> {
     let Some(stored) = record.targets.get(&target).and_then(|t| t.catalog.as_ref()) else {
         return Ok(None);
     };
-    let bytes = read_payload(ledger, stored.payload)?;
-    DiscoveryRecord::decode(&bytes.into()).map(Some).map_err(FileError::Admission)
+    decode(read_payload(ledger, stored.payload)?).map(Some).map_err(FileError::Admission)
 }
 
 /// A target's stored catalog, if there is one.
@@ -270,7 +270,7 @@ pub(crate) fn read_stored_catalog(
     record: &RunRecord,
     target: TargetId,
 ) -> Result<Option<Catalog>, FileError> {
-    Ok(read_discovery_result(ledger, record, target)?.map(|discovery| discovery.catalog))
+    read_discovery_result(ledger, record, target, |bytes| DiscoveryRecord::decode_catalog(&bytes))
 }
 
 fn ginkgo_report_dialect(catalog: &Catalog) -> ReportDialect {

@@ -53,22 +53,29 @@ impl DiscoveryRecord {
     /// # Errors
     /// [`DiscoveryRecordError`] if the bytes are something else, or have another format.
     pub fn decode(bytes: &Bytes) -> Result<Self, DiscoveryRecordError> {
-        let line_end =
-            bytes.iter().position(|byte| *byte == b'\n').ok_or(DiscoveryRecordError::Frame)?;
-        let catalog_length =
-            std::str::from_utf8(&bytes[..line_end]).ok().and_then(|text| text.parse().ok());
-        let catalog_length: usize = catalog_length.ok_or(DiscoveryRecordError::Frame)?;
-        let payload = bytes.slice(line_end + 1..);
-        if catalog_length > payload.len() {
-            return Err(DiscoveryRecordError::Frame);
-        }
-        let report = payload.slice(catalog_length..);
-        Ok(Self {
-            catalog: Catalog::from_json(&payload[..catalog_length])?,
-            dry_run: DryRun::parse(&report)?,
-            report,
-        })
+        let (catalog, report) = split_record(bytes)?;
+        let report = bytes.slice_ref(report);
+        Ok(Self { catalog: Catalog::from_json(catalog)?, dry_run: DryRun::parse(&report)?, report })
     }
+
+    /// Decodes only the catalog, which is a small part of a record.
+    ///
+    /// # Errors
+    /// As for [`Self::decode`].
+    #[doc(hidden)]
+    pub fn decode_catalog(bytes: &[u8]) -> Result<Catalog, DiscoveryRecordError> {
+        Ok(Catalog::from_json(split_record(bytes)?.0)?)
+    }
+}
+
+/// The JSON of a record's catalog, and that of its dry run.
+fn split_record(bytes: &[u8]) -> Result<(&[u8], &[u8]), DiscoveryRecordError> {
+    let line_end = bytes.iter().position(|byte| *byte == b'\n');
+    let parts = line_end.and_then(|line_end| {
+        let catalog_length = std::str::from_utf8(&bytes[..line_end]).ok()?.parse().ok()?;
+        bytes[line_end + 1..].split_at_checked(catalog_length)
+    });
+    parts.ok_or(DiscoveryRecordError::Frame)
 }
 
 #[cfg(test)]

@@ -73,7 +73,8 @@ impl TargetReport {
         if spec.targets.get(target.0 as usize).is_none() {
             return Err(FileError::NoTarget { run: record.run.clone(), target });
         }
-        let discovery = read_discovery_result(ledger, record, target)?
+        let decode = |bytes: Vec<u8>| DiscoveryRecord::decode(&bytes.into());
+        let discovery = read_discovery_result(ledger, record, target, decode)?
             .ok_or(FileError::NotDiscovered { target })?;
         let merged = merge_for_result_files(record, target, &discovery.catalog.planned_groups());
         let ended = record.targets.get(&target).and_then(|t| t.end.as_ref()).map(|end| end.at);
