@@ -218,6 +218,24 @@ fn exports_are_at_the_printed_paths() {
 }
 
 #[test]
+fn a_build_does_not_replace_that_of_another_run_of_the_same_second() {
+    let home = tempfile::tempdir().unwrap();
+    let (failed, passed) = ("20260101-000000-aaaa", "20260101-000000-bbbb");
+    results(home.path(), failed, 0, &[SERVES]);
+    results(home.path(), passed, 0, &[]);
+    let builds = [(failed, "gcs/ipvs/1767225601"), (passed, "gcs/ipvs/1767225602")];
+    for (id, build) in builds.repeat(2) {
+        let args = ["export", "--format", "prow", "--target", "ipvs", "--to", "gcs", id];
+        assert_eq!(run(home.path(), &args), (0, format!("{build}\n"), String::new()));
+    }
+    for (id, build) in builds {
+        let finished = fs::read(home.path().join(build).join("finished.json")).unwrap();
+        let finished: Value = serde_json::from_slice(&finished).unwrap();
+        assert_eq!(finished["metadata"]["multibeam-run"], id);
+    }
+}
+
+#[test]
 fn slow_a_mode_that_cannot_certify_says_so_once() {
     let home = tempfile::tempdir().unwrap();
     let write = |more: &str| {

@@ -3,9 +3,13 @@
 mod plugins;
 mod sonobuoy;
 
+use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
+use multibeam_files::read_at_most;
+use multibeam_reader::limits::MAX_BUILD_FILE_BYTES;
+use multibeam_results::build::ProwBuild;
 use multibeam_results::export::{ExportMetadata, testgrid};
 use multibeam_results::{ExportError, TargetJson};
 pub use sonobuoy::{sonobuoy_archive, write_sonobuoy_archive};
@@ -27,7 +31,7 @@ pub fn write_testgrid_build(
     output_dir: &Path,
     notices: &Notices,
 ) -> Result<PathBuf, Error> {
-    let directory = output_dir.join(&target.dir).join(testgrid::build_number(metadata));
+    let directory = build_directory(&output_dir.join(&target.dir), metadata);
     let write_bytes = |name: &str, bytes: Vec<u8>| {
         write_creating_dirs(&directory.join(name), |out| Ok(out.write_all(&bytes)?))
     };
@@ -51,4 +55,24 @@ pub fn write_testgrid_build(
         Err(error) => return Err(error.into()),
     }
     Ok(directory)
+}
+
+/// The directory of a run's build among `builds`. Runs that start in the same second have the same build number, so a
+/// number that another run has taken is passed over.
+fn build_directory(builds: &Path, metadata: &ExportMetadata) -> PathBuf {
+    let mut build = metadata.clone();
+    loop {
+        let directory = builds.join(testgrid::build_number(&build));
+        if exported_run(&directory).is_none_or(|run| run == metadata.run) {
+            return directory;
+        }
+        build.started += 1;
+    }
+}
+
+/// The id of the run whose finished build is in `directory`.
+fn exported_run(directory: &Path) -> Option<String> {
+    let file = File::open(directory.join("finished.json")).ok()?;
+    let finished = read_at_most(file, MAX_BUILD_FILE_BYTES).ok()??;
+    ProwBuild::read(None, Some(&finished)).ok()?.run
 }
