@@ -251,17 +251,14 @@ fn read_report(ledger: &LedgerHandle, reference: PayloadRef) -> Result<SpecRepor
         .map_err(|source| PayloadError::Report { index: reference.index, source })
 }
 
-/// Decodes a target's stored discovery result (its catalog and dry run), if there is one.
-fn read_discovery_result<T>(
+/// A target's encoded discovery result (its catalog and dry run), if there is one.
+fn read_discovery_result(
     ledger: &LedgerHandle,
     record: &RunRecord,
     target: TargetId,
-    decode: fn(Vec<u8>) -> Result<T, DiscoveryRecordError>,
-) -> Result<Option<T>, FileError> {
-    let Some(stored) = record.targets.get(&target).and_then(|t| t.catalog.as_ref()) else {
-        return Ok(None);
-    };
-    decode(read_payload(ledger, stored.payload)?).map(Some).map_err(FileError::Admission)
+) -> Result<Option<Vec<u8>>, PayloadError> {
+    let stored = record.targets.get(&target).and_then(|t| t.catalog.as_ref());
+    stored.map(|stored| read_payload(ledger, stored.payload)).transpose()
 }
 
 /// A target's stored catalog, if there is one.
@@ -270,7 +267,9 @@ pub(crate) fn read_stored_catalog(
     record: &RunRecord,
     target: TargetId,
 ) -> Result<Option<Catalog>, FileError> {
-    read_discovery_result(ledger, record, target, |bytes| DiscoveryRecord::decode_catalog(&bytes))
+    read_discovery_result(ledger, record, target)?
+        .map(|bytes| DiscoveryRecord::decode_catalog(&bytes).map_err(FileError::Admission))
+        .transpose()
 }
 
 fn ginkgo_report_dialect(catalog: &Catalog) -> ReportDialect {

@@ -73,9 +73,9 @@ impl TargetReport {
         if spec.targets.get(target.0 as usize).is_none() {
             return Err(FileError::NoTarget { run: record.run.clone(), target });
         }
-        let decode = |bytes: Vec<u8>| DiscoveryRecord::decode(&bytes.into());
-        let discovery = read_discovery_result(ledger, record, target, decode)?
+        let encoded = read_discovery_result(ledger, record, target)?
             .ok_or(FileError::NotDiscovered { target })?;
+        let discovery = DiscoveryRecord::decode(&encoded.into()).map_err(FileError::Admission)?;
         let merged = merge_for_result_files(record, target, &discovery.catalog.planned_groups());
         let ended = record.targets.get(&target).and_then(|t| t.end.as_ref()).map(|end| end.at);
         let mut report = Self {
