@@ -13,8 +13,12 @@ fn did_run(kind: &str, text: &str, state: &str) -> Request {
 
 /// A `/suite-will-begin` request. If `recent`, it looks like one from Ginkgo 2.12 or later.
 fn will_begin(selected: usize, recent: bool) -> Request {
+    will_begin_of(9, selected, recent)
+}
+
+fn will_begin_of(total: u32, selected: usize, recent: bool) -> Request {
     let key = if recent { "\"MustPassRepeatedly\":0" } else { "" };
-    let stats = format!("{{\"TotalSpecs\":9,\"SpecsThatWillRun\":{selected}}}");
+    let stats = format!("{{\"TotalSpecs\":{total},\"SpecsThatWillRun\":{selected}}}");
     let suite =
         format!("{{\"SuiteDescription\":\"s\",\"PreRunStats\":{stats},\"SuiteConfig\":{{{key}}}}}");
     post("/suite-will-begin", suite)
@@ -167,10 +171,7 @@ fn a_slow_suite_is_not_told_to_stop_before_it_starts() {
 #[test]
 fn only_a_probe_that_needs_the_selection_waits_for_the_timer_poll() {
     let waits = |mut probe: Probe, specs: u32| {
-        let stats = format!(r#"{{"TotalSpecs":{specs},"SpecsThatWillRun":1}}"#);
-        let suite =
-            format!(r#"{{"PreRunStats":{stats},"SuiteConfig":{{"MustPassRepeatedly":0}}}}"#);
-        probe.handle(post("/suite-will-begin", suite), false).unwrap();
+        probe.handle(will_begin_of(specs, 1, true), false).unwrap();
         let actions = (0..INTERRUPT_COUNT)
             .map(|_| probe.handle(post("/progress-report", "{}".into()), false).unwrap());
         !Vec::from_iter(actions).contains(&ProbeAction::Release(Answer::Ok))
