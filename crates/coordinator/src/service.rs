@@ -278,6 +278,8 @@ impl Coordinator for CoordinatorService {
         // This task ends when the run ends, the client disconnects, or this coordinator shuts down.
         self.hub.spawner.spawn("watcher", async move {
             let end = tokio::select! {
+                // Events that are being gathered are sent before a shutdown is announced.
+                biased;
                 end = this.stream_events(run, subscription, &sender) => end,
                 () = drain.requested() => Err(shutdown_error()),
             };

@@ -1,5 +1,7 @@
 //! Streams a run's status and events to a watching client.
 
+use std::time::Duration;
+
 use multibeam_model::RunId;
 use multibeam_model::event::EventKind;
 use multibeam_proto::coordinator::v1 as wire;
@@ -10,6 +12,9 @@ use tonic::Status;
 use super::{CoordinatorService, to_json_bytes};
 use crate::messages::HubMessage;
 use crate::run::RunSubscription;
+
+/// How long events are gathered once a watcher has all earlier ones. They then travel together, and wake the watcher once.
+const GATHER_TIME: Duration = Duration::from_millis(20);
 
 impl CoordinatorService {
     /// Returns a run's current status and a receiver for its later events.
@@ -61,6 +66,10 @@ impl CoordinatorService {
                 .send(Ok(wire::WatchResponse { update: Some(update) }))
                 .await
                 .map_err(disconnected)?;
+            if !has_ended && events.is_empty() {
+                let shutdown = self.hub.spawner.drain_signal().requested();
+                let _ = tokio::time::timeout(GATHER_TIME, shutdown).await;
+            }
         }
         Ok(())
     }
