@@ -21,6 +21,7 @@ use tokio::time::Instant;
 use tonic::body::Body;
 use tonic::transport::Channel;
 use tower::Service;
+use tower::util::BoxCloneSyncService;
 
 #[doc(hidden)]
 pub use self::takeover::Takeover;
@@ -35,6 +36,10 @@ const DETOUR_TIME: Duration = Duration::from_secs(30);
 /// Makes a channel that connects when it is first used.
 pub type Dial = Arc<dyn Fn() -> Channel + Send + Sync>;
 
+/// What carries calls to one server: a [`Channel`], or the server's own routes ([`crate::memory::direct`]).
+pub(crate) type Transport =
+    BoxCloneSyncService<Request<Body>, Response<Body>, tonic::transport::Error>;
+
 /// A client's channels to several servers, of which one is in use at a time. A failover applies to all clones.
 #[derive(Clone)]
 pub struct Endpoints {
@@ -44,14 +49,14 @@ pub struct Endpoints {
     pinned: Option<usize>,
     takeover: Option<&'static Takeover>,
     /// The channel that `poll_ready` chose for the next call.
-    ready: Option<(ChannelId, Channel)>,
+    ready: Option<(ChannelId, Transport)>,
 }
 
 /// One server address, and the channel to it.
 struct Server {
     url: String,
     /// The server's channel, and its generation, which each redial increments.
-    channel: Mutex<(u64, Channel)>,
+    channel: Mutex<(u64, Transport)>,
     dial: Option<Dial>,
     /// When the server last failed to answer, unless it has answered since. Shared by all connections to it.
     unreachable_at: Arc<Mutex<Option<Instant>>>,
@@ -67,7 +72,7 @@ struct ChannelId {
 // === impl Server ===
 
 impl Server {
-    fn channel(&self) -> (u64, Channel) {
+    fn channel(&self) -> (u64, Transport) {
         self.channel.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -87,7 +92,7 @@ impl Server {
         let Some(dial) = &self.dial else { return };
         let mut channel = self.channel.lock().unwrap_or_else(PoisonError::into_inner);
         if channel.0 == failed_generation {
-            *channel = (failed_generation + 1, dial());
+            *channel = (failed_generation + 1, Transport::new(dial()));
         }
     }
 }
@@ -101,7 +106,9 @@ impl Endpoints {
     /// If `servers` is empty.
     #[must_use]
     pub fn new(servers: impl IntoIterator<Item = (String, Channel)>) -> Self {
-        Self::from_servers(servers.into_iter().map(|(url, channel)| (url, channel, None)))
+        Self::from_servers(
+            servers.into_iter().map(|(url, channel)| (url, Transport::new(channel), None)),
+        )
     }
 
     /// Like [`Self::new`], but makes a new connection after each failure. Use this for load-balanced addresses, where a
@@ -112,10 +119,17 @@ impl Endpoints {
     #[must_use]
     #[doc(hidden)]
     pub fn from_dialers(servers: impl IntoIterator<Item = (String, Dial)>) -> Self {
-        Self::from_servers(servers.into_iter().map(|(url, dial)| (url, dial(), Some(dial))))
+        Self::from_servers(
+            servers.into_iter().map(|(url, dial)| (url, Transport::new(dial()), Some(dial))),
+        )
     }
 
-    fn from_servers(servers: impl Iterator<Item = (String, Channel, Option<Dial>)>) -> Self {
+    /// One server without a URL.
+    pub(crate) fn from_transport(transport: Transport) -> Self {
+        Self::from_servers(std::iter::once((String::new(), transport, None)))
+    }
+
+    fn from_servers(servers: impl Iterator<Item = (String, Transport, Option<Dial>)>) -> Self {
         let server = |(url, channel, dial)| Server {
             url,
             channel: Mutex::new((0, channel)),
@@ -136,7 +150,10 @@ impl Endpoints {
             url: server.url.clone(),
             channel: Mutex::new((
                 0,
-                server.dial.as_ref().map_or_else(|| server.channel().1, |dial| dial()),
+                server
+                    .dial
+                    .as_ref()
+                    .map_or_else(|| server.channel().1, |dial| Transport::new(dial())),
             )),
             dial: server.dial.clone(),
             unreachable_at: Arc::clone(&server.unreachable_at),
@@ -206,7 +223,7 @@ impl Endpoints {
     }
 
     /// The server in use, and its channel.
-    fn current_channel(&self) -> (ChannelId, Channel) {
+    fn current_channel(&self) -> (ChannelId, Transport) {
         let server_index = self.current_index();
         let (generation, channel) = self.servers[server_index].channel();
         (ChannelId { server_index, generation }, channel)
@@ -265,7 +282,7 @@ fn is_unavailable(headers: &HeaderMap) -> bool {
 
 impl From<Channel> for Endpoints {
     fn from(channel: Channel) -> Self {
-        Self::new([(String::new(), channel)])
+        Self::from_transport(Transport::new(channel))
     }
 }
 

@@ -1,16 +1,22 @@
-//! gRPC between services of one process: the same code path as over a network, without sockets.
+//! gRPC between services of one process: the same services and clients as over a network, without sockets.
 
+use std::convert::Infallible;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use http::{Request, Response};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 use tokio::sync::mpsc;
 use tokio_stream::Stream;
+use tonic::body::Body;
+use tonic::service::Routes;
 use tonic::transport::server::Connected;
 use tonic::transport::{Channel, Endpoint, Server, Uri};
+use tower::{Layer, Service, ServiceExt as _};
 
+use crate::endpoints::{Endpoints, Transport};
 use crate::transport;
 
 /// How many bytes one direction of a connection holds before its writer waits.
@@ -53,6 +59,29 @@ pub fn server() -> Server {
     // Disable keep-alive pings: an in-memory connection cannot break silently, and pings could time out spuriously when
     // this process is busy.
     transport::server_builder().http2_keepalive_interval(None)
+}
+
+/// A client that runs the handlers of `routes` in the caller's own task. Messages are encoded and `layers` apply as on a
+/// server, but there is no HTTP/2, whose frames and task switches cost more than a small call itself. A streamed
+/// response advances only while it is read.
+#[doc(hidden)]
+#[must_use]
+pub fn direct<L>(layers: L, routes: Routes) -> Endpoints
+where
+    L: Layer<Routes>,
+    L::Service: Service<Request<Body>, Response = Response<Body>, Error = Infallible>
+        + Clone
+        + Send
+        + Sync
+        + 'static,
+    <L::Service as Service<Request<Body>>>::Future: Send,
+{
+    let identify = |mut request: Request<Body>| {
+        request.extensions_mut().insert(MemoryConnectInfo);
+        request
+    };
+    let service = layers.layer(routes.prepare()).map_request(identify);
+    Endpoints::from_transport(Transport::new(service.map_err(|never| match never {})))
 }
 
 impl Connector {

@@ -8,9 +8,10 @@ use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
 use tonic::Code;
+use tonic::service::Routes;
 use tonic::transport::Channel;
 
-use crate::access::Peer;
+use crate::access::{Peer, RequireRole};
 use crate::memory;
 use crate::tasks::{Spawner, Task, TaskGroup};
 use crate::tests::echo::Echo;
@@ -60,6 +61,28 @@ async fn memory_carries_small_large_and_streamed_messages() {
     assert_eq!(*echo.callers.lock().unwrap(), [Peer::Embedded, Peer::Embedded]);
     drop(client);
     assert_eq!(group.shutdown(GRACE).await, Ok(Vec::new()));
+}
+
+#[tokio::test]
+async fn a_direct_call_passes_the_layers_and_the_encoding() {
+    let echo = Echo::default();
+    let client = |rules| LedgerClient::new(memory::direct(rules, Routes::new(echo.server())));
+    let request = wire::ProposeRequest { commands: vec![b"one".to_vec().into()] };
+
+    let mut allowed = client(crate::tests::echo::rules());
+    let reply = allowed.propose(request.clone()).await.unwrap().into_inner();
+    assert_eq!(reply.replies, request.commands);
+    assert_eq!(*echo.callers.lock().unwrap(), [Peer::Embedded]);
+    let catalog = wire::ReadCatalogRequest { run: "run".to_owned(), target: 1_000_000 };
+    let mut stream = allowed.read_catalog(catalog).await.unwrap().into_inner();
+    let mut bytes = 0;
+    while let Some(chunk) = stream.message().await.unwrap() {
+        bytes += chunk.data.len();
+    }
+    assert_eq!(bytes, 1_000_000);
+
+    let refusal = client(RequireRole::new()).propose(request).await.unwrap_err();
+    assert_eq!(refusal.code(), Code::Unimplemented);
 }
 
 #[tokio::test]

@@ -1,5 +1,5 @@
 //! Runs all services of a run in one process: a coordinator, workers, and an aggregator, which keeps the ledger (the
-//! database of results). They speak gRPC over an in-memory transport, and use the same code as separate services.
+//! database of results). They speak gRPC in memory, and use the same code as separate services.
 
 use std::time::Duration;
 
@@ -200,7 +200,7 @@ impl EmbeddedServices {
     }
 }
 
-/// Starts the gRPC servers of the aggregator and the coordinator, submits the run, and starts its workers, either
+/// Starts the gRPC services of the aggregator and the coordinator, submits the run, and starts its workers, either
 /// locally or in pods. Returns a client for the run, the workers, and the coordinator.
 async fn start_services(
     start: StartKind,
@@ -239,20 +239,13 @@ async fn start_services(
     );
     let (connector, incoming) = memory::duplex();
     let channel = connector.channel();
-
-    // Start the ledger's server first, because `Hub` (the coordinator's core) calls the ledger as soon as the hub
-    // starts.
-    let (ledger_connector, ledger_incoming) = memory::duplex();
     let drained = || spawner.drain_signal().requested();
     let routes = add_embedded_services(Routes::new(results_server(ledger.clone())), ledger);
-    let layers = (roles::aggregator(), ExtractLayer);
-    let ledger_server = serve(memory::server(), layers, routes, ledger_incoming, drained());
-    spawn_server(spawner, "aggregator", (), ledger_server);
-    let aggregator = ledger_connector.channel();
+    let aggregator = memory::direct((roles::aggregator(), ExtractLayer), routes);
 
     let host = host_name();
     let name = format!("embedded in {host} (pid {})", std::process::id());
-    let hub = Hub::start(aggregator.clone().into(), &name, spawner).await;
+    let hub = Hub::start(aggregator.clone(), &name, spawner).await;
     let hub = hub.or_fail(ErrorKind::Environment)?;
     let service = CoordinatorService::new(hub, host.clone())
         .with_timing_history(history)

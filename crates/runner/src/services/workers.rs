@@ -61,7 +61,7 @@ pub(super) fn start_local_workers(
     liveness_file: &Arc<File>,
     spawner: &Spawner,
     coordinator: &tonic::transport::Channel,
-    aggregator: &tonic::transport::Channel,
+    aggregator: &multibeam_rt::endpoints::Endpoints,
     notices: &Notices,
 ) -> Result<Workers, Error> {
     let guard = GuardProgram::current_exe().or_fail(ErrorKind::Environment)?;
@@ -78,7 +78,7 @@ pub(super) fn start_local_workers(
                 let worker = WorkerId(format!("{}{restart_suffix}", config.worker));
                 AgentConfig { worker, ..config.clone() }
             };
-            let (coordinator, aggregator) = (coordinator.clone().into(), aggregator.clone().into());
+            let (coordinator, aggregator) = (coordinator.clone().into(), aggregator.clone());
             let (stop_request, drain) = (stop.subscribe(), spawner.drain_signal());
             let name = format!("worker {} {number}", cluster.name);
             tasks.push(spawner.spawn(name, async move {
