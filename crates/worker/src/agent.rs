@@ -7,7 +7,6 @@
 //! the processes.
 
 mod attempt_spans;
-mod cache_warmer;
 mod catalog_uploads;
 mod cluster;
 mod cluster_holds;
@@ -91,7 +90,6 @@ pub struct HostLimits {
     /// A separate start queue for Ginkgo's process 1 of each suite run.
     first_process_queue: StartQueue,
     memory: MemoryWatch,
-    cache_warming_lock: cache_warmer::CacheWarmingLock,
     host_load: Arc<HostLoad>,
     cluster_watchers: evidence::ClusterWatchers,
 }
@@ -166,7 +164,6 @@ impl HostLimits {
             first_process_queue: StartQueue::for_this_host(),
             host_load: Arc::new(HostLoad::new(memory.clone())),
             memory,
-            cache_warming_lock: cache_warmer::CacheWarmingLock::default(),
             cluster_watchers: evidence::ClusterWatchers::default(),
         }
     }

@@ -134,7 +134,7 @@ pub async fn has_no_specs(guard: &GuardProgram, suite: &SuiteSpec, cache: &Path)
     }
 }
 
-pub(super) fn discovery_options(
+fn discovery_options(
     suite: &SuiteSpec,
     binary: Option<&Path>,
     cache: &Path,
@@ -218,7 +218,6 @@ async fn build_target(
         limits: order.limits.clone(),
         catalog_upload: catalog_upload.into(),
         dry_run_report: discovery.dry_run,
-        cache_warming_scheduled: AtomicBool::new(false),
         is_aborted: AtomicBool::new(false),
         has_failures: AtomicBool::new(false),
         probe_history: Default::default(),

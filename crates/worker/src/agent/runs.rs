@@ -31,7 +31,6 @@ use tokio::task::JoinSet;
 use tracing::{Instrument as _, debug_span};
 
 use self::timing::RunTiming;
-use super::cache_warmer::CacheWarmer;
 use super::catalog_uploads::CatalogUploads;
 use super::cluster_holds::{ClusterHolds, directories_of_processes};
 use super::end_reports::EndReports;
@@ -69,7 +68,6 @@ pub(super) struct ActiveRuns {
     /// The processes' tasks.
     process_tasks: JoinSet<()>,
     uploads: CatalogUploads,
-    cache_warmer: CacheWarmer,
     /// All other background tasks.
     tasks: JoinSet<()>,
     /// Run locks that are being released. These tasks are never aborted.
@@ -126,7 +124,6 @@ impl ActiveRuns {
             inventory: ProcessInventory::default(),
             process_tasks: JoinSet::new(),
             uploads: CatalogUploads::default(),
-            cache_warmer: CacheWarmer::default(),
             tasks: JoinSet::new(),
             lock_releases: JoinSet::new(),
             monitors_started: false,
@@ -184,9 +181,6 @@ impl ActiveRuns {
                     | ProcessOrder::Stop(_) => 0,
                 };
                 self.worker_state.config.metrics.count_assigned_groups(assigned_groups);
-                if matches!(order, ProcessOrder::NoMoreGroups) {
-                    self.cache_warmer.notify_process_idle();
-                }
                 if let ProcessOrder::Start(start) = order {
                     self.start_process(run, process, start, trace_context);
                 } else {
@@ -279,7 +273,6 @@ impl ActiveRuns {
             propagate_panic(result);
         }
         self.uploads.shut_down().await;
-        self.cache_warmer.shut_down().await;
         self.tasks.abort_all();
         while let Some(result) = self.tasks.join_next().await {
             propagate_panic(result);

@@ -59,8 +59,6 @@ pub(super) struct PreparedTarget {
     pub(super) dry_run_report: PathBuf,
     /// The SHA-256 of the catalog without the parts that may differ between hosts, in hex.
     pub(super) catalog_digest: String,
-    /// Whether warming the discovery cache for this suite has been scheduled.
-    pub(super) cache_warming_scheduled: AtomicBool,
     /// Whether one of the target's specs has failed on this worker.
     pub(super) has_failures: AtomicBool,
     /// The probes that this worker has started for the target.

@@ -126,38 +126,21 @@ fn slow_a_run_with_a_damaged_history_warns_once() {
     assert_eq!(fs::read_to_string(&history).unwrap(), "not,a,history\n");
 }
 
-/// The first run starts its suite once more while its last specs run, to learn how it orders them.
+/// Each run has another seed. The second shows that the order of the specs can be computed from the seed.
 #[test]
-fn slow_a_second_run_of_a_large_suite_need_not_list_its_specs() {
+fn slow_a_third_run_of_a_large_suite_need_not_list_its_specs() {
     let scratch = Scratch::new();
     let file = RunFile::new(&suites::shaped(suites::KUBERNETES))
         .env("SHAPED_EXTRA", "600")
         .env("SHAPED_SCALE", "1000")
         .processes(2)
         .target("t", &["a"]);
-    // The parallel specs end, and the first serial one keeps the run going.
-    scratch.write("gate.parallel", "");
     let file = scratch.run_file("run.yaml", scratch.gated(file));
-    let start = || scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
-    let is_ready = || {
-        let files = fs::read_dir(scratch.path().join("cache/multibeam")).ok()?.flatten();
-        let mut seeds = files.filter(|file| file.path().to_string_lossy().ends_with(".seeds.json"));
-        let text = fs::read_to_string(seeds.next()?.path()).ok()?;
-        text.contains(r#""computable":true"#).then_some(())
-    };
-    let mut first = start();
-    // That extra suite process yields the CPU to all other tests, so it may outlast the usual timeout.
-    while is_ready().is_none() {
-        assert!(!first.has_ended(), "the run has not prepared the next discovery");
-        std::thread::sleep(std::time::Duration::from_millis(50));
+    for is_cached in [false, false, true] {
+        let run = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
+        wait_for("its specs", || run.stderr().contains("read the specs of").then_some(()));
+        run.signal(Signal::SIGTERM);
+        let stderr = run.wait().stderr;
+        assert_eq!(stderr.contains("from the cache"), is_cached, "{stderr}");
     }
-    first.signal(Signal::SIGTERM);
-    let first = first.wait();
-    assert!(!first.stderr.contains("from the cache"), "{}", first.stderr);
-
-    let second = start();
-    wait_for("its specs", || second.stderr().contains("read the specs of").then_some(()));
-    second.signal(Signal::SIGTERM);
-    let second = second.wait();
-    assert!(second.stderr.contains("from the cache"), "{}", second.stderr);
 }

@@ -52,7 +52,6 @@ impl ActiveRuns {
             });
             return;
         };
-        self.cache_warmer.schedule(&worker_state, &target);
         for result in
             self.before_suite_results.get(&(run.clone(), process.session)).into_iter().flatten()
         {
