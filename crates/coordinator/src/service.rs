@@ -274,16 +274,10 @@ impl Coordinator for CoordinatorService {
         let run = RunId(request.into_inner().run);
         let subscription = self.subscribe(&run).await?;
         let (sender, stream) = mpsc::channel(64);
-        let (this, drain) = (self.clone(), self.hub.spawner.drain_signal());
+        let this = self.clone();
         // This task ends when the run ends, the client disconnects, or this coordinator shuts down.
         self.hub.spawner.spawn("watcher", async move {
-            let end = tokio::select! {
-                // Events that are being gathered are sent before a shutdown is announced.
-                biased;
-                end = this.stream_events(run, subscription, &sender) => end,
-                () = drain.requested() => Err(shutdown_error()),
-            };
-            if let Err(status) = end {
+            if let Err(status) = this.stream_events(run, subscription, &sender).await {
                 // The watcher may have disconnected.
                 let _ = sender.send(Err(status)).await;
             }

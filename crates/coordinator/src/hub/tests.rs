@@ -8,11 +8,13 @@ mod watcher_status;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use multibeam_model::event::EventKind;
 use multibeam_model::inventory::ListedProcess;
 use multibeam_model::link::{Hello, ORDER_FORMAT, ProcessOrder, WorkerMessage};
 use multibeam_model::record::{CatalogRecord, PayloadRef, RunRecord, TargetRecord};
 use multibeam_model::remark::{Remark, SpecWait};
 use multibeam_model::run::{ClusterSpec, ImageSource, Limits, RunSpec, SuiteSpec, TargetSpec};
+use multibeam_model::status::RunStatus;
 use multibeam_model::{
     AttemptId, GroupId, ProcessId, ProcessNumber, SessionId, TargetId, Timestamp, WorkerId,
 };
@@ -23,10 +25,12 @@ use multibeam_rt::identity::{Identity, Role};
 use multibeam_rt::tasks::TaskGroup;
 use multibeam_sched::{RecoveredRun, Takeover};
 use tokio::sync::oneshot;
+use tokio_stream::StreamExt as _;
 use tonic::Code;
 use tonic::transport::Endpoint;
 
 use super::*;
+use crate::clock::timestamped_event;
 use crate::election::{Hub, ROLE_CONFIRMATION_TTL};
 use crate::run::RunSubscription;
 use crate::service::CoordinatorService;
@@ -359,6 +363,37 @@ async fn a_run_is_refused_while_no_aggregator_answers() {
     let refused = service.submit(tonic::Request::new(submit)).await.unwrap_err();
     assert_eq!(refused.code(), Code::Unavailable);
     assert!(refused.message().starts_with("no aggregator answers: "), "{}", refused.message());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_watcher_gets_all_events_that_precede_a_shutdown() {
+    let (tasks, task) = (TaskGroup::new(), hub());
+    let (inbox, mut messages) = mpsc::channel(8);
+    let active = ActiveHub { epoch: task.epoch, inbox };
+    let hub = Hub::from_active(active, task.ledger.clone(), tasks.spawner());
+    let service = CoordinatorService::new(hub, "h".to_owned());
+    let (publisher, events) = broadcast::channel(256);
+    let subscribe = async {
+        let Some(HubMessage::Watch { reply, .. }) = messages.recv().await else { panic!() };
+        reply.send(Some(RunSubscription { status: RunStatus::default(), events })).unwrap();
+    };
+    let request = tonic::Request::new(wire::WatchRequest { run: "r".to_owned() });
+    let (updates, ()) = tokio::join!(service.watch(request), subscribe);
+    let mut updates = updates.unwrap().into_inner();
+    let publish = || {
+        publisher.send(timestamped_event(EventKind::Warning { message: "m".to_owned() })).unwrap();
+    };
+    publish();
+    for _snapshot_and_event in 0..2 {
+        updates.next().await.unwrap().unwrap();
+    }
+
+    (0..200).for_each(|_| publish());
+    let (stopped, rest) =
+        tokio::join!(tasks.shutdown(Duration::from_secs(60)), updates.collect::<Vec<_>>());
+    assert_eq!(stopped, Ok(Vec::new()));
+    assert_eq!(rest.iter().position(Result::is_err), Some(200));
+    assert_eq!(rest[200].as_ref().unwrap_err().code(), Code::Unavailable);
 }
 
 #[tokio::test]

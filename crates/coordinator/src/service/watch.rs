@@ -9,11 +9,11 @@ use multibeam_proto::coordinator::v1::watch_response::Update;
 use tokio::sync::{broadcast, mpsc};
 use tonic::Status;
 
-use super::{CoordinatorService, to_json_bytes};
+use super::{CoordinatorService, shutdown_error, to_json_bytes};
 use crate::messages::HubMessage;
 use crate::run::RunSubscription;
 
-/// How long events are gathered once a watcher has all earlier ones. They then travel together, and wake the watcher once.
+/// How long to wait after a watcher has caught up, so that the next events are sent together.
 const GATHER_TIME: Duration = Duration::from_millis(20);
 
 impl CoordinatorService {
@@ -28,7 +28,7 @@ impl CoordinatorService {
         })
     }
 
-    /// Sends events to a watcher until the run has ended.
+    /// Sends events to a watcher until the run has ended. A shutdown is announced after the events that precede it.
     pub(super) async fn stream_events(
         &self,
         run: RunId,
@@ -44,12 +44,19 @@ impl CoordinatorService {
             .send(Ok(wire::WatchResponse { update: Some(snapshot) }))
             .await
             .map_err(disconnected)?;
+        let drain = self.hub.spawner.drain_signal();
         while !has_ended {
-            let update = match events.recv().await {
+            let event = tokio::select! {
+                biased;
+                event = events.recv() => event,
+                () = drain.clone().requested() => return Err(shutdown_error()),
+            };
+            let update = match event {
                 Ok(event) => {
                     has_ended = matches!(event.what, EventKind::RunEnded { .. });
                     Update::EventJson(to_json_bytes(&event)?)
                 }
+                Err(_) if drain.is_requested() => return Err(shutdown_error()),
                 Err(broadcast::error::RecvError::Lagged(_)) => {
                     let resubscribed = self.subscribe(&run).await?;
                     has_ended = resubscribed.status.verdict.is_some();
@@ -67,8 +74,7 @@ impl CoordinatorService {
                 .await
                 .map_err(disconnected)?;
             if !has_ended && events.is_empty() {
-                let shutdown = self.hub.spawner.drain_signal().requested();
-                let _ = tokio::time::timeout(GATHER_TIME, shutdown).await;
+                tokio::time::sleep(GATHER_TIME).await;
             }
         }
         Ok(())

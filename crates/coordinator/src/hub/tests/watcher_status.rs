@@ -2,7 +2,6 @@
 
 use multibeam_ginkgo::sample;
 use multibeam_model::command::{Change, Command, Decision, Report};
-use multibeam_model::event::EventKind;
 use multibeam_model::load::Load;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::TargetStatus;
