@@ -59,7 +59,9 @@ impl ProwBuild {
             [metadata, &finished, &started].into_iter().find_map(|fields| text(fields, key))
         };
         let passed = finished.get("passed").and_then(Value::as_bool);
-        let run = text(metadata, "multibeam-run");
+        let run = [&finished, &started]
+            .into_iter()
+            .find_map(|file| text(file.get("metadata")?.as_object()?, "multibeam-run"));
         Ok(Self {
             started: time(&started),
             ended: time(&finished),

@@ -224,10 +224,14 @@ fn a_build_does_not_replace_that_of_another_run_of_the_same_second() {
     results(home.path(), failed, 0, &[SERVES]);
     results(home.path(), passed, 0, &[]);
     let builds = [(failed, "gcs/ipvs/1767225601"), (passed, "gcs/ipvs/1767225602")];
-    for (id, build) in builds.repeat(2) {
+    let export = |(id, build): (&str, &str)| {
         let args = ["export", "--format", "prow", "--target", "ipvs", "--to", "gcs", id];
         assert_eq!(run(home.path(), &args), (0, format!("{build}\n"), String::new()));
-    }
+    };
+    export(builds[0]);
+    // An unfinished build is kept too.
+    fs::remove_file(home.path().join(builds[0].1).join("finished.json")).unwrap();
+    [builds[1], builds[0], builds[1]].into_iter().for_each(export);
     for (id, build) in builds {
         let finished = fs::read(home.path().join(build).join("finished.json")).unwrap();
         let finished: Value = serde_json::from_slice(&finished).unwrap();

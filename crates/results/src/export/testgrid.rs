@@ -23,8 +23,10 @@ pub(crate) const RESERVED_KEYS: [&str; 8] =
     ["infra-commit", "job-version", "links", "others", "repo", "repo-commit", "repos", "revision"];
 
 #[derive(Serialize)]
-struct StartedJson {
+struct StartedJson<'a> {
     timestamp: i64,
+    /// Names the run, also while the build is unfinished.
+    metadata: BTreeMap<&'static str, &'a str>,
 }
 
 #[derive(Serialize)]
@@ -45,9 +47,10 @@ pub fn build_number(export: &ExportMetadata) -> String {
 /// The content of `started.json`.
 ///
 /// # Errors
-/// Never in practice, because only a number is serialized.
+/// Never in practice, because only a number and a text are serialized.
 pub fn started_json(export: &ExportMetadata) -> Result<Vec<u8>, ExportError> {
-    to_pretty_json(&StartedJson { timestamp: export.started })
+    let metadata = BTreeMap::from([("multibeam-run", export.run.as_str())]);
+    to_pretty_json(&StartedJson { timestamp: export.started, metadata })
 }
 
 /// The content of `finished.json`.

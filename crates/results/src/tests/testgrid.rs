@@ -15,7 +15,10 @@ fn read(bytes: Result<Vec<u8>, ExportError>) -> Value {
 fn a_build_records_its_times_and_result() {
     let metadata = export_metadata();
     assert_eq!(testgrid::build_number(&metadata), "1767225600");
-    assert_eq!(read(testgrid::started_json(&metadata)), json!({"timestamp": 1_767_225_600}));
+    assert_eq!(
+        read(testgrid::started_json(&metadata)),
+        json!({"timestamp": 1_767_225_600, "metadata": {"multibeam-run": "20260101-000000-abcd"}})
+    );
     let expected = json!({
         "timestamp": 1_767_229_200,
         "passed": false,

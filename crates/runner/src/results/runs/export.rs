@@ -3,7 +3,7 @@
 mod plugins;
 mod sonobuoy;
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
@@ -17,7 +17,7 @@ pub use sonobuoy::{sonobuoy_archive, write_sonobuoy_archive};
 use super::read::RunResults;
 pub use crate::compat::runs_export_names::*;
 use crate::support::error::Error;
-use crate::support::files::write_creating_dirs;
+use crate::support::files::{write_creating_dirs, write_error, write_new};
 use crate::support::notice::Notices;
 
 /// Writes a target's results as a TestGrid and Prow build below `output_dir`, and returns the build's directory.
@@ -31,11 +31,12 @@ pub fn write_testgrid_build(
     output_dir: &Path,
     notices: &Notices,
 ) -> Result<PathBuf, Error> {
-    let directory = build_directory(&output_dir.join(&target.dir), metadata);
+    let started = testgrid::started_json(metadata)?;
+    let directory = claim_build(&output_dir.join(&target.dir), metadata, &started)?;
     let write_bytes = |name: &str, bytes: Vec<u8>| {
         write_creating_dirs(&directory.join(name), |out| Ok(out.write_all(&bytes)?))
     };
-    write_bytes("started.json", testgrid::started_json(metadata)?)?;
+    write_bytes("started.json", started)?;
     for (file, destination) in testgrid::BUILD_FILE_PATHS {
         let (mut content, _) = results.open_target_file(target, file)?;
         write_creating_dirs(&directory.join(destination), |mut out| {
@@ -57,22 +58,30 @@ pub fn write_testgrid_build(
     Ok(directory)
 }
 
-/// The directory of a run's build among `builds`. Runs that start in the same second have the same build number, so a
-/// number that another run has taken is passed over.
-fn build_directory(builds: &Path, metadata: &ExportMetadata) -> PathBuf {
+/// Returns the directory of a run's build among `builds`, which then has a `started.json`. Runs that start in the same
+/// second have the same build number, so a number that another run has taken is passed over.
+fn claim_build(builds: &Path, metadata: &ExportMetadata, started: &[u8]) -> Result<PathBuf, Error> {
     let mut build = metadata.clone();
     loop {
         let directory = builds.join(testgrid::build_number(&build));
-        if exported_run(&directory).is_none_or(|run| run == metadata.run) {
-            return directory;
+        let path = directory.join("started.json");
+        fs::create_dir_all(&directory).map_err(|error| write_error(&directory, error))?;
+        match write_new(&path, started) {
+            Ok(()) => return Ok(directory),
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
+                return Err(write_error(&path, error));
+            }
+            Err(_) if may_replace(&directory, &metadata.run) => return Ok(directory),
+            Err(_) => build.started += 1,
         }
-        build.started += 1;
     }
 }
 
-/// The id of the run whose finished build is in `directory`.
-fn exported_run(directory: &Path) -> Option<String> {
-    let file = File::open(directory.join("finished.json")).ok()?;
-    let finished = read_at_most(file, MAX_BUILD_FILE_BYTES).ok()??;
-    ProwBuild::read(None, Some(&finished)).ok()?.run
+/// Whether the build in `directory` is readable, and names no run other than `run`.
+fn may_replace(directory: &Path, run: &str) -> bool {
+    let [started, finished] = ["started.json", "finished.json"].map(|name| {
+        read_at_most(File::open(directory.join(name)).ok()?, MAX_BUILD_FILE_BYTES).ok()?
+    });
+    ProwBuild::read(started.as_deref(), finished.as_deref())
+        .is_ok_and(|build| build.run.is_none_or(|id| id == run))
 }
