@@ -63,7 +63,7 @@ pub fn server() -> Server {
 
 /// A client that runs the handlers of `routes` in the caller's own task. Messages are encoded and `layers` apply as on a
 /// server, but there is no HTTP/2, whose frames and task switches cost more than a small call itself. A streamed
-/// response advances only while it is read.
+/// response advances only while it is read, and a handler's panic is the caller's.
 #[doc(hidden)]
 #[must_use]
 pub fn direct<L>(layers: L, routes: Routes) -> Endpoints

@@ -132,7 +132,7 @@ async fn list_or_load_specs(
 }
 
 /// Warms the cache, so that the next discovery of this suite, with another seed, need not list its specs again. Does
-/// nothing unless the spec list of `binary` is cached.
+/// nothing unless the spec list of `binary` is cached. Runs do not call this, because it costs as much as it saves.
 ///
 /// # Errors
 /// [`DiscoverError`]. The next discovery is then only slower.

@@ -163,7 +163,7 @@ pub(super) async fn warm_cache(
     cache: &DiscoveryCache,
 ) -> Result<(), DiscoverError> {
     let seed_info = cache.load_seed_info(&CacheKey::ignoring_seed(binary, options));
-    // Skip a suite whose Ginkgo nodes run during discovery, because they could disturb the run in progress.
+    // Skip a suite whose Ginkgo nodes run during discovery, because they could disturb a run of the caller.
     let Some(seed_info) = seed_info
         .filter(|seed_info| seed_info.is_order_computable.is_none() && seed_info.ran_no_nodes)
     else {
