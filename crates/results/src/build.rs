@@ -125,7 +125,7 @@ mod tests {
             labels: metadata.labels,
         };
         assert_eq!(ProwBuild::read(Some(&started), Some(&finished)).unwrap(), expected);
-        let running = ProwBuild { started: Some(5), ..ProwBuild::default() };
+        let running = ProwBuild { started: Some(5), run: expected.run, ..ProwBuild::default() };
         assert_eq!(ProwBuild::read(Some(&started), None).unwrap(), running);
     }
 

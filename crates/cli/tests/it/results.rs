@@ -231,11 +231,16 @@ fn a_build_does_not_replace_that_of_another_run_of_the_same_second() {
     export(builds[0]);
     // An unfinished build is kept too.
     fs::remove_file(home.path().join(builds[0].1).join("finished.json")).unwrap();
-    [builds[1], builds[0], builds[1]].into_iter().for_each(export);
+    [builds[1], builds[0]].into_iter().for_each(export);
+    fs::remove_file(home.path().join(builds[0].1).join("started.json")).unwrap();
+    [builds[1], builds[0]].into_iter().for_each(export);
     for (id, build) in builds {
         let finished = fs::read(home.path().join(build).join("finished.json")).unwrap();
         let finished: Value = serde_json::from_slice(&finished).unwrap();
         assert_eq!(finished["metadata"]["multibeam-run"], id);
+        let started = fs::read(home.path().join(build).join("started.json")).unwrap();
+        let started: Value = serde_json::from_slice(&started).unwrap();
+        assert_eq!(format!("gcs/ipvs/{}", started["timestamp"]), build);
     }
 }
 

@@ -91,9 +91,7 @@ fn slow_a_skip_filter_fails_the_strict_gate_but_a_focused_rerun_does_not() {
     );
 
     // JUnit files list the specs that were left out too.
-    let first = suite.output(&format!("export --format prow --to prow {}", run_ids(&suite)[0]), 0);
-    // A build's start is in whole seconds, and both runs may have started in the same one.
-    suite.scratch.write(&format!("{}/started.json", first.trim()), r#"{"timestamp": 1000000000}"#);
+    suite.output(&format!("export --format prow --to prow {}", run_ids(&suite)[0]), 0);
     suite.output("export --format prow --to prow", 0);
     let stopped = &json_of(&suite, &format!("{STRICT_GATE} prow --json"), 1)["stopped"][0];
     assert_eq!(

@@ -17,7 +17,7 @@ pub use sonobuoy::{sonobuoy_archive, write_sonobuoy_archive};
 use super::read::RunResults;
 pub use crate::compat::runs_export_names::*;
 use crate::support::error::Error;
-use crate::support::files::{write_creating_dirs, write_error, write_new};
+use crate::support::files::{resolve_regular_file, write_creating_dirs, write_error, write_new};
 use crate::support::notice::Notices;
 
 /// Writes a target's results as a TestGrid and Prow build below `output_dir`, and returns the build's directory.
@@ -31,12 +31,10 @@ pub fn write_testgrid_build(
     output_dir: &Path,
     notices: &Notices,
 ) -> Result<PathBuf, Error> {
-    let started = testgrid::started_json(metadata)?;
-    let directory = claim_build(&output_dir.join(&target.dir), metadata, &started)?;
+    let directory = claim_build(&output_dir.join(&target.dir), metadata)?;
     let write_bytes = |name: &str, bytes: Vec<u8>| {
         write_creating_dirs(&directory.join(name), |out| Ok(out.write_all(&bytes)?))
     };
-    write_bytes("started.json", started)?;
     for (file, destination) in testgrid::BUILD_FILE_PATHS {
         let (mut content, _) = results.open_target_file(target, file)?;
         write_creating_dirs(&directory.join(destination), |mut out| {
@@ -58,30 +56,35 @@ pub fn write_testgrid_build(
     Ok(directory)
 }
 
-/// Returns the directory of a run's build among `builds`, which then has a `started.json`. Runs that start in the same
-/// second have the same build number, so a number that another run has taken is passed over.
-fn claim_build(builds: &Path, metadata: &ExportMetadata, started: &[u8]) -> Result<PathBuf, Error> {
+/// Returns the directory of a run's build among `builds`, and writes its `started.json`. Runs that start in the same
+/// second have the same build number. If that is taken, the build's start moves to the next free second, so that its
+/// number and its time give the same order.
+fn claim_build(builds: &Path, metadata: &ExportMetadata) -> Result<PathBuf, Error> {
     let mut build = metadata.clone();
     loop {
         let directory = builds.join(testgrid::build_number(&build));
-        let path = directory.join("started.json");
-        fs::create_dir_all(&directory).map_err(|error| write_error(&directory, error))?;
-        match write_new(&path, started) {
-            Ok(()) => return Ok(directory),
-            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
-                return Err(write_error(&path, error));
-            }
-            Err(_) if may_replace(&directory, &metadata.run) => return Ok(directory),
-            Err(_) => build.started += 1,
+        let (path, started) = (directory.join("started.json"), testgrid::started_json(&build)?);
+        if exported_run(&directory).as_ref() == Some(&metadata.run) {
+            write_creating_dirs(&path, |out| Ok(out.write_all(&started)?))?;
+            return Ok(directory);
         }
+        if !directory.join("finished.json").exists() {
+            fs::create_dir_all(&directory).map_err(|error| write_error(&directory, error))?;
+            match write_new(&path, &started) {
+                Ok(()) => return Ok(directory),
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+                Err(error) => return Err(write_error(&path, error)),
+            }
+        }
+        build.started += 1;
     }
 }
 
-/// Whether the build in `directory` is readable, and names no run other than `run`.
-fn may_replace(directory: &Path, run: &str) -> bool {
+/// The run that the build in `directory` names.
+fn exported_run(directory: &Path) -> Option<String> {
     let [started, finished] = ["started.json", "finished.json"].map(|name| {
-        read_at_most(File::open(directory.join(name)).ok()?, MAX_BUILD_FILE_BYTES).ok()?
+        let path = resolve_regular_file(&directory.join(name))?;
+        read_at_most(File::open(path).ok()?, MAX_BUILD_FILE_BYTES).ok()?
     });
-    ProwBuild::read(started.as_deref(), finished.as_deref())
-        .is_ok_and(|build| build.run.is_none_or(|id| id == run))
+    ProwBuild::read(started.as_deref(), finished.as_deref()).ok()?.run
 }
