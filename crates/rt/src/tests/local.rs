@@ -32,6 +32,14 @@ async fn assert_echoes(client: &mut LedgerClient<Channel>, bytes: usize) {
     assert!(reply.replies == commands, "the echo differs");
 }
 
+async fn streamed_bytes(response: tonic::Response<tonic::Streaming<wire::Chunk>>) -> usize {
+    let (mut stream, mut bytes) = (response.into_inner(), 0);
+    while let Some(chunk) = stream.message().await.unwrap() {
+        bytes += chunk.data.len();
+    }
+    bytes
+}
+
 fn serve_memory(spawner: &Spawner, echo: &Echo, incoming: memory::Incoming) -> Task {
     let drain = spawner.drain_signal();
     let server = memory::server()
@@ -52,12 +60,7 @@ async fn memory_carries_small_large_and_streamed_messages() {
     assert_echoes(&mut client, 0).await;
     assert_echoes(&mut client, 20 << 20).await;
     let request = wire::ReadCatalogRequest { run: "run".to_owned(), target: 1_000_000 };
-    let mut stream = client.read_catalog(request).await.unwrap().into_inner();
-    let mut bytes = 0;
-    while let Some(chunk) = stream.message().await.unwrap() {
-        bytes += chunk.data.len();
-    }
-    assert_eq!(bytes, 1_000_000);
+    assert_eq!(streamed_bytes(client.read_catalog(request).await.unwrap()).await, 1_000_000);
     assert_eq!(*echo.callers.lock().unwrap(), [Peer::Embedded, Peer::Embedded]);
     drop(client);
     assert_eq!(group.shutdown(GRACE).await, Ok(Vec::new()));
@@ -74,12 +77,7 @@ async fn a_direct_call_passes_the_layers_and_the_encoding() {
     assert_eq!(reply.replies, request.commands);
     assert_eq!(*echo.callers.lock().unwrap(), [Peer::Embedded]);
     let catalog = wire::ReadCatalogRequest { run: "run".to_owned(), target: 1_000_000 };
-    let mut stream = allowed.read_catalog(catalog).await.unwrap().into_inner();
-    let mut bytes = 0;
-    while let Some(chunk) = stream.message().await.unwrap() {
-        bytes += chunk.data.len();
-    }
-    assert_eq!(bytes, 1_000_000);
+    assert_eq!(streamed_bytes(allowed.read_catalog(catalog).await.unwrap()).await, 1_000_000);
 
     let refusal = client(RequireRole::new()).propose(request).await.unwrap_err();
     assert_eq!(refusal.code(), Code::Unimplemented);

@@ -3,11 +3,10 @@
 mod plugins;
 mod sonobuoy;
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use multibeam_files::read_at_most;
 use multibeam_reader::limits::MAX_BUILD_FILE_BYTES;
 use multibeam_results::build::ProwBuild;
 use multibeam_results::export::{ExportMetadata, testgrid};
@@ -17,7 +16,9 @@ pub use sonobuoy::{sonobuoy_archive, write_sonobuoy_archive};
 use super::read::RunResults;
 pub use crate::compat::runs_export_names::*;
 use crate::support::error::Error;
-use crate::support::files::{resolve_regular_file, write_creating_dirs, write_error, write_new};
+use crate::support::files::{
+    read_limited, resolve_regular_file, write_creating_dirs, write_error, write_new,
+};
 use crate::support::notice::Notices;
 
 /// Writes a target's results as a TestGrid and Prow build below `output_dir`, and returns the build's directory.
@@ -84,7 +85,7 @@ fn claim_build(builds: &Path, metadata: &ExportMetadata) -> Result<PathBuf, Erro
 fn exported_run(directory: &Path) -> Option<String> {
     let [started, finished] = ["started.json", "finished.json"].map(|name| {
         let path = resolve_regular_file(&directory.join(name))?;
-        read_at_most(File::open(path).ok()?, MAX_BUILD_FILE_BYTES).ok()?
+        read_limited(&path, MAX_BUILD_FILE_BYTES as usize).ok()
     });
     ProwBuild::read(started.as_deref(), finished.as_deref()).ok()?.run
 }
