@@ -14,7 +14,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use super::cancel_requests::{CancelProblem, Canceller};
 use super::last_json_line::LastJsonLine;
 use crate::error::{CliError, Exit};
-use crate::terminal::{OutputError, Style, now};
+use crate::terminal::{OutputError, Style, now, print_message};
 use crate::view::{DisplayOptions, PlainView, View};
 
 const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
@@ -22,6 +22,9 @@ const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
 /// After a stop, the first note about the suite's teardown appears this many seconds later.
 const TEARDOWN_NOTE_DELAY_SECS: u64 = 2;
 const TEARDOWN_NOTE_INTERVAL_SECS: u64 = 10;
+
+/// For a run on services, because Ctrl-C only stops a local run.
+const CANCEL_NOTICE: &str = "Ctrl-C cancels this run (hint: to keep a run going, start it with --detach, and follow it with `multibeam attach`)";
 
 /// The error for output that is closed while the run continues. Other commands exit with 0 on a closed pipe, but here 0
 /// would be mistaken for a passed run.
@@ -130,10 +133,11 @@ async fn event_loop<T>(
                 }
                 Some(Event::Following) => {
                     signals = Some(signals.map_or_else(Signals::new, Ok)?);
-                    view = display.open_view();
                     if let CtrlCAction::Abort = ctrl_c {
                         ctrl_c = CtrlCAction::Cancel;
+                        print_message(CANCEL_NOTICE);
                     }
+                    view = display.open_view();
                     match &ctrl_c {
                         CtrlCAction::Stop(resume_command) if is_stopping => view.stopping(resume_command),
                         _ => Ok(()),

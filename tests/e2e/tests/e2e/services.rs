@@ -27,7 +27,10 @@ fn slow_services_give_the_same_results_as_a_local_run() {
     let system = System::start(&scratch);
     let file = || zoo(VERSION).set(&["seed"], 5).target("t", &["a", "b"]);
     let path = scratch.run_file("run.yaml", file());
-    let _ = system.run(&["run", "--plain", "-f", path.to_str().unwrap()]).expect(1);
+    let followed = system.run(&["run", "--plain", "-f", path.to_str().unwrap()]).expect(1);
+    assert_eq!(followed.stderr.matches("Ctrl-C cancels").count(), 1, "{}", followed.stderr);
+    let attached = system.run(&["attach", "--plain"]).expect(1);
+    assert!(!attached.stderr.contains("Ctrl-C"), "{}", attached.stderr);
     // The results are in the directory where the command was called.
     let on_services = scratch.results();
     let executions = trace::target_executions(&scratch, &["a", "b"]);
@@ -36,7 +39,7 @@ fn slow_services_give_the_same_results_as_a_local_run() {
 
     let local_scratch = Scratch::new();
     let (output, local) = local_scratch.run_to_end(file());
-    let _ = output.expect(1);
+    assert!(!output.expect(1).stderr.contains("Ctrl-C"));
     let outcomes = |results: &Results| Outcome::all(&results.report("t"));
     assert_same("outcomes", outcomes(&local), outcomes(&on_services));
 
