@@ -51,9 +51,14 @@ impl Server {
     }
 }
 
+/// The URL without login and query, which may hold credentials.
 impl fmt::Display for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.url)
+        let (scheme, rest) = self.url.split_at(self.url.find("://").map_or(0, |at| at + 3));
+        let start = rest.rfind('@').map_or(0, |at| at + 1);
+        let end = rest.find(['?', '#']).unwrap_or(rest.len());
+        // An `@` after a `?` may be in a query or end a password, so no part is safe to show.
+        write!(f, "{scheme}{}", rest.get(start..end).unwrap_or("…"))
     }
 }
 

@@ -81,6 +81,28 @@ fn a_custom_suite_needs_no_cluster() {
 }
 
 #[test]
+fn the_first_line_names_a_context_that_was_taken_by_default() {
+    let (scratch, lab) = (Scratch::new(), Lab::new());
+    // The run fails at its first request, so the line has to precede that.
+    let mut dead = lab.cluster("dead");
+    dead.die();
+    let run = |clusters: &[&Cluster<'_>], args: &[&str]| {
+        let mut command = multibeam(&scratch, clusters, &[&["run"], args].concat());
+        command.env("KUBECONFIG", &dead.kubeconfig);
+        Program::start(command).wait().expect(4)
+    };
+    for args in [["--mode=quick", "--json"], ["--focus=a", "--detach"], ["--plugin", "p.yaml"]] {
+        let output = run(&[], &args);
+        let first = output.stderr.lines().next().unwrap();
+        assert!(first.starts_with("using kubectl's current context lab (http"), "{first}");
+        assert!(first.ends_with("), because no cluster was named"), "{first}");
+        assert_eq!(output.stdout, "");
+    }
+    let named = run(&[&dead], &["--mode=quick"]).stderr;
+    assert!(!named.contains("current context"), "{named}");
+}
+
+#[test]
 fn slow_mistakes_are_reported_before_anything_starts() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     create_fake_registry(&scratch);

@@ -107,6 +107,18 @@ fn servers_are_compared_by_url_proxy_and_credentials() {
 }
 
 #[test]
+fn a_server_is_shown_without_credentials() {
+    for (url, shown) in [
+        ("https://me:p@ss/word@a:6443/k8s?token=t", "https://a:6443/k8s"),
+        ("me:password@a:8080#t", "a:8080"),
+        ("https://me:pass?word@a", "https://…"),
+    ] {
+        let server = Server { url: url.to_owned(), proxy: None, tls_name: None, login: [0; 32] };
+        assert_eq!(server.to_string(), shown);
+    }
+}
+
+#[test]
 fn incomplete_contexts_say_what_is_missing() {
     let dir = tempfile::tempdir().unwrap();
     assert!(load_error(dir.path(), "lost-cluster").contains("there is no cluster `nowhere`"));

@@ -12,6 +12,7 @@ use multibeam_runfile::MAX_RUN_OR_CLUSTER_NAME;
 use super::load::LoadedRunFile;
 pub use crate::compat::run_file_clusters_names::*;
 use crate::support::error::Error;
+use crate::support::notice::Notices;
 
 /// The values of `--kubeconfig` and `--context`. If both are empty, the current context of the default kubeconfig is
 /// used.
@@ -105,6 +106,15 @@ pub(crate) fn resolve_cluster_flags(args: &ClusterSelection) -> Result<Vec<Chose
         ChosenCluster { name, kubeconfig, context }
     });
     Ok(chosen.collect())
+}
+
+/// Tells the user which cluster is used by default.
+pub(crate) fn announce_current_context(notices: &Notices) -> Result<(), Error> {
+    let ResolvedContext { context, server, .. } = look_up_context((None, None))?;
+    notices.info(format_args!(
+        "using kubectl's current context {context} ({server}), because no cluster was named"
+    ));
+    Ok(())
 }
 
 fn pair_flags(args: &ClusterSelection) -> Result<Vec<KubeconfigAndContext<'_>>, Error> {

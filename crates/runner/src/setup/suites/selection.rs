@@ -22,7 +22,9 @@ use super::release_choice::{choose_suite_release, may_have_exact_suite};
 pub use crate::compat::suites_selection_names::*;
 use crate::run::options::RunOptions;
 use crate::services::clusters::site_clusters;
-use crate::setup::run_file::clusters::{ChosenCluster, ClusterSelection, resolve_cluster_flags};
+use crate::setup::run_file::clusters::{
+    ChosenCluster, ClusterSelection, announce_current_context, resolve_cluster_flags,
+};
 use crate::setup::run_file::disk::PathChecks;
 use crate::setup::run_file::findings::require_valid_with_findings;
 use crate::setup::run_file::generated::{
@@ -207,6 +209,9 @@ async fn interpret_flags(
     } else if let Some(clusters) = clusters_of_site(flags, location, notices).await? {
         clusters
     } else {
+        if !flags.specifies_clusters() {
+            announce_current_context(notices)?;
+        }
         identify_clusters(flags, resolve_cluster_flags(&flags.clusters)?, notices).await?
     };
     let mode = options.mode;
