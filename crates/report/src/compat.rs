@@ -6,6 +6,7 @@ use std::ops::Deref;
 use std::sync::LazyLock;
 
 use multibeam_evidence::signs;
+use multibeam_results::compat::UNCERTIFIED_REASON;
 use multibeam_results::plugins::PluginJson;
 
 use crate::causes::Cause;
@@ -32,6 +33,11 @@ pub(crate) fn describe_cancellation(by: &str) -> String {
         "somebody in a browser" => "Cancelled in a browser.".to_owned(),
         by => format!("Cancelled by {by}."),
     }
+}
+
+/// Rewords a line of `notCertifiable` or `notes`. The stored text cannot change, because readers search for it.
+pub(crate) fn describe_certification_reason(line: &str) -> String {
+    line.replace(UNCERTIFIED_REASON, "the run was not started with `--mode certified-conformance`")
 }
 
 /// Holds the `sign` field, which [`Cause`] had before 0.3.0. A `Cause` dereferences to this struct, so `cause.sign` can

@@ -14,11 +14,11 @@ mod tests;
 mod times;
 mod triage;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
-use multibeam_pages::{Markup, Page, State, badge, escape_unprintable, html};
+use multibeam_pages::{Markup, Page, State, badge, escape_unprintable, html, short_duration};
 use multibeam_reader::roster::OmittedSpecs;
 use multibeam_reader::{ReportedRunStatus, TargetRunStatus};
 use multibeam_results::Conclusion;
@@ -33,7 +33,7 @@ use crate::clusters::{ClusterBreakdown, FurtherFailure};
 use crate::compat;
 pub use crate::compat::{page, page_with_plugins};
 use crate::input::Run;
-use formatting::{count, format_date_time, format_duration, join_with_and, render_message};
+use formatting::{count, format_date_time, join_with_and, render_message};
 
 /// CSS specific to this report.
 const STYLE: &str = include_str!("page/style.css");
@@ -41,6 +41,9 @@ const STYLE: &str = include_str!("page/style.css");
 /// The maximum number of failures that get links. This bounds the page size, since each link in a chart repeats its
 /// spec's name.
 const MAX_LINKS: usize = 500;
+
+/// With more clusters than this, the headline counts them instead of naming them.
+const MAX_NAMED_CLUSTERS: usize = 6;
 
 /// The link to each failure's details, by spec name.
 type FailureLinks<'a> = BTreeMap<&'a str, String>;
@@ -90,11 +93,12 @@ pub fn render_report(
         links.entry(member.name).or_insert_with(|| format!("#{}", failure_id(number)));
     }
     let (name, losses, empty) = (&display_name(run), losses::section(run, summary), html! {});
-    let (certificate_section, certificate_footnote) = if certificate::is_certification_run(run) {
-        (certificate::section(run, &details.required_test_lists, &links), empty)
-    } else {
-        (empty, certificate::short_section(run, &links))
-    };
+    let (certificate_line, certificate_section, certificate_footnote) =
+        if certificate::is_certification_run(run) {
+            (empty.clone(), certificate::section(run, &details.required_test_lists, &links), empty)
+        } else {
+            (certificate::short_answer(run), empty, certificate::short_section(run, &links))
+        };
     let times = times::section(run, &links);
     let triage = summary.conclusion.as_ref().map(triage::section).unwrap_or_default();
     let omissions = omissions::section(run, &details.omissions);
@@ -107,12 +111,12 @@ pub fn render_report(
         .heading(name)
         .style(STYLE)
         .wide()
-        .introduction(html! { (introduction(run, summary)) (clusters::concentrated_failures(by_cluster)) (failures::known_cause_links(summary, &causes)) })
-        .section("triage", "Flakes and known failures", triage)
+        .introduction(html! { (headline(run, summary, plugins)) (certificate_line) (introduction(run, summary)) (clusters::concentrated_failures(by_cluster)) (failures::known_cause_links(summary, &causes)) })
         .section("certificate", "Can this be certified?", certificate_section)
-        .section("failures", &failures_title(summary, &causes), failures::section(run, summary, &causes, other_bytes))
-        .section("losses", "Lost, cancelled, and omitted", losses)
-        .section("skipped", "What did not run", omissions)
+        .section("triage", "Flakes and known failures", triage)
+        .section("failures", failures_title(&causes), failures::section(run, summary, &causes, other_bytes))
+        .section("losses", "Problems during the run", losses)
+        .section("skipped", "Skipped specs and unmatched filters", omissions)
         .section("times", "Timeline", times)
         .section("targets", "Targets", targets::section(run, summary))
         .section("clusters", "Clusters", clusters::section(by_cluster))
@@ -121,7 +125,7 @@ pub fn render_report(
         .render()
 }
 
-/// The run's name. An unnamed run is described by its suite and its clusters or targets.
+/// The run's name. An unnamed run is described by its suite.
 fn display_name(run: &Run) -> String {
     let summary = &run.summary;
     if !["", "run"].contains(&summary.name.as_str()) {
@@ -129,12 +133,8 @@ fn display_name(run: &Run) -> String {
     }
     let suite = run.targets.iter().find_map(|target| target.reported.suite.as_ref());
     let suite = suite.map(|suite| suite.suite_description.as_str()).filter(|text| !text.is_empty());
-    let targets = match &summary.targets[..] {
-        [only_target] => join_with_and(&only_target.clusters),
-        several => count(several.len(), "target"),
-    };
     match (suite, &run.commands) {
-        (Some(suite), Some(_)) => format!("{} on {targets}", shorten(suite, 100)),
+        (Some(suite), Some(_)) => shorten(suite, 100).to_string(),
         _ => summary.run.clone(),
     }
 }
@@ -144,43 +144,88 @@ fn failure_id(number: usize) -> String {
     format!("failure-{number}")
 }
 
-fn failures_title(summary: &Summary<'_>, causes: &[Cause<'_>]) -> String {
-    let failing = causes.iter().filter(|cause| cause.kind != FailureCategory::Cancelled);
-    match failing.map(|cause| cause.members.len()).sum::<usize>() {
-        0 if has_not_passed(summary) => format!("The run is {}", summary.outcome_text()),
-        0 => "Nothing failed".to_owned(),
-        n => count(n, "failure"),
+fn failures_title(causes: &[Cause<'_>]) -> &'static str {
+    if causes.is_empty() {
+        "Flaky tests"
+    } else if causes.iter().all(|cause| cause.kind == FailureCategory::Cancelled) {
+        "Interrupted specs"
+    } else {
+        "Failures"
     }
 }
 
-/// Whether the run has a verdict, and did not pass.
-fn has_not_passed(summary: &Summary<'_>) -> bool {
-    summary.verdict.is_some_and(|verdict| verdict != Verdict::Passed)
+/// The verdict, the counts, the clusters, and the time: `446 specs passed · clusters a and b · took 10m25s`.
+fn headline(run: &Run, summary: &Summary<'_>, plugins: &[Vec<PluginJson>]) -> Markup {
+    let (targets, counts) = (&run.summary.targets, summary.counts());
+    let has_only_specs =
+        targets.iter().any(|target| target.suite.is_some()) && plugins.iter().all(Vec::is_empty);
+    let noun = if has_only_specs { "spec" } else { "test" };
+    let mut text = format!("{} passed", count(counts.passed as usize, noun));
+    for (label, number) in counts.labeled() {
+        let label =
+            if label == "not run" && summary.verdict.is_none() { "remaining" } else { label };
+        if number > 0 && label != "passed" {
+            text += &format!(", {number} {label}");
+        }
+    }
+    if targets.len() > 1 {
+        text += &format!(" · {}", count(targets.len(), "target"));
+    }
+    text += &match &used_clusters(run)[..] {
+        [] => String::new(),
+        [only] => format!(" · cluster {only}"),
+        many if many.len() > MAX_NAMED_CLUSTERS => format!(" · {} clusters", many.len()),
+        several => format!(" · clusters {}", join_with_and(several)),
+    };
+    if let Some(took) =
+        summary.verdict.and(summary.elapsed()).filter(|_| !run.summary.started.is_zero())
+    {
+        let since = if summary.status.resumed { " since it was resumed" } else { "" };
+        text += &format!(" · took {}{since}", short_duration(took));
+    }
+    let counts_look_passed =
+        [counts.failed, counts.interrupted, counts.lost, counts.not_run] == [0; 4];
+    html! {
+        p.headline {
+            (badge(verdict_badge_state(summary.verdict), &summary.outcome_text()))
+            @match summary.verdict_caveat() { "" => " ", caveat => { (caveat) " · " } }
+            (escape_unprintable(&text))
+        }
+        @if counts_look_passed && summary.verdict.is_some_and(|verdict| verdict != Verdict::Passed) {
+            p { "No " (noun) " failed, but the run did not pass. See below for the reason." }
+        }
+    }
+}
+
+/// The clusters on which a suite or a plugin ran. Other tools do not record them.
+fn used_clusters(run: &Run) -> Vec<String> {
+    let mut clusters = BTreeSet::new();
+    for target in &run.summary.targets {
+        clusters.extend(target.sessions.iter().map(|session| session.cluster.clone()));
+        if run.summary.has_only_plugins(target) {
+            clusters.extend(target.clusters.iter().cloned());
+        }
+    }
+    Vec::from_iter(clusters)
 }
 
 fn introduction(run: &Run, summary: &Summary<'_>) -> Markup {
     let run_json = &run.summary;
-    let by = match run_json.multibeam.as_str() {
-        "" => String::new(),
-        version => format!(", Multibeam {version}"),
-    };
     html! {
-        p {
-            (badge(verdict_badge_state(summary.verdict), &summary.outcome_text())) (summary.verdict_caveat()) " "
-            (escape_unprintable(&run_json.run))
-            @if !run_json.started.is_zero() { ", started " (format_date_time(&run_json.started)) }
-            @if let Some(ended) = &run_json.ended { ", took " (format_duration(ended.since(&run_json.started))) }
-            (escape_unprintable(&by))
-        }
         @if let Some(remark) = summary.state_explanation() { p { (render_message(&to_sentence(&remark))) } }
         @for (target, results) in run_json.targets.iter().zip(&run.targets).filter(|(target_json, _)| target_json.verdict == Some(Verdict::Passed)) {
             @if let TargetRunStatus::Incomplete(reason) = results.reported.outcomes.final_status(ReportedRunStatus::Passed) {
                 p { strong { (escape_unprintable(&target.name)) ": " } (escape_unprintable(&reason.to_string())) ", so a gate is inconclusive." }
             }
         }
-        @for resumed in &run_json.resumed { p { "Resumed " (format_date_time(resumed)) "." } }
         @if let Some(by) = &run_json.cancelled_by { p { (escape_unprintable(&compat::describe_cancellation(by))) } }
         @if let Some(other) = &run_json.rerun_of { p { "Repeats the failures of run " (escape_unprintable(other)) "." } }
+        p.muted {
+            "Run " (escape_unprintable(&run_json.run))
+            @if !run_json.started.is_zero() { ", started " (format_date_time(&run_json.started)) }
+            @for resumed in &run_json.resumed { ", resumed " (format_date_time(resumed)) }
+            @if !run_json.multibeam.is_empty() { ", Multibeam " (escape_unprintable(&run_json.multibeam)) }
+        }
     }
 }
 

@@ -51,6 +51,8 @@ pub struct TargetSummary {
     pub cause: Option<HaltCause>,
     /// How long the target has run; `None` if it has not started, or the time of its last activity is unknown.
     pub elapsed: Option<Duration>,
+    /// The estimated and the actual duration of the target's suite, once it has ended.
+    estimate: Option<(Duration, Duration)>,
     interruption: Interruption,
 }
 
@@ -94,7 +96,15 @@ impl<'a> Summary<'a> {
         }
         let interruptions =
             run.targets.iter().map(|target| Interruption::from_run_json(run, target)).collect();
-        Self::new(state, Cow::Owned(status), interruptions)
+        let mut summary = Self::new(state, Cow::Owned(status), interruptions);
+        // A target's time includes its plugins, which the estimate does not cover.
+        for (target, json) in summary.targets.iter_mut().zip(&run.targets) {
+            let seconds = json.planned.and_then(|planned| planned.actual_seconds);
+            let actual = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+            target.estimate =
+                target.estimate.map(|(expected, took)| (expected, actual.unwrap_or(took)));
+        }
+        summary
     }
 
     /// The summary of a run whose results are unavailable.
@@ -116,6 +126,8 @@ impl<'a> Summary<'a> {
             elapsed: (target.ended.or(last_active_at))
                 .filter(|_| target.prepared)
                 .map(|until| duration_between(target.prepared_at, until)),
+            estimate: (target.planned.filter(|plan| !plan.is_guess()).zip(target.ended))
+                .map(|(plan, ended)| (plan.expected, duration_between(target.prepared_at, ended))),
             interruption,
         };
         Self {
@@ -234,6 +246,14 @@ impl<'a> Summary<'a> {
 }
 
 impl TargetSummary {
+    /// The estimated and the actual duration of the suite. `None` before its end, after a resume, and if the estimate is
+    /// a guess.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn estimated_and_actual(&self) -> Option<(Duration, Duration)> {
+        self.estimate
+    }
+
     /// Whether the text of the target's `cause` contains `message`.
     #[must_use]
     pub fn is_caused_by(&self, message: &str) -> bool {

@@ -142,22 +142,16 @@ pub(super) fn targets_table(summary: &Summary<'_>) -> Vec<Line> {
 /// Compares each target's estimated and actual duration.
 fn estimate_lines(summary: &Summary<'_>) -> Vec<Line> {
     let targets = summary.status.targets.iter().zip(&summary.targets);
-    let lines = targets.filter(|(target, _)| target.ended.is_some()).filter_map(
-        |(target, target_summary)| {
-            let (planned, took) =
-                (target.planned.filter(|plan| !plan.is_guess())?, target_summary.elapsed?);
-            let name = match summary.targets.len() {
-                1 => String::new(),
-                _ => format!("{}: ", fit_to_width(&sanitize_line(&target.name), MAX_NAME_WIDTH)),
-            };
-            let text = format!(
-                "{name}estimated {}, took {}",
-                short_duration(planned.expected),
-                short_duration(took)
-            );
-            Some(Line::styled(Role::Dim, &text))
-        },
-    );
+    let lines = targets.filter_map(|(target, target_summary)| {
+        let (estimated, took) = target_summary.estimated_and_actual()?;
+        let name = match summary.targets.len() {
+            1 => String::new(),
+            _ => format!("{}: ", fit_to_width(&sanitize_line(&target.name), MAX_NAME_WIDTH)),
+        };
+        let text =
+            format!("{name}estimated {}, took {}", short_duration(estimated), short_duration(took));
+        Some(Line::styled(Role::Dim, &text))
+    });
     lines.collect()
 }
 

@@ -6,9 +6,11 @@ use multibeam_pages::{
     Column, Markup, State, badge, escape_unprintable, html, table, verdict_banner,
 };
 use multibeam_results::TargetJson;
+use multibeam_text::internal::to_sentence;
 
 use super::FailureLinks;
 use super::formatting::{count, join_with_and, render_message};
+use crate::compat::describe_certification_reason;
 use crate::input::{Certificate, ConformanceAnswer, Problem, Run, Target};
 
 const RUN_NOT_ENDED_MESSAGE: &str = "Not yet. The run has not ended.";
@@ -46,18 +48,24 @@ fn ran_most_required_tests(target: &Target) -> bool {
     target.certificate.as_ref().is_some_and(|certificate| ran.count() * 2 > certificate.required)
 }
 
-/// A short form of the section, for a run that is not meant for certification.
+/// The answer in one line, for a run that is not meant for certification.
+pub(super) fn short_answer(run: &Run) -> Markup {
+    let answer = if run.targets.iter().all(|target| target.certificate.is_none()) {
+        unverified_answer(run).1
+    } else {
+        "No. Only some of the required tests ran; `multibeam verify` lists the rest.".to_owned()
+    };
+    html! { p { "Can this be certified? " (render_message(&answer)) } }
+}
+
+/// The details for [`short_answer`].
 pub(super) fn short_section(run: &Run, links: &FailureLinks<'_>) -> Markup {
-    if run.targets.iter().all(|target| target.certificate.is_none()) {
-        return section(run, &[], links);
-    }
     let certificates = run.targets.iter().flat_map(|target| &target.certificate);
     let problems = certificates.flat_map(|certificate| &certificate.problems);
     let names_failed_spec = |problem: &&Problem| {
         problem.findings.iter().any(|finding| links.contains_key(finding.as_str()))
     };
     html! {
-        p { "This run includes only some of the required tests. " code { "multibeam verify" } " lists what is missing." }
         @for problem in problems.filter(names_failed_spec) { (render_problem(None, problem, false, links)) }
         (recorded_obstacles_and_notes(run))
     }
@@ -66,7 +74,8 @@ pub(super) fn short_section(run: &Run, links: &FailureLinks<'_>) -> Markup {
 /// Renders the full section. `lists` names, for each target, the source of its list of required tests.
 pub(super) fn section(run: &Run, lists: &[String], links: &FailureLinks<'_>) -> Markup {
     if run.targets.iter().all(|target| target.certificate.is_none()) {
-        return html! { (unverified_answer(run)) (recorded_obstacles_and_notes(run)) };
+        let (state, answer) = unverified_answer(run);
+        return html! { (verdict_banner(state, &answer)) (recorded_obstacles_and_notes(run)) };
     }
     let empty = empty_certificate();
     let targets = run.summary.targets.iter().zip(&run.targets);
@@ -83,13 +92,7 @@ pub(super) fn section(run: &Run, lists: &[String], links: &FailureLinks<'_>) -> 
                 th.short scope="row" { (escape_unprintable(name)) }
                 td { @if caveat.is_some() { (badge(State::Flaky, "no precedent")) } @else { (self::answer_badge(*answer)) } }
                 td { (escape_unprintable(&certificate.release)) }
-                td.number {
-                    @match certificate.passed {
-                        Some(0) if certificate.required == 0 => "none",
-                        Some(passed) => { (passed) " of " (certificate.required) },
-                        None => "unknown",
-                    }
-                }
+                td.number { (passed_of_required(certificate)) }
             }
         }
     };
@@ -107,17 +110,29 @@ pub(super) fn section(run: &Run, lists: &[String], links: &FailureLinks<'_>) -> 
     ];
     html! {
         (verdict_banner(answer, &headline))
-        (table("Certification status by target", &columns, &rows))
+        @if let [TargetCertification { certificate, .. }] = &targets[..] {
+            p { "Required tests passed: " (passed_of_required(certificate)) "." }
+        } @else {
+            (table("Certification status by target", &columns, &rows))
+        }
         @for (list, names) in &by_list {
             p { "The required tests" @if by_list.len() > 1 { " of " (escape_unprintable(&self::join_with_and(names))) } " are from " (escape_unprintable(list)) "." }
         }
-        @for caveat in targets.iter().flat_map(|target| &target.caveat) { p { (render_message(caveat)) } }
+        @for caveat in targets.iter().flat_map(|target| &target.caveat) { p { (render_message(&to_sentence(caveat))) } }
         @for TargetCertification { name, problems, .. } in &targets {
             @for (index, problem) in problems.iter().enumerate() {
                 (render_problem((targets.len() > 1).then_some(name), problem, index == 0, links))
             }
         }
         (recorded_obstacles_and_notes(run))
+    }
+}
+
+fn passed_of_required(certificate: &Certificate) -> String {
+    match certificate.passed {
+        Some(0) if certificate.required == 0 => "none".to_owned(),
+        Some(passed) if certificate.required > 0 => format!("{passed} of {}", certificate.required),
+        _ => "unknown".to_owned(),
     }
 }
 
@@ -146,22 +161,22 @@ fn target_certification<'a>(
 
 /// The answer to "Can this be certified?" if no target was verified, because no conformance test ran or there is only a
 /// JSON report.
-fn unverified_answer(run: &Run) -> Markup {
+fn unverified_answer(run: &Run) -> (State, String) {
     let specs = run.targets.iter().flat_map(|target| &target.reported.outcomes.specs);
     let tests = specs.filter(|(name, _)| name.contains(CONFORMANCE_TAG));
     let failure_flags: Vec<bool> = tests.filter_map(|(_, outcome)| outcome.failed()).collect();
     let failed = failure_flags.iter().filter(|failed| **failed).count();
-    html! {
-        @if failed > 0 {
-            (verdict_banner(State::Failed, &format!("No. {} failed.", count(failed, "conformance test"))))
-        } @else if run.summary.verdict.is_none() {
-            (verdict_banner(State::Running, RUN_NOT_ENDED_MESSAGE))
-        } @else if failure_flags.is_empty() {
-            p { "No conformance test ran, so there is nothing to certify." }
-        } @else {
-            (verdict_banner(State::Missing, UNDECIDABLE_MESSAGE))
-            p { "Certification needs e2e.log and junit_01.xml." }
-        }
+    if failed > 0 {
+        (State::Failed, format!("No. {} failed.", count(failed, "conformance test")))
+    } else if run.summary.verdict.is_none() {
+        (State::Running, RUN_NOT_ENDED_MESSAGE.to_owned())
+    } else if failure_flags.is_empty() {
+        (State::Missing, "No conformance test ran, so there is nothing to certify.".to_owned())
+    } else {
+        (
+            State::Missing,
+            format!("{UNDECIDABLE_MESSAGE} Certification needs e2e.log and junit_01.xml."),
+        )
     }
 }
 
@@ -278,12 +293,12 @@ fn recorded_obstacles_and_notes(run: &Run) -> Markup {
     let reasons = &summary.for_certificate().not_certifiable;
     html! {
         @if !reasons.is_empty() {
-            p { "The run recorded these obstacles to certification:" }
-            ul.problems { @for reason in reasons { li { (render_message(reason)) } } }
+            p { "What prevents certification:" }
+            ul.problems { @for reason in reasons { li { (render_message(&describe_certification_reason(reason))) } } }
         }
         @if !summary.notes.is_empty() {
-            p { "What reviewers may ask about:" }
-            ul.problems { @for note in &summary.notes { li { (render_message(note)) } } }
+            p { "CNCF reviewers may ask about:" }
+            ul.problems { @for note in &summary.notes { li { (render_message(&describe_certification_reason(note))) } } }
         }
     }
 }

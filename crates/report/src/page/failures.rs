@@ -15,8 +15,8 @@ use multibeam_pages::{
 use multibeam_results::summary::Summary;
 
 use super::budget::SizeBudget;
+use super::failure_id;
 use super::formatting::{count, format_time, join_with_and, render_message};
-use super::{failure_id, has_not_passed};
 use crate::causes::{Cause, FailureCategory};
 use crate::input::Run;
 use crate::moments::find_outages;
@@ -46,11 +46,7 @@ pub(super) fn section(
 ) -> Markup {
     let failure_count = causes.iter().map(|cause| cause.members.len()).sum::<usize>();
     if failure_count == 0 {
-        return html! {
-            @if has_not_passed(summary) { p { "No test failed, but the run did not pass. The next section says why." } }
-            @else { p { "Everything that ran has passed or skipped itself." } }
-            (flaky_tests(run))
-        };
+        return flaky_tests(run);
     }
     let comparison = compare(&[run.outcomes()], &run.earlier, None).ok();
     let comparisons = comparisons_by_name(comparison.as_ref());

@@ -36,7 +36,7 @@ fn target_losses(run: &Run, target: &TargetJson, summary: &TargetSummary) -> Mar
             p {
                 strong { (escape_unprintable(&target.name)) ": " }
                 @if not_run > 0 { (count(not_run, "spec")) " not run. " }
-                @if let Some(cause) = &summary.cause { "Why: " (render_message(&cause.to_string())) "." }
+                @if let Some(cause) = &summary.cause { "Reason: " (render_message(&cause.to_string())) "." }
             }
         }
         @if !target.lost_attempts.is_empty() { (lost_attempts_table(run, target)) }
@@ -57,8 +57,8 @@ fn lost_attempts_table(run: &Run, target: &TargetJson) -> Markup {
             tr {
                 th scope="row" { @for spec in &lost.specs { (escape_unprintable(spec)) " " } }
                 td {
-                    @if lost.last { (badge(State::Lost, "no attempt was left")) }
-                    @else { (badge(State::Passed, "ran again")) }
+                    @if lost.last { (badge(State::Lost, "no retries left")) }
+                    @else { (badge(State::Passed, "retried")) }
                 }
                 td { @if let Some(loss) = run.timeline.lost_attempts.get(&lost.attempt) { (format_time(loss.to.0)) } }
                 td { (escape_unprintable(lost.cluster.as_deref().unwrap_or_default())) " " (escape_unprintable(&lost.process)) }
@@ -77,6 +77,7 @@ fn lost_attempts_table(run: &Run, target: &TargetJson) -> Markup {
     } else {
         format!("{}: {}", target.name, count(loss_count, "lost attempt"))
     };
-    let columns = ["Specs", "Outcome", "When (UTC)", "Process", "Worker", "Why"].map(Column::Text);
+    let columns =
+        ["Specs", "Outcome", "When (UTC)", "Process", "Worker", "Reason"].map(Column::Text);
     table(&caption, &columns, &rows)
 }

@@ -1,11 +1,8 @@
 //! The section of the HTML report that lists each target's verdict, counts, labels, suite, and duration.
 
-use std::time::Duration;
-
 use multibeam_pages::{Column, Markup, badge, escape_unprintable, html, short_duration, table};
 use multibeam_results::TargetJson;
-use multibeam_results::run_json::ForecastJson;
-use multibeam_results::summary::Summary;
+use multibeam_results::summary::{Summary, TargetSummary};
 use multibeam_text::internal::capitalize_first;
 
 use super::verdict_badge_state;
@@ -22,7 +19,7 @@ pub(super) fn section(run: &Run, summary: &Summary<'_>) -> Markup {
                 td { (escape_unprintable(&format_labels(target_json))) }
                 td { (escape_unprintable(target.version.as_deref().unwrap_or_default())) }
                 td { (escape_unprintable(&describe_suite(target_json))) }
-                td { (actual_and_estimated_time(target_json.planned)) }
+                td { (actual_and_estimated_time(&summary.targets[index])) }
             }
         }
     };
@@ -43,15 +40,11 @@ fn describe_suite(target: &TargetJson) -> String {
     format!("Ginkgo {}, {}", suite.ginkgo, suite.arguments.join(" "))
 }
 
-fn actual_and_estimated_time(planned: Option<ForecastJson>) -> String {
-    let Some(planned) = planned else { return String::new() };
-    let time = |seconds| short_duration(Duration::try_from_secs_f64(seconds).unwrap_or_default());
-    if planned.is_guess() {
-        return planned.actual_seconds.map(time).unwrap_or_default();
-    }
-    let expected = format!("estimated {}", time(planned.expected_seconds));
-    match planned.actual_seconds {
-        Some(actual) => format!("{}, {expected}", time(actual)),
-        None => expected,
+fn actual_and_estimated_time(target: &TargetSummary) -> String {
+    match target.estimated_and_actual() {
+        Some((estimated, took)) => {
+            format!("estimated {}, took {}", short_duration(estimated), short_duration(took))
+        }
+        None => target.elapsed.map(short_duration).unwrap_or_default(),
     }
 }

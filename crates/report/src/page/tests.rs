@@ -3,7 +3,9 @@
 use multibeam_compare::input::{Outcome, Target as Outcomes};
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::SpecState;
+use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
+use multibeam_results::compat::UNCERTIFIED_REASON;
 use serde_json::json;
 
 use super::page;
@@ -178,7 +180,34 @@ fn a_run_that_passed_says_so() {
         Target { certificate: Some(passing_certificate()), ..target("t", &[], &["a"], "") };
     let text = text(&page(&run(vec![target])));
     assert!(text.contains("Yes. All required tests passed."), "{text}");
-    assert!(text.contains("Nothing failed") && text.contains("1 of 1"), "{text}");
+    assert!(text.contains("passed 1 test passed Run ") && text.contains("1 of 1"), "{text}");
+    assert!(!text.contains("Failures") && !text.contains("did not pass"), "{text}");
+}
+
+#[test]
+fn the_page_starts_with_counts_clusters_time_and_certification() {
+    let mut run = run(vec![target("t", &["a"], &["b", "c"], "late"), target("u", &[], &["b"], "")]);
+    let sessions = json!([{"session": 1, "cluster": "east"}, {"session": 2, "cluster": "west"}]);
+    run.summary.targets[0].sessions = serde_json::from_value(sessions).unwrap();
+    run.summary.ended = Some(GoTime::from_unix_nanos(99 * SECOND));
+    run.summary.not_certifiable = vec![UNCERTIFIED_REASON.to_owned()];
+    let text = text(&page(&run));
+    for part in [
+        "failed 3 tests passed, 1 failed · 2 targets · clusters east and west · took 1m38s Can this be certified? No",
+        "the run was not started with --mode certified-conformance",
+    ] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+}
+
+#[test]
+fn an_incomplete_run_without_failures_does_not_look_passed() {
+    let mut run = run(vec![target("t", &[], &["a"], "")]);
+    run.summary.verdict = Some(Verdict::Incomplete);
+    let warning = "incomplete 1 test passed No test failed, but the run did not pass.";
+    assert!(text(&page(&run)).contains(warning));
+    run.summary.targets[0].specs.as_mut().unwrap().selected = 3;
+    assert!(text(&page(&run)).contains("incomplete 1 test passed, 2 not run"));
 }
 
 #[test]
@@ -192,7 +221,7 @@ fn a_pass_on_several_clusters_has_a_certification_caveat() {
     run.summary.targets[0].sessions = serde_json::from_value(sessions).unwrap();
     let text = text(&page(&run));
     assert!(text.contains("All required tests passed, but the CNCF has no precedent"), "{text}");
-    assert!(text.contains("t no precedent v1.36") && !text.contains("Yes."), "{text}");
+    assert!(!text.contains("Yes."), "{text}");
 }
 
 /// Renders the report for three targets with 7,500 specs each, of which `failures` fail.
@@ -292,11 +321,11 @@ fn the_chart_shows_the_plan_and_incident_times() {
     }
     let text = text(&page);
     for part in [
-        "4.0s, against 1m00s in the plan, which extends beyond the chart",
+        "to 00:00:04 UTC. The planned schedule extends beyond the chart.",
         "t, 2s to 4s: the API server was not ready (&lt;503&gt;)",
         "t, 3s: a worker was lost (w)",
         "idle, 00:00:01 UTC: the cluster was given up",
-        "ran again 00:00:03",
+        "retried 00:00:03",
         "a (and 1 more) 2.0s 0.5s",
     ] {
         assert!(text.contains(part), "{part}: {text}");

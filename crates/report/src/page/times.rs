@@ -10,7 +10,7 @@ use multibeam_pages::{Column, Markup, escape_unprintable, html, table};
 use multibeam_results::TargetJson;
 
 use super::FailureLinks;
-use super::formatting::format_duration;
+use super::formatting::{count, format_duration};
 use crate::input::Run;
 use crate::reading::{ExecutionOutcome, SpecExecution};
 use crate::timeline::{PhaseDurations, SessionTimeline, critical_sessions, session_timelines};
@@ -129,7 +129,7 @@ fn phases_table(entries: &[TargetSession<'_>]) -> Markup {
     let rows = html! {
         @for (index, entry) in entries.iter().enumerate() {
             @let earlier_sessions = entries[..index].iter().filter(|other| other.has_same_target_and_cluster(entry)).count();
-            @let PhaseDurations { start, parallel, busy, waited: half_idle, serial, serial_specs, end, .. } = &entry.session.phases;
+            @let PhaseDurations { start, parallel, busy, waited, serial, serial_specs, end, .. } = &entry.session.phases;
             tr {
                 th.short scope="row" {
                     (escape_unprintable(&cluster_label(entry))) @if earlier_sessions > 0 { " (session " (earlier_sessions + 1) ")" }
@@ -138,8 +138,8 @@ fn phases_table(entries: &[TargetSession<'_>]) -> Markup {
                 td.number { (format_duration(*start)) }
                 td.number { (format_duration(*parallel)) }
                 td.number { (format!("{:.0}%", busy.min(1.0) * 100.0)) }
-                td.number { (format_duration(*half_idle)) }
-                td.number { (format_duration(*serial)) @if *serial_specs > 0 { " (" (serial_specs) ")" } }
+                td.number { (format_duration(*waited)) }
+                td.number { (format_duration(*serial)) @if *serial_specs > 0 { " (" (count(*serial_specs, "spec")) ")" } }
                 td.number { (format_duration(*end)) }
             }
         }
@@ -147,12 +147,12 @@ fn phases_table(entries: &[TargetSession<'_>]) -> Markup {
     let columns = [
         Column::Text("Cluster"),
         Column::Number("Total"),
-        Column::Number("Before specs"),
-        Column::Number("In parallel"),
-        Column::Number("Processes busy"),
-        Column::Number("Half idle"),
-        Column::Number("Serial (specs)"),
-        Column::Number("After specs"),
+        Column::Number("Suite setup"),
+        Column::Number("Parallel phase"),
+        Column::Number("Process utilization"),
+        Column::Number("Waiting for last parallel specs"),
+        Column::Number("Serial phase"),
+        Column::Number("Suite teardown"),
     ];
     table("Time spent by cluster", &columns, &rows)
 }
@@ -178,11 +178,11 @@ fn critical_path_table(entries: &[TargetSession<'_>], links: &FailureLinks<'_>) 
             }
         }
     };
-    let columns = [Column::Text("Spec"), Column::Number("Took"), Column::Text("Cluster")];
+    let columns = [Column::Text("Spec"), Column::Number("Duration"), Column::Text("Cluster")];
     html! {
         p {
-            "The critical path is the last parallel process of a cluster, followed by that cluster's serial specs, and likewise in earlier sessions. These are its longest specs. Speeding them up, or adding a cluster, would shorten the run."
+            "The critical path is the sequence of specs that determined when the run finished. Speeding them up, or adding a cluster, would shorten the run."
         }
-        (table("Critical path", &columns, &rows))
+        (table("Longest specs on the critical path", &columns, &rows))
     }
 }

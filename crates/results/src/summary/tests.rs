@@ -86,6 +86,19 @@ fn a_time_limit_is_a_failure_although_the_run_is_stopped_later() {
 }
 
 #[test]
+fn the_estimate_is_compared_with_the_suite_and_not_its_plugins() {
+    let mut run = run(&json!({}), &json!("failed"), &Value::Null);
+    let planned =
+        json!({"expectedSeconds": 5, "lowSeconds": 4, "highSeconds": 6, "actualSeconds": 7});
+    let target = &mut run.targets[0];
+    target.planned = serde_json::from_value(planned).unwrap();
+    target.started = Some(run.started);
+    target.ended = serde_json::from_value(json!("2026-01-01T00:01:00Z")).unwrap();
+    let expected = (Duration::from_secs(5), Duration::from_secs(7));
+    assert_eq!(summary(&run).targets[0].estimated_and_actual(), Some(expected));
+}
+
+#[test]
 fn a_run_has_passed_only_if_its_job_has() {
     let mut run = run(&json!({"ended": "2026-01-01T00:00:09Z"}), &json!("passed"), &Value::Null);
     run.targets.clear();

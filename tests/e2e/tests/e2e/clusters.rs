@@ -116,7 +116,7 @@ fn slow_the_api_server_of_one_of_three_clusters_dies_halfway() {
     assert!(html.contains("class=l />"), "the page lacks the bars of lost attempts");
     // A busy machine may not get to the forecast.
     assert!(
-        summary["planned"].is_null() || html.contains(" in the plan"),
+        summary["planned"].is_null() || html.contains("<td>estimated "),
         "the page lacks the plan"
     );
     // According to the suites, everything passed exactly once, and failed at most once, on lab-b.

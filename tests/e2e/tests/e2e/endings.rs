@@ -231,7 +231,7 @@ impl StoredRunChecker<'_> {
         assert_eq!(self.output_for_run(&format!("report --output {html}")).1, 0);
         let page = self.suite.read(&html);
         assert_has(&page, &[&format!(">{}</span>{} ", expected.outcome(), expected.caveat())]);
-        assert_eq!(page.contains(">1 failure<"), expected.counts[1] > 0, "{page}");
+        assert_eq!(page.contains(">Failures<"), expected.counts[1] > 0, "{page}");
         assert_eq!(page.contains("by the cancellation"), expected.state == "cancelled", "{page}");
         let row = page.split_once("Results by target").unwrap().1.split_once("</table>").unwrap().0;
         let cells = row.split("<td class=\"number\">").skip(1);

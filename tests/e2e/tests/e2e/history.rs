@@ -78,9 +78,9 @@ fn slow_forecasts_are_shown_next_to_real_durations() {
     scratch.wait_for_a_hang("a");
     let _ = scratch.run(["cancel"]).expect(0);
     let output = run.wait().expect(2);
-    assert!(output.stdout.contains("\nestimated "), "{}", output.stdout);
-
     let results = scratch.results();
+    let estimate = output.stdout.lines().find(|line| line.starts_with("estimated ")).unwrap();
+    assert!(results.read("index.html").contains(&format!("<td>{estimate}</td>")), "{estimate}");
     let planned = &results.target("zoo")["planned"];
     let secs = |key: &str| planned[key].as_f64().unwrap();
     assert!(0.0 < secs("lowSeconds") && secs("lowSeconds") <= secs("expectedSeconds"), "{planned}");
@@ -104,7 +104,7 @@ fn slow_a_run_without_timing_history_shows_no_estimate() {
     assert!(!stdout.contains("estimated"), "{stdout}");
     let results = scratch.results();
     assert_eq!(results.target("zoo")["planned"]["lowSeconds"], 0.0);
-    assert!(!results.read("index.html").contains(" in the plan"));
+    assert!(!results.read("index.html").contains("estimated"));
 }
 
 #[test]

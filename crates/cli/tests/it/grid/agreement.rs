@@ -171,9 +171,10 @@ fn assert_commands_agree(dialect: Dialect, letters: &str, build_passed: Option<b
 
     output(home, "report job/1 -o page.html");
     let page = fs::read_to_string(home.join("page.html")).unwrap();
+    let (badge, _) =
+        page.split_once("class=\"headline\"").unwrap().1.split_once("</span>").unwrap();
     assert!(
-        page.contains(&format!(">{verdict}</span> job/1"))
-            && page.contains(reason.unwrap_or_default()),
+        badge.ends_with(&format!(">{verdict}")) && page.contains(reason.unwrap_or_default()),
         "{page}"
     );
     let (before, rest) =

@@ -190,7 +190,9 @@ fn the_html_report_says_why_a_run_did_not_pass_and_lists_flaky_tests() {
     ] {
         let page = page(path);
         assert!(
-            page.contains(why) && !page.contains(">passed<") && !page.contains("Nothing failed"),
+            page.contains(why)
+                && !page.contains(">passed<")
+                && page.contains("the run did not pass"),
             "{page}"
         );
     }
@@ -261,7 +263,10 @@ fn a_failed_suite_node_fails_the_run_in_the_html_report_and_the_grid() {
     let home = history(&[&["[AfterSuite]"]]);
     let (state, page) = grid_state_and_report(home.path(), "job/run-1");
     assert_eq!(state, ["failed", "it failed outside of its tests, in [AfterSuite]"]);
-    assert!(page.contains(">failed</span> job/run-1"), "{page}");
+    assert!(
+        page.contains(">failed</span> ") && page.contains("but the run did not pass"),
+        "{page}"
+    );
 }
 
 #[test]
@@ -278,5 +283,5 @@ fn a_fully_skipped_multibeam_run_is_inconclusive_and_its_report_says_so() {
     let ([_, reason], page) = grid_state_and_report(home.path(), path);
     assert_eq!(reason, "no test has a result");
     // Its job has passed, as under `ginkgo`.
-    assert!(page.contains(">passed</span> 2026") && page.contains(&reason), "{page}");
+    assert!(page.contains(">passed</span> 0 ") && page.contains(&reason), "{page}");
 }

@@ -96,7 +96,7 @@ fn all_junit_files_of_a_directory_count_and_failures_link_to_its_page() {
         assert!(run_cli(&["compare", path]).1.contains("failed second"), "{path}");
         assert_eq!(run_cli(&["report", path]).0, 0);
         let page = fs::read_to_string(home.join(format!("{path}.html"))).unwrap();
-        assert!(page.contains("1. late") && !page.contains("Nothing failed"), "{path}");
+        assert!(page.contains("1. late") && page.contains(">Failures</h2>"), "{path}");
         assert_eq!(run(home, &[path, "--html", "grid.html"]).0, 0);
         let grid = fs::read_to_string(home.join("grid.html")).unwrap();
         assert!(grid.contains(&format!("href=\"{path}.html?find=second#failures\"")), "{path}");

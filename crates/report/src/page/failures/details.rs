@@ -116,7 +116,7 @@ fn failure_in_target(
     };
     let overview = definition_list(&[
         ("Failed at", source_link(&failure.place, target)),
-        ("Described at", source_link(&failure.source, target)),
+        ("Defined at", source_link(&failure.source, target)),
         (
             "Cluster",
             html! { (escape_unprintable(failure_cluster(&run.summary.targets[target_index], target, failure))) },

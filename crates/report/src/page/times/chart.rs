@@ -15,7 +15,7 @@ use super::plan::{self, PlannedTimes};
 use super::{TargetSession, cluster_label};
 use crate::input::Run;
 use crate::page::FailureLinks;
-use crate::page::formatting::{count, format_duration, format_time, to_duration};
+use crate::page::formatting::{count, format_time, to_duration};
 use crate::reading::{ExecutionOutcome, SpecExecution};
 
 /// How many incidents of nodes and system pods are shown.
@@ -66,12 +66,9 @@ pub(super) fn render_chart(
     };
     html! {
         p {
-            "From " (format_time(start)) " to " (format_time(to)) " UTC: " (format_duration(to - start))
-            @if let Some(planned) = planned_end {
-                ", against " (format_duration(planned - start)) " in the plan"
-                @if planned > end { ", which extends beyond the chart" }
-            }
-            ". " span.on-screen { "Hover over a bar, or use the arrow keys, for details." }
+            "From " (format_time(start)) " to " (format_time(to)) " UTC. "
+            @if planned_end > Some(end) { "The planned schedule extends beyond the chart. " }
+            span.on-screen { "Hover over a bar, or use the arrow keys, for details." }
         }
         (timeline)
     }

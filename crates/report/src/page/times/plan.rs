@@ -81,9 +81,9 @@ pub(super) fn late_specs_table(run: &Run, links: &FailureLinks<'_>) -> Markup {
     };
     let columns = [
         Column::Text("Spec"),
-        Column::Number("Took"),
-        Column::Number("Planned"),
+        Column::Number("Duration"),
+        Column::Number("Estimated"),
         Column::Text("Target"),
     ];
-    table("Slower than planned", &columns, &rows)
+    table("Specs that took longer than estimated", &columns, &rows)
 }

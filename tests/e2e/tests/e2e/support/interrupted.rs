@@ -239,8 +239,13 @@ impl Case {
         let nodes = if self.event == Event::Abort { nodes } else { 0 };
         let failures = count("failed") + count("lost");
         let page = results.read("index.html");
-        let headline = format!(">{}<", counted(failures + nodes, "failure"));
-        assert_eq!(page.contains(&headline), failures > 0, "{context}");
+        assert_eq!(page.contains(">Failures<"), failures > 0, "{context}");
+        let headline =
+            page.split_once("class=\"headline\"").unwrap().1.split_once("</p>").unwrap().0;
+        for label in ["failed", "lost"] {
+            let part = format!(", {} {label}", count(label));
+            assert_eq!(headline.contains(&part), count(label) > 0, "{headline}: {context}");
+        }
         let also = if nodes > 0 { "," } else { " failed" };
         let title = format!("\n{}{also}", counted(failures, "spec"));
         assert!(output.stdout.contains(&title) || failures == 0, "{context}");

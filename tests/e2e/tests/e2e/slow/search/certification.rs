@@ -113,7 +113,16 @@ fn answer_in_lines<'a>(lines: impl Iterator<Item = &'a str>, name: &str) -> Answ
 
 fn answer_in_html(results: &Results, name: &str) -> Option<Answer> {
     let html = results.read("index.html");
-    let table = html.split_once("Certification status by target")?.1;
+    let Some((_, table)) = html.split_once("Certification status by target") else {
+        // A single target has only the banner.
+        let banner = html.split_once("<p class=\"verdict ")?.1.split_once("</p>")?.0;
+        let words = [
+            ("All required tests passed", Answer::Yes),
+            (">No.", Answer::No),
+            ("not enough to decide", Answer::CannotTell),
+        ];
+        return words.iter().find(|(word, _)| banner.contains(word)).map(|(_, answer)| *answer);
+    };
     let cell = table.split_once(&format!(">{name}</th>"))?.1.split_once("</td>")?.0;
     let words = [("yes<", Answer::Yes), ("no<", Answer::No), ("unknown<", Answer::CannotTell)];
     words.iter().rev().find(|(word, _)| cell.contains(word)).map(|(_, answer)| *answer)

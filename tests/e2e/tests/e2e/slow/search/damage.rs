@@ -65,9 +65,10 @@ impl Reader {
         match self {
             Self::Merge => (format!("merge {input} --results out"), ""),
             Self::Verify => (format!("verify --json {input}"), ""),
-            Self::HtmlReport => {
-                (format!("report {input} --output page"), "</h1><p><span class=\"badge passed\"")
-            }
+            Self::HtmlReport => (
+                format!("report {input} --output page"),
+                "\"headline\"><span class=\"badge passed\"",
+            ),
             Self::JobSummary => (format!("report --github {input}"), "## The run passed"),
             Self::Status => ("status --watch --json --results in".to_owned(), ""),
             Self::Rewrite => ("results --json --results in".to_owned(), PASSED),
