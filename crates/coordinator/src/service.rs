@@ -21,7 +21,7 @@ use multibeam_model::load::Load;
 use multibeam_model::measurement::Measurement;
 use multibeam_model::run::SuiteSpec;
 use multibeam_model::tested_clusters::TestedClusters;
-use multibeam_model::{RunId, TargetId};
+use multibeam_model::{RunId, TargetId, Timestamp};
 use multibeam_proto::aggregator::v1::RunState;
 use multibeam_proto::coordinator::v1 as wire;
 use multibeam_proto::coordinator::v1::coordinator_server::Coordinator;
@@ -58,6 +58,8 @@ pub struct CoordinatorService {
     has_predecessors: bool,
     /// Whether even a complete run may be resumed, to finish writing its results.
     resumes_complete_runs: bool,
+    /// When the run was created, if that was before its submission. Set only in a single-run coordinator.
+    run_created_at: Option<Timestamp>,
     /// Timing history in addition to the ledger's.
     extra_history: Arc<History>,
     /// Each target's suite, with its secrets in plain text. Set only in a single-run coordinator, whose ledger holds
@@ -80,6 +82,7 @@ impl CoordinatorService {
             host,
             has_predecessors: true,
             resumes_complete_runs: false,
+            run_created_at: None,
             extra_history,
             suites_with_secrets: suites,
             spec_filter: None,
@@ -93,7 +96,7 @@ impl CoordinatorService {
         let known_failures = parse_known_failures(&spec_json);
         let run = RunId(if run.is_empty() { new_run_id() } else { run });
         let seed = spec.seed.unwrap_or_else(random_seed);
-        let created = wall_time();
+        let created = self.run_created_at.unwrap_or_else(wall_time);
         let create = Command::CreateRun { run: run.clone(), spec: spec_json, seed, at: created };
         let ledger = &self.hub.ledger;
         // Do the slow work first: once the run is in the ledger, it must start at once.

@@ -47,6 +47,14 @@ impl Results {
         serde_json::from_str(&self.read("run.json")).unwrap()
     }
 
+    /// Asserts that the run's time counts from before `expected.json` was made, which precedes checks and discovery.
+    pub fn assert_timed_from_before_the_checks(&self) {
+        let expected: Value = serde_json::from_str(&self.read("expected.json")).unwrap();
+        let [started, created] = [&self.summary()["started"], &expected["created"]]
+            .map(|time| time.as_str().unwrap().trim_end_matches('Z').to_owned());
+        assert!(started <= created, "started at {started}, after {created}");
+    }
+
     /// A target's part of the summary.
     #[must_use]
     pub fn target(&self, name: &str) -> Value {

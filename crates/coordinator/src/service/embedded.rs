@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use multibeam_history::History;
-use multibeam_model::RunId;
 use multibeam_model::run::{RunSpec, SuiteSpec};
+use multibeam_model::{RunId, Timestamp};
 use tokio::sync::watch;
 
 use super::CoordinatorService;
@@ -23,6 +23,13 @@ impl CoordinatorService {
     #[doc(hidden)]
     pub fn with_timing_history(self, history: History) -> Self {
         Self { extra_history: Arc::new(history), ..self }
+    }
+
+    /// Dates a new run from `created_at` instead of its submission.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn with_run_created_at(self, created_at: Option<Timestamp>) -> Self {
+        Self { run_created_at: created_at, ..self }
     }
 
     /// Provides each target's suite with its secrets in plain text, for a run whose secrets are stored encrypted. These

@@ -20,6 +20,7 @@ use crate::services::embedded::StartKind;
 use crate::services::limitations::ServiceLimitation;
 use crate::services::locked_run::LockedRun;
 use crate::services::served::RunClient;
+use crate::support::clock::now;
 use crate::support::error::Error;
 
 /// Where a run is about to start.
@@ -147,7 +148,8 @@ fn save_for_resume(run: &ResolvedRun, spec: &RunSpec, dir_lock: &RunDirOwner) ->
     run.shard_settings.save(spec, directory)?;
     run.changing_spec_names.save(directory)?;
     run.target_contexts.save(directory)?;
-    stage::save_plugin_plan(run.plugins.as_ref(), spec, dir_lock, &run.notices)?;
+    let created = run.request.created.unwrap_or_else(now);
+    stage::save_plugin_plan(run.plugins.as_ref(), spec, created, dir_lock, &run.notices)?;
     run.snapshot.as_ref().map_or(Ok(()), |snapshot| snapshot.save(directory))
 }
 

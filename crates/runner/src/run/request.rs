@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 
+use multibeam_model::Timestamp;
 use multibeam_model::known_failures::KnownFailures;
 use multibeam_model::run::RunSpec;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
@@ -60,6 +61,10 @@ pub(crate) struct RunRequest {
     /// The kubeconfigs that resumes have put in place of the original ones.
     #[serde(default, skip_serializing_if = "NewKubeconfigs::is_empty")]
     pub(super) new_kubeconfigs: NewKubeconfigs,
+    /// When a local run began to read its settings. Its time counts from here, so that it includes downloads, checks,
+    /// and discovery. Services download and discover after the submission, and order their runs by it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) created: Option<Timestamp>,
 }
 
 impl RunRequest {
@@ -75,6 +80,7 @@ impl RunRequest {
             expected_targets: None,
             flag_digests: FlagDigests::default(),
             new_kubeconfigs: NewKubeconfigs::default(),
+            created: None,
         }
     }
 

@@ -33,6 +33,7 @@ use crate::setup::run_file::load::{LoadedRunFile, load_single_target};
 use crate::setup::run_file::single_target::SingleTarget;
 use crate::setup::suites::selection::{self, RunFilePurpose, Selection};
 use crate::setup::suites::{releases, repo_list};
+use crate::support::clock::now;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::location::Location;
 use crate::support::notice::Notices;
@@ -71,6 +72,7 @@ pub(super) async fn resolve(
     mut run: Run,
     startup: Option<&mut RunStartup>,
 ) -> Result<ResolvedRun, Error> {
+    let created = now();
     let flags = GivenFlags::from_run(&run);
     let is_dry_run = compat::take_dry_run_flag(&mut run);
     run.normalize_options()?;
@@ -165,6 +167,7 @@ pub(super) async fn resolve(
             request.expected_targets =
                 expected_targets_record(&run, options, &spec.name, &spec.targets, file.as_ref());
         }
+        request.created = is_local.then_some(created);
         request.is_certified = spec.certified;
         request.env_digests = env_digests(spec);
         request.flag_digests = flags.digests(spec, &run.notices);

@@ -237,6 +237,7 @@ async fn start_services(
         shard_settings.add_durations_to(history),
         ShardJob::load_catalog_filter(&spec, directory, shard_settings)?,
     );
+    let stored_request = RunRequest::load(directory)?;
     let (connector, incoming) = memory::duplex();
     let channel = connector.channel();
     let drained = || spawner.drain_signal().requested();
@@ -248,6 +249,7 @@ async fn start_services(
     let hub = Hub::start(aggregator.clone(), &name, spawner).await;
     let hub = hub.or_fail(ErrorKind::Environment)?;
     let service = CoordinatorService::new(hub, host.clone())
+        .with_run_created_at(stored_request.as_ref().and_then(|request| request.created))
         .with_timing_history(history)
         .with_catalog_filter(shard_filter);
     let service = service.with_suites(spec.targets.iter().map(|target| target.suite.clone()));
@@ -286,8 +288,7 @@ async fn start_services(
     });
 
     let mut served = RunClient::from_endpoints(channel.clone().into(), directory.name());
-    let criteria =
-        RunRequest::load(directory)?.map(|request| request.triage_criteria).unwrap_or_default();
+    let criteria = stored_request.map(|request| request.triage_criteria).unwrap_or_default();
     let spec_json = submission_json(&encrypt_secrets(&spec, notices), &criteria, None)?;
     let (spec_json, run) = (spec_json.into(), directory.name());
     let request = SubmitRequest { spec_json, resume_run, force, run };

@@ -67,6 +67,10 @@ fn a_detached_run_is_found_stopped_and_resumed() {
     assert_eq!(results.summary()["verdict"], "passed");
     assert_eq!(results.report("t").count("passed"), 402);
     assert_eq!(results.target("t")["lostAttempts"], json!([]));
+    results.assert_timed_from_before_the_checks();
+    let time = attached.stdout.split_once("1 target in ").unwrap().1.lines().next().unwrap();
+    assert!(time.ends_with(" since it was resumed"), "{time}");
+    assert!(results.read("index.html").contains(&format!("took {time}")), "{time}");
 }
 
 #[test]

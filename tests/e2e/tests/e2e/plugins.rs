@@ -127,6 +127,8 @@ fn the_example_of_the_manual_has_a_history() {
     let line =
         block("console").replace(" kubeconfig", &format!(" {}", cluster.kubeconfig.display()));
     let _ = scratch.run(line.split_whitespace().skip(1)).expect(0);
+    scratch.results().assert_timed_from_before_the_checks();
+    assert_has(&scratch.results().read("index.html"), &[" 1 test passed · cluster lab · took "]);
     let output =
         scratch.run(line.replace("v1.36.2", "v1.37.0").split_whitespace().skip(1)).expect(1);
     let test = "plugin hello: has the right release";

@@ -113,8 +113,10 @@ fn release_of_suite(run_results: &RunResults, cluster: &String) -> Option<MinorR
 /// For each cluster that had a session (one parallel execution of the suite), which spec ran when and in which process.
 fn schedules_by_cluster(run_results: &RunResults) -> Result<BTreeMap<String, Schedule>, Error> {
     let summary = &run_results.summary;
+    // The checks before the first target make requests too.
+    let starts = summary.targets.iter().filter_map(|target| target.started.as_ref());
     let period = [
-        timestamp_from_go(&summary.started).0,
+        starts.map(timestamp_from_go).min().unwrap_or(timestamp_from_go(&summary.started)).0,
         summary.ended.as_ref().map_or_else(now, timestamp_from_go).0,
     ];
     let empty_schedule = Schedule { run: summary.run.clone(), period, ..Schedule::default() };

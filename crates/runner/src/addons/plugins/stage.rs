@@ -3,6 +3,8 @@
 use std::future::pending;
 
 use futures::future::join_all;
+use multibeam_ginkgo::report::GoTime;
+use multibeam_model::Timestamp;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::run::RunSpec;
 use multibeam_model::status::RunStatus;
@@ -59,6 +61,7 @@ pub async fn last_status(
 pub(crate) fn save_plugin_plan(
     plan: Option<&PluginPlan>,
     spec: &RunSpec,
+    created: Timestamp,
     dir_lock: &RunDirOwner,
     notices: &Notices,
 ) -> Result<(), Error> {
@@ -96,7 +99,7 @@ pub(crate) fn save_plugin_plan(
         name: spec.name.clone(),
         not_certifiable: vec![ONLY_PLUGINS_REASON.to_owned()],
         targets: targets.collect(),
-        ..RunJson::new(directory.name(), now_as_go_time())
+        ..RunJson::new(directory.name(), GoTime::from_unix_nanos(created.0))
     };
     Ok(update_run_json(dir_lock, summary).map(drop)?)
 }
