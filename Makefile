@@ -54,7 +54,7 @@ api: ## the public functions and types are still those of the last release
 docs: ## check all links, and build the manual as a book in target/manual; needs Node.js
 	tools/manual/build
 
-reference: ## generate docs/reference and the values in docs/limits.md
+reference: ## generate docs/reference and the values on the pages of limits
 	tools/reference/run
 	UPDATE=1 cargo test --quiet --locked -p multibeam-repository limits_page::
 

@@ -9,8 +9,9 @@ import Slugger from "github-slugger";
 import MarkdownIt from "markdown-it";
 
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-/** The front page. Its headings and lists are also the book's navigation. */
+/** The front pages for users and for contributors. Their headings and lists are also the book's navigation. */
 export const CONTENTS = "docs/README.md";
+export const INTERNALS = "docs/internals/README.md";
 
 const parser = new MarkdownIt({ html: true });
 
@@ -51,16 +52,20 @@ export function placeOf(file) {
   return file.endsWith(".md") ? place.replace(/README\.md$/, "index.md") : `${place.replaceAll(".", "-")}.md`;
 }
 
-/** The sections of the book with their pages. A page is a list item of the front page that begins with a link. */
-export function sections() {
-  const parts = read(CONTENTS).split(/^## /m).slice(1);
-  const listed = parts.map((part) => ({
+/** The sections of a front page with their pages. A page is a list item that begins with a link. */
+export function sections(front) {
+  const parts = read(front).split(/^## /m).slice(1);
+  return parts.map((part) => ({
     title: part.split("\n")[0],
     pages: [...part.matchAll(/^- \[(.+?)\]\((.+?)\)/gm)].map(([, title, href]) => ({
       title: title.replaceAll("`", ""),
-      file: path.join("docs", href),
+      file: path.join(path.dirname(front), href),
     })),
   }));
-  const decisions = files("docs/decisions/*.md").sort().map((file) => ({ title: parse(file).title, file }));
-  return [...listed, { title: "Decisions", pages: decisions }];
+}
+
+/** The section with all design decisions. */
+export function decisions() {
+  const pages = files("docs/decisions/*.md").sort().map((file) => ({ title: parse(file).title, file }));
+  return { title: "Decisions", pages };
 }

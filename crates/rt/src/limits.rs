@@ -1,4 +1,4 @@
-//! All limits of the transports. docs/limits.md lists those that operators may hit.
+//! All limits of the transports. docs/internals/limits.md lists most of them.
 
 use std::time::Duration;
 

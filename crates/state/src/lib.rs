@@ -1,7 +1,7 @@
 //! Tracks the phase of a local run, and locks its results directory.
 //!
 //! A run has one stored [`Phase`], which [`observe_phase`] reads. Writing the run's files or opening its ledger
-//! requires the run's [`RunDirOwner`], which holds the lock. docs/architecture.md has the state diagram.
+//! requires the run's [`RunDirOwner`], which holds the lock. docs/internals/architecture.md has the state diagram.
 
 #[doc(hidden)]
 pub mod compat;

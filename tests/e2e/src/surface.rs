@@ -120,7 +120,7 @@ impl Surface {
         assert!(
             broken.is_empty(),
             "this was in the last release, and is missing or has changed:\n  {}\n(hint: programs of users \
-             rely on it; docs/releasing.md, \"What users rely on\", says what to do)",
+             rely on it; docs/internals/releasing.md, \"What users rely on\", says what to do)",
             broken.join("\n  ")
         );
         if std::env::var_os("UPDATE").is_some() {

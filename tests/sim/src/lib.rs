@@ -1,6 +1,6 @@
 //! A deterministic simulation of the whole system, in virtual time and with fault injection. It runs the real state
 //! machines of the ledger and the scheduler, and models the I/O code around them. A seed determines everything.
-//! `docs/simulation.md` says what is checked, and what to do when a seed fails.
+//! `docs/internals/simulation.md` says what is checked, and what to do when a seed fails.
 
 mod aggregator;
 mod client;

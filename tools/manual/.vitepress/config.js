@@ -1,6 +1,6 @@
 import { slug } from "github-slugger";
 
-import { ROOT, placeOf, sections } from "../pages.js";
+import { CONTENTS, INTERNALS, ROOT, decisions, placeOf, sections } from "../pages.js";
 
 // VitePress sends the next two functions to the browser as text, so they cannot use anything outside of themselves.
 
@@ -14,7 +14,7 @@ function processTerm(term) {
 /** Puts the pages for new users first, and those about the design and the history last. */
 function boostDocument(address) {
   if (/\/(first-run|run|troubleshooting)\.html/.test(address)) return 1.5;
-  return /\/(decisions\/|repository\/|architecture|simulation)/.test(address) ? 0.3 : 1;
+  return /\/(decisions|repository|internals)\//.test(address) ? 0.3 : 1;
 }
 
 /** Gives each cell of a table the title of its column, which the style sheet shows on narrow screens. */
@@ -31,6 +31,17 @@ function labelCells({ tokens }) {
     }
   }
 }
+
+/** A section as a group of the sidebar. */
+function group({ title, pages }) {
+  return {
+    text: title,
+    collapsed: !["Start", "Guides", "Design", "Rules"].includes(title),
+    items: pages.map((page) => ({ text: page.title, link: `/${placeOf(page.file).replace(/(index)?\.md$/, "")}` })),
+  };
+}
+
+const forContributors = [...sections(INTERNALS), decisions()].map(group);
 
 export default {
   title: "Multibeam",
@@ -55,11 +66,7 @@ export default {
   vite: { build: { chunkSizeWarningLimit: 2000 } },
   themeConfig: {
     outline: [2, 3],
-    sidebar: sections().map(({ title, pages }) => ({
-      text: title,
-      collapsed: !["Start", "Guides"].includes(title),
-      items: pages.map((page) => ({ text: page.title, link: `/${placeOf(page.file).replace(/(index)?\.md$/, "")}` })),
-    })),
+    sidebar: { "/internals/": forContributors, "/decisions/": forContributors, "/": sections(CONTENTS).map(group) },
     search: {
       provider: "local",
       options: {

@@ -200,8 +200,7 @@ fn certification_guidance_names_the_qualifying_releases() {
     // The example also has a version in quotes.
     let product = example("product").replace("'1.30'", "");
     assert_eq!(releases(&product), qualifying, "the example product");
-    let details = include_str!("../../../../docs/submissions.md");
-    assert!(details.contains(&format!("The lists of v1.15 to {newest} are built in.")));
+    assert!(page.contains(&format!("The lists of v1.15 to {newest} are built in.")));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Checks that docs/json.md describes every event with every field, and nothing else.
+//! Checks that docs/reference/json.md describes every event with every field, and nothing else.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -40,7 +40,7 @@ fn documented(page: &str) -> Events {
 
 #[test]
 fn the_page_has_every_event_with_its_fields() {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/json.md");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/json.md");
     let page = std::fs::read_to_string(page).unwrap();
     assert_eq!(documented(&page), printed());
     assert!(page.contains(&format!("`{{\"format\":{EVENT_FORMAT}}}`")));
@@ -61,7 +61,7 @@ fn there_is_a_sample_of_every_event() {
 #[test]
 fn the_page_has_every_key_of_a_summary() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let page = std::fs::read_to_string(root.join("docs/json.md")).unwrap();
+    let page = std::fs::read_to_string(root.join("docs/reference/json.md")).unwrap();
     let (_, section) = page.split_once("\n## Summary of a run\n").unwrap();
     let (section, _) = section.split_once("\n## ").unwrap();
     let surface =
@@ -71,6 +71,9 @@ fn the_page_has_every_key_of_a_summary() {
     let keys: BTreeSet<&str> = keys.map(|key| key.trim_end_matches("[]")).collect();
     assert!(keys.len() > 40);
     for key in keys.iter().filter(|key| !["*", "format"].contains(key)) {
-        assert!(section.contains(&format!("`{key}`")), "docs/json.md does not describe {key}");
+        assert!(
+            section.contains(&format!("`{key}`")),
+            "docs/reference/json.md does not describe {key}"
+        );
     }
 }

@@ -75,7 +75,7 @@ fn every_rule_has_a_case() {
 
 #[test]
 fn the_certification_docs_have_a_row_for_every_rule() {
-    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/certification.md");
+    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/internals/certification.md");
     let page = std::fs::read_to_string(page).unwrap();
     let row = |prefix: &str| page.lines().find(|line| line.starts_with(prefix)).unwrap();
     for rule in Rule::ALL {

@@ -14,7 +14,7 @@
 //! 11. [`confirm_failures`] retries failed specs, if requested.
 //!
 //! [`execute`] calls steps 2 and 3, and [`run_in_this_process`] or [`run_on_service`] the others.
-//! docs/architecture.md has the phases of these steps, and what happens to a test during step 5.
+//! docs/internals/architecture.md has the phases of these steps, and what happens to a test during step 5.
 
 use std::future::{pending, ready};
 

@@ -1,4 +1,4 @@
-//! The features that are unavailable for runs on a coordinator service (`--endpoint`). docs/services-limits.md shows
+//! The features that are unavailable for runs on a coordinator service (`--endpoint`). docs/services.md shows
 //! the same table.
 
 use crate::support::error::Error;
@@ -168,8 +168,8 @@ mod tests {
 
     #[test]
     fn the_manual_shows_the_table() {
-        let page = include_str!("../../../../docs/services-limits.md");
-        let shown = page.lines().skip_while(|line| !line.starts_with("|---")).skip(1);
+        let page = include_str!("../../../../docs/services.md");
+        let shown = page.lines().skip_while(|line| !line.starts_with("| setting |")).skip(2);
         let shown: Vec<_> = shown.take_while(|line| line.starts_with('|')).collect();
         let rows = LIMITATIONS.iter().enumerate().map(|(index, row)| {
             let LimitationRow { limitation: limit, name, is_refused, reason, hint } = row;

@@ -10,21 +10,22 @@ use plotters::prelude::{
     IntoFont as _, LineSeries, PathElement, SVGBackend, SeriesLabelPosition, Text, WHITE,
 };
 
-/// For each series: the heading of its table, its kind, a description, and by how much its durations were divided.
-const SERIES: [(&str, &str, &str, f64); 3] = [
-    ("### The faster host", "faster host", "real clusters on its 2 CPUs", 1.0),
-    ("## Scaling", "replayed", "as if each cluster had its own CPUs", 10.0),
-    ("### The slower host", "slower host", "real clusters on its 2 CPUs", 1.0),
+/// For each series: the heading of its table, the end of its rows, its kind, and a description.
+const SERIES: [(&str, &str, &str, &str); 3] = [
+    ("## Conformance runs", "faster |", "faster host", "real clusters on its 2 CPUs"),
+    ("## Scaling", "|", "replayed", "as if each cluster had its own CPUs"),
+    ("## Conformance runs", "slower |", "slower host", "real clusters on its 2 CPUs"),
 ];
 
-/// The clusters and the seconds of each row of a runner, in the section with this heading.
-fn rows(page: &str, heading: &str, runner: &str) -> Vec<(f64, f64)> {
+/// The clusters and the minutes of each row of a runner that has this end, in the section with this heading.
+fn rows(page: &str, heading: &str, end: &str, runner: &str) -> Vec<(f64, f64)> {
     let section = page.lines().skip_while(|line| *line != heading).skip(1);
     let point = |line: &str| {
         let cells = Vec::from_iter(line.split('|').map(|cell| cell.trim_matches([' ', '*', '`'])));
         let [_, name, clusters, time, ..] = cells[..] else { return None };
-        let seconds = time.strip_suffix(" s").filter(|_| name == runner)?.replace(',', "");
-        Some((clusters.parse().ok()?, seconds.parse().ok()?))
+        let minutes =
+            time.strip_suffix(" min").filter(|_| name == runner && line.ends_with(end))?;
+        Some((clusters.parse().ok()?, minutes.parse().ok()?))
     };
     section.take_while(|line| !line.starts_with('#')).filter_map(point).collect()
 }
@@ -47,11 +48,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     mesh.x_desc("clusters").y_desc("minutes").x_labels(8).y_labels(8).label_style(font.clone());
     mesh.x_label_formatter(&format_integer).y_label_formatter(&format_integer);
     mesh.max_light_lines(0).disable_x_mesh().draw()?;
-    for ((heading, kind, name, scale), color) in SERIES.into_iter().zip(COLOURS) {
-        let minutes = |runner: &str| {
-            let rows = rows(&page, heading, runner).into_iter();
-            Vec::from_iter(rows.map(|(clusters, seconds)| (clusters, seconds * scale / 60.0)))
-        };
+    for ((heading, end, kind, name), color) in SERIES.into_iter().zip(COLOURS) {
+        let minutes = |runner: &str| rows(&page, heading, end, runner);
         let (_, baseline) = *minutes("ginkgo --procs=16").first().ok_or("no row of ginkgo")?;
         let (line, text) = (color.stroke_width(2), font.color(&color));
         chart.draw_series(DashedLineSeries::new([(0.7, baseline), (8.7, baseline)], 6, 5, line))?;

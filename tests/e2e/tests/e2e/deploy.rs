@@ -1,5 +1,5 @@
 //! The units in deploy/systemd and their example environment files start a whole system, set up as
-//! deploy/README.md says: three aggregators, two coordinators, and a worker for each of two clusters. Only
+//! docs/operations.md says: three aggregators, two coordinators, and a worker for each of two clusters. Only
 //! the addresses are different, because all hosts are this machine.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -117,8 +117,10 @@ fn assert_all_passed_once(scratch: &Scratch, results: &Results) {
 
 /// Checks that the services have exactly the metrics that are documented for operators.
 fn assert_metrics(system: &System<'_>) {
-    let page =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/operations.md"));
+    let page = std::fs::read_to_string(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../docs/reference/monitoring.md"
+    ));
     let page = page.unwrap();
     let rows = page.lines().filter(|line| line.starts_with("| `"));
     let names = rows.flat_map(|line| line.split('|').nth(1).unwrap().split('`').skip(1).step_by(2));
@@ -140,7 +142,10 @@ fn assert_metrics(system: &System<'_>) {
         }
     }
     let exposed: BTreeSet<&str> = sums.keys().map(String::as_str).collect();
-    assert_eq!(exposed, documented, "the metrics in /metrics, and those in docs/operations.md");
+    assert_eq!(
+        exposed, documented,
+        "the metrics in /metrics, and those in docs/reference/monitoring.md"
+    );
     surface.assert_compatible("metrics");
     let total = |name: &str| sums[name];
     assert!(total("multibeam_coordinator_epoch") == 1.0, "one coordinator is active");

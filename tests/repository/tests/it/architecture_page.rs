@@ -1,4 +1,4 @@
-//! docs/architecture.md follows a spec through the code. This checks that the files it names exist.
+//! docs/internals/architecture.md follows a spec through the code. This checks that the files it names exist.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ fn expand_braces(path: &str) -> Vec<String> {
 #[test]
 fn every_file_named_on_the_page_exists() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let page = std::fs::read_to_string(root.join("docs/architecture.md")).unwrap();
+    let page = std::fs::read_to_string(root.join("docs/internals/architecture.md")).unwrap();
     // Outside of code blocks, every second piece is between backticks.
     let text: String = page.split("```").step_by(2).collect();
     let quoted = text.split('`').skip(1).step_by(2);

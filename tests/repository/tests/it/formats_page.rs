@@ -1,4 +1,4 @@
-//! The page about compatibility has the same format numbers as the code.
+//! The page about releases has the same format numbers as the code.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use crate::limits_page::{constants, root};
 
 #[test]
 fn the_page_has_the_newest_number_of_each_format() {
-    let page = fs::read_to_string(root().join("docs/compatibility.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/internals/releasing.md")).unwrap();
     let mut checked = 0;
     for row in page.lines().filter(|line| line.ends_with(".rs` |")) {
         let [_, description, formats, location, _] = row.split('|').collect::<Vec<_>>()[..] else {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const PAGE: &str = "docs/limits.md";
+const PAGES: [&str; 2] = ["docs/limits.md", "docs/internals/limits.md"];
 
 pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
@@ -132,9 +132,15 @@ fn rows(page: &str) -> impl Iterator<Item = (&str, &str, &str)> {
 }
 
 #[test]
-fn the_page_has_the_values_of_the_code() {
-    let page = fs::read_to_string(root().join(PAGE)).unwrap();
+fn the_pages_have_the_values_of_the_code() {
     let sources = Sources::read(["crates", "proto/src"]);
+    for page in PAGES {
+        check(&root().join(page), &sources);
+    }
+}
+
+fn check(path: &Path, sources: &Sources) {
+    let page = fs::read_to_string(path).unwrap();
     assert_eq!(rows(&page).count(), page.matches("<!--").count());
     let may_update = std::env::var_os("UPDATE").is_some();
     let mut updated = page.clone();
@@ -149,7 +155,7 @@ fn the_page_has_the_values_of_the_code() {
         updated = updated.replace(&cell(old), &cell(&new));
     }
     if updated != page {
-        fs::write(root().join(PAGE), updated).unwrap();
+        fs::write(path, updated).unwrap();
     }
 }
 

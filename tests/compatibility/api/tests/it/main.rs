@@ -47,7 +47,7 @@ fn the_public_api_is_compatible_with_the_last_release() {
     ));
     assert!(
         violations.is_empty(),
-        "{}\n(hint: docs/releasing.md, \"Public items\", says what to do){}",
+        "{}\n(hint: docs/internals/releasing.md, \"Public items\", says what to do){}",
         violations.join("\n"),
         format_hint(&documents)
     );

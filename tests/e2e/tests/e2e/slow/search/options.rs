@@ -61,7 +61,7 @@ impl LaunchMode {
         }
     }
 
-    /// The faulty actions that a spec may have in this mode. docs/exit-status.md says where a leak cannot be seen.
+    /// The faulty actions that a spec may have in this mode. docs/own-suite.md says where a leak cannot be seen.
     fn faults(self) -> &'static [&'static str] {
         match self {
             Self::Plain | Self::Detached | Self::Shards => {

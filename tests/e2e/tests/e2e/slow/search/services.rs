@@ -2,7 +2,7 @@
 //!
 //! Three aggregators, two coordinators, and two workers for each cluster run with TLS, each as process 1 of its own
 //! namespaces. A seed fixes the suite and the faults, but not how processes interleave, so it may not always fail.
-//! docs/simulation.md lists the faults and the rules.
+//! docs/internals/simulation.md lists the faults and the rules.
 
 mod clients;
 mod clock;

@@ -1,4 +1,4 @@
-//! Hosts that are set up as deploy/README.md says. Each has its own directory and address.
+//! Hosts that are set up as docs/operations.md says. Each has its own directory and address.
 
 use std::collections::BTreeMap;
 use std::fs;

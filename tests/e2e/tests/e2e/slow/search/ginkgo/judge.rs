@@ -130,14 +130,14 @@ impl Step<'_> {
         !mode.is_run() && shards.is_none() && processes == 1 && seed.is_some() && !has_own_order
     }
 
-    /// No filter can keep a new process 1 from a serial spec whose name changes, or is that of another (docs/run-file.md).
+    /// No filter can keep a new process 1 from a serial spec whose name changes, or is that of another (docs/internals/suite-processes.md).
     fn may_repeat_serial_specs(&self) -> bool {
         (self.names == Names::Equal || self.suite.has_serial_spec_with_random_name())
             && self.crashes().any(|crash| crash.is_serial)
             || self.may_run_serial_spec_on_each_cluster()
     }
 
-    /// If all specs have the text of a serial one, each cluster runs a serial one (docs/run-file.md).
+    /// If all specs have the text of a serial one, each cluster runs a serial one (docs/internals/suite-processes.md).
     fn may_run_serial_spec_on_each_cluster(&self) -> bool {
         let runs = || {
             self.baseline.as_ref().unwrap_or(&self.ginkgo).runs().filter(|run| !run.spec.is_empty())
@@ -149,7 +149,7 @@ impl Step<'_> {
             && runs().all(|run| serial_texts.contains(&run.text()))
     }
 
-    /// A parallel spec with the text of a serial one runs late, and not in process 1 (docs/ginkgo.md).
+    /// A parallel spec with the text of a serial one runs late, and not in process 1 (docs/internals/suite-processes.md).
     fn may_need_second_process(&self) -> bool {
         self.names == Names::Equal && self.suite.has_mark("Serial")
     }
@@ -264,7 +264,7 @@ impl Step<'_> {
         for actual in &self.multibeam.reports {
             let [want, mut got]: [Vec<Spec>; 2] = [expected, actual]
                 .map(|report| report.specs.iter().filter(is_listed).cloned().collect());
-            // The engine says why it did not get to a spec (docs/ginkgo.md).
+            // The engine says why it did not get to a spec (docs/internals/suite-processes.md).
             if self.has_stopped() && !self.options.is_direct() {
                 got.iter_mut().for_each(Spec::forget_why_not_run);
             }
@@ -381,7 +381,7 @@ impl Step<'_> {
             self.multibeam.discovery.is_empty() || !self.options.is_direct(),
             "a direct run has a discovery"
         );
-        // docs/run-file.md warns of reporting nodes in a suite that sets options in its code.
+        // docs/own-suite.md warns of reporting nodes in a suite that sets options in its code.
         let may_run = |kind: &str| {
             matches!(kind, "TestMain" | "Describe")
                 || (kind.starts_with("Report") && !self.suite.config.is_empty())
