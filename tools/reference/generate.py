@@ -10,7 +10,7 @@ from pathlib import Path
 
 from commands import commands_page, ginkgo_page
 from keys import keys_page
-from tree import commands_of
+from tree import commands_of, use_listed_names
 from variables import variables_page
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -27,7 +27,9 @@ def output_of(program: Path, *arguments: str) -> str:
 def pages_of(program: Path, tree: Path) -> dict[str, str]:
     """The text of each page, by the name of its file."""
     overview = output_of(program, "--help")
-    commands = list(commands_of(json.loads(output_of(tree))))
+    root = json.loads(output_of(tree))
+    use_listed_names(root, overview)
+    commands = list(commands_of(root))
     front_ends = {name: output_of(program, name, "--help") for name in ("ginkgo", "hydrophone", "sonobuoy")}
     pages = {
         "commands.md": commands_page(overview, commands, front_ends),

@@ -1,5 +1,6 @@
 """The program's commands and flags, as tree.rs prints them."""
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
@@ -31,6 +32,16 @@ class Command:
     flags: list[Flag]
     after: str
     subcommands: list[str]
+
+
+def use_listed_names(root: dict[str, Any], overview: str) -> None:
+    """Swaps a command's name and alias where the program's overview lists it as `ALIAS  ... (also: NAME)`."""
+    listed = {name: alias for alias, name in re.findall(r"^  (\w+) .*\(also: (\w+)\)$", overview, re.MULTILINE)}
+    for node in root["commands"]:
+        if (name := node["name"]) in listed:
+            node["name"], node["aliases"] = listed[name], [name]
+            for command in [node, *node["commands"]]:
+                command["usage"] = command["usage"].replace(f"multibeam {name}", f"multibeam {listed[name]}")
 
 
 def commands_of(parent: dict[str, Any], prefix: str = "") -> Iterator[Command]:
