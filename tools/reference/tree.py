@@ -37,6 +37,8 @@ class Command:
 def use_listed_names(root: dict[str, Any], overview: str) -> None:
     """Swaps a command's name and alias where the program's overview lists it as `ALIAS  ... (also: NAME)`."""
     listed = {name: alias for alias, name in re.findall(r"^  (\w+) .*\(also: (\w+)\)$", overview, re.MULTILINE)}
+    if not listed:
+        raise SystemExit(f"multibeam: expected a command with `(also: NAME)` in the help (hint: adapt {__file__})")
     for node in root["commands"]:
         if (name := node["name"]) in listed:
             node["name"], node["aliases"] = listed[name], [name]

@@ -1,5 +1,5 @@
 //! Runs a coordinator, aggregator, or worker as a standalone service: start-up, health and metrics endpoints, and
-//! shutdown on a signal. See docs/operations.md.
+//! shutdown on a signal. See docs/operations.md and docs/reference/monitoring.md.
 
 pub mod aggregator;
 mod compat;

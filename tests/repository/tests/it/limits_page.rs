@@ -142,6 +142,7 @@ fn the_pages_have_the_values_of_the_code() {
 fn check(path: &Path, sources: &Sources) {
     let page = fs::read_to_string(path).unwrap();
     assert_eq!(rows(&page).count(), page.matches("<!--").count());
+    assert!(rows(&page).count() > 10, "{} has lost its rows", path.display());
     let may_update = std::env::var_os("UPDATE").is_some();
     let mut updated = page.clone();
     for (file, name, old) in rows(&page) {

@@ -130,8 +130,10 @@ fn command_lines_in(page: &str) -> Vec<String> {
 #[test]
 fn slow_documented_command_lines() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let docs = std::fs::read_dir(root.join("docs")).unwrap().map(|entry| entry.unwrap().path());
-    let pages = docs.chain([root.join("README.md"), root.join("docs/reference/monitoring.md")]);
+    let docs = ["docs", "docs/internals"].map(|name| std::fs::read_dir(root.join(name)).unwrap());
+    let docs = docs.into_iter().flatten().map(|entry| entry.unwrap().path());
+    let others = ["README.md", "deploy/README.md", "docs/reference/monitoring.md"];
+    let pages = docs.chain(others.map(|name| root.join(name)));
     let pages = pages.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
     let current = pages.flat_map(|page| command_lines_in(&std::fs::read_to_string(page).unwrap()));
     let mut surface = Surface::default();
