@@ -49,6 +49,13 @@ impl Server {
     pub fn has_address_of(&self, other: &Self) -> bool {
         *self == Self { login: self.login, ..other.clone() }
     }
+
+    /// The whole URL, which may hold credentials.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn url(&self) -> &str {
+        &self.url
+    }
 }
 
 /// The URL without login and query, which may hold credentials.

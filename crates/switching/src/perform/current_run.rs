@@ -143,9 +143,7 @@ impl CurrentRunLink {
 
     /// Finds the link by the cluster's address alone, without contacting the cluster.
     pub(super) fn at_address(scope: &CurrentRunScope, notices: &Notices) -> Result<Self, Error> {
-        let entry = resolve_context(&cluster_access(scope))
-            .map_err(|error| Error::input(strip_cluster_prefix(&error, "")))?;
-        let key = Sha256::digest(format!("{:?} {} {}", scope.tool, entry.server, scope.namespace));
+        let name = link_name(scope)?;
         let path_from_env =
             |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
         let state_dir = path_from_env("XDG_STATE_HOME")
@@ -157,7 +155,7 @@ impl CurrentRunLink {
         let results =
             path_from_env("MULTIBEAM_RESULTS").and_then(|dir| std::path::absolute(dir).ok());
         Ok(Self {
-            link: state_dir.join("current").join(hex::encode(&key[..16])),
+            link: state_dir.join("current").join(name),
             results_dir: results.unwrap_or_else(|| state_dir.join("results")),
             tool: scope.tool,
             notices: notices.clone(),
@@ -280,4 +278,35 @@ pub(super) fn ensure_archive(results: &RunResults) -> Result<(PathBuf, String), 
     let started = jiff::Timestamp::from_second(metadata.started).unwrap_or_default();
     let uuid = multibeam_results::export::sonobuoy::uuid(&metadata);
     Ok((path, format!("{}_sonobuoy_{uuid}.tar.gz", started.strftime("%Y%m%d%H%M"))))
+}
+
+/// The file name of a scope's link. Links outlive upgrades, so it must not change.
+fn link_name(scope: &CurrentRunScope) -> Result<String, Error> {
+    let entry = resolve_context(&cluster_access(scope))
+        .map_err(|error| Error::input(strip_cluster_prefix(&error, "")))?;
+    let key = format!("{:?} {} {}", scope.tool, entry.server.url(), scope.namespace);
+    Ok(hex::encode(&Sha256::digest(key)[..16]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_link_is_named_after_the_whole_url() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("kubeconfig");
+        let kubeconfig = "current-context: c\n\
+            contexts: [{name: c, context: {cluster: c, user: u}}]\n\
+            clusters: [{name: c, cluster: {server: 'https://gateway?cluster=east'}}]\n\
+            users: [{name: u, user: {token: t}}]\n";
+        fs::write(&path, kubeconfig).unwrap();
+        let scope = CurrentRunScope {
+            tool: Tool::Sonobuoy,
+            kubeconfig: path.to_str().map(str::to_owned),
+            context: None,
+            namespace: "sonobuoy".to_owned(),
+        };
+        assert_eq!(link_name(&scope).unwrap(), "26926832dce416d60159219399f52fb0");
+    }
 }
