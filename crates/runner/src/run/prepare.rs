@@ -145,10 +145,10 @@ fn save_for_resume(run: &ResolvedRun, spec: &RunSpec, dir_lock: &RunDirOwner) ->
     let directory = dir_lock.directory();
     run.request.save(dir_lock)?;
     save_coverage_sources(run, directory.path())?;
-    run.shard_settings.save(spec, directory)?;
+    let created = run.request.created.unwrap_or_else(now);
+    run.shard_settings.save(spec, created, directory)?;
     run.changing_spec_names.save(directory)?;
     run.target_contexts.save(directory)?;
-    let created = run.request.created.unwrap_or_else(now);
     stage::save_plugin_plan(run.plugins.as_ref(), spec, created, dir_lock, &run.notices)?;
     run.snapshot.as_ref().map_or(Ok(()), |snapshot| snapshot.save(directory))
 }

@@ -69,6 +69,7 @@ fn slow_shards_of_the_zoo_give_the_results_of_one_run() {
     assert_eq!(results.target("t")["clusters"], json!(["a-shard-1", "a-shard-2", "a-shard-3"]));
     let rows = output.stdout.lines().filter(|line| line.starts_with("a-shard-"));
     assert_eq!(rows.count(), 3, "each job has a row:\n{}", output.stdout);
+    assert_eq!(results.summary()["started"], jobs[0].results().summary()["started"]);
     assert_eq!(results.target("t")["labels"], json!({}));
     assert!(results.read("junit_matrix.xml").contains("[t] "));
     let html = results.read("index.html");

@@ -8,10 +8,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use multibeam_coordinator::CatalogFilter;
 use multibeam_ginkgo::admission::DiscoveryRecord;
+use multibeam_ginkgo::report::GoTime;
 use multibeam_history::{History, file};
-use multibeam_model::TargetId;
 use multibeam_model::compat::is_worker_variable;
 use multibeam_model::run::RunSpec;
+use multibeam_model::{TargetId, Timestamp};
 use multibeam_reader::checksums::COMMAND_JOB_FILE;
 use multibeam_reader::limits::MAX_SUMMARY_BYTES;
 use multibeam_results::layout::RunDirectory;
@@ -28,7 +29,6 @@ use super::settings::{ShardSettings, read_durations};
 use crate::results::runs::expected_results::ci_pipeline_id;
 use crate::run::request::RunRequest;
 use crate::setup::suites::discovery::FIXED_SEED;
-use crate::support::clock::now_as_go_time;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::{read_limited, write_creating_dirs, write_file};
 use crate::support::notice::Notices;
@@ -58,7 +58,12 @@ impl ShardSettings {
 
     /// Saves two files in the directory of a new run: the spec durations that are used to balance the shards, and the
     /// record that says which shard this run is.
-    pub(crate) fn save(&self, spec: &RunSpec, directory: &RunDirectory) -> Result<(), Error> {
+    pub(crate) fn save(
+        &self,
+        spec: &RunSpec,
+        created: Timestamp,
+        directory: &RunDirectory,
+    ) -> Result<(), Error> {
         let mut csv = Vec::new();
         if !self.durations.is_empty() {
             file::write(&mut csv, &self.durations).or_fail(ErrorKind::Environment)?;
@@ -72,7 +77,7 @@ impl ShardSettings {
             format: FORMAT,
             run: directory.name(),
             name: unsharded.name,
-            started: now_as_go_time(),
+            started: GoTime::from_unix_nanos(created.0),
             shard,
             pipeline: ci_pipeline_id(),
             durations: (!csv.is_empty()).then(|| hex::encode(Sha256::digest(&csv))),
