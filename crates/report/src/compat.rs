@@ -6,6 +6,8 @@ use std::ops::Deref;
 use std::sync::LazyLock;
 
 use multibeam_evidence::signs;
+use multibeam_model::outcome::Verdict;
+use multibeam_results::RunJson;
 use multibeam_results::compat::UNCERTIFIED_REASON;
 use multibeam_results::plugins::PluginJson;
 
@@ -38,6 +40,15 @@ pub(crate) fn describe_cancellation(by: &str) -> String {
 /// Rewords a line of `notCertifiable` or `notes`. The stored text cannot change, because readers search for it.
 pub(crate) fn describe_certification_reason(line: &str) -> String {
     line.replace(UNCERTIFIED_REASON, "the run was not started with `--mode certified-conformance`")
+}
+
+/// The problems of a merge that concern none of its targets, such as a missing one. `run.json` has no key for them:
+/// they are the lines in both `notes` and `notCertifiable`.
+pub(crate) fn merge_problems(run: &RunJson) -> impl Iterator<Item = &String> {
+    let is_problem = |note: &&String| {
+        run.verdict >= Some(Verdict::Incomplete) && run.not_certifiable.contains(note)
+    };
+    run.notes.iter().filter(is_problem)
 }
 
 /// Holds the `sign` field, which [`Cause`] had before 0.3.0. A `Cause` dereferences to this struct, so `cause.sign` can

@@ -4,8 +4,10 @@
 use multibeam_pages::{Column, Markup, State, badge, escape_unprintable, html, table};
 use multibeam_results::TargetJson;
 use multibeam_results::summary::{Summary, TargetSummary};
+use multibeam_text::internal::to_sentence;
 
 use super::formatting::{count, format_time, render_message};
+use crate::compat::merge_problems;
 use crate::evidence::describe_lost_files;
 use crate::input::Run;
 
@@ -19,6 +21,7 @@ pub(super) fn section(run: &Run, summary: &Summary<'_>) -> Markup {
         .filter(|part| !part.0.is_empty())
         .collect();
     html! {
+        @for problem in merge_problems(&run.summary) { p { (render_message(&to_sentence(problem))) } }
         @for part in &parts { (part) }
         @for (target, results) in run.summary.targets.iter().zip(&run.targets) {
             @if let Some(lost) = &results.evidence.lost_files {

@@ -32,6 +32,8 @@ fn slow_each_cell_is_a_job_with_its_own_skips_and_the_file_says_which_are_missin
         &suite.output("merge first -f run.yaml --results early", 2),
         &["target v6 is missing"],
     );
+    suite.output("report --results early -o early.html", 0);
+    assert_has(&suite.read("early.html"), &["<p>Target v6 is missing.</p>"]);
     for shard in ["1/2", "2/2"] {
         suite.output(&format!("run -f run.yaml --target v6 --shard {shard} --results first"), 0);
     }
