@@ -27,6 +27,7 @@ use crate::results::runs::find::has_results_without_ledger;
 use crate::results::runs::{earlier_run, past, scrub};
 use crate::services::embedded::StartKind;
 use crate::services::limitations::ServiceLimitation;
+use crate::setup::run_file::clusters::announce_inherited_context;
 use crate::setup::run_file::disk::PathChecks;
 use crate::setup::run_file::load::load_run_file;
 use crate::setup::run_file::load::{LoadedRunFile, load_single_target};
@@ -94,6 +95,9 @@ pub(super) async fn resolve(
             )
             .await?;
             let run_file = file.insert(run_file);
+            if path.is_some() && location.endpoint.is_none() {
+                announce_inherited_context(&run_file.run, &run.notices);
+            }
             options = options.with_defaults(&run_file.options)?;
             location.results = Some(run_file.results_dir_for(&location).to_owned());
             if selection.save.is_some() {

@@ -3,7 +3,7 @@
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::process::Command;
 
-use multibeam_e2e::{Program, Scratch, suites, trace, wait_for};
+use multibeam_e2e::{Program, RunFile, Scratch, suites, trace, wait_for};
 use nix::sys::signal::Signal;
 
 use crate::support::lab::{Cluster, Lab};
@@ -100,6 +100,18 @@ fn the_first_line_names_a_context_that_was_taken_by_default() {
     }
     let named = run(&[&dead], &["--mode=quick"]).stderr;
     assert!(!named.contains("current context"), "{named}");
+
+    let file = RunFile::new(&suites::shaped(suites::KUBERNETES)).target("t", &["staging"]);
+    scratch.run_file("run.yaml", file.set(&["suite", "focus"], ["no such spec"]));
+    let mut command = scratch.multibeam(["run", "-f", "run.yaml"]);
+    command.env("KUBECONFIG", &dead.kubeconfig);
+    let stderr = Program::start(command).wait().expect(3).stderr;
+    let first = stderr.lines().next().unwrap();
+    assert!(
+        first.starts_with("the suite inherits KUBECONFIG, with the context lab (http"),
+        "{first}"
+    );
+    assert!(first.ends_with("has no kubeconfig for staging"), "{first}");
 }
 
 #[test]

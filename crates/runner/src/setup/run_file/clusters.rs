@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use multibeam_kubernetes::kubeconfig::{ResolvedContext, resolve_context};
 use multibeam_kubernetes::{Cluster, ClusterAccess, ClusterError, Timeouts};
-use multibeam_model::run::ClusterSpec;
+use multibeam_model::run::{ClusterSpec, RunSpec};
 use multibeam_runfile::MAX_RUN_OR_CLUSTER_NAME;
 
 use super::load::LoadedRunFile;
@@ -108,13 +108,35 @@ pub(crate) fn resolve_cluster_flags(args: &ClusterSelection) -> Result<Vec<Chose
     Ok(chosen.collect())
 }
 
-/// Tells the user which cluster is used by default.
-pub(crate) fn announce_current_context(notices: &Notices) -> Result<(), Error> {
+/// Tells the user which cluster is used by default. On services, the context only names the workers, whose server may
+/// be another one.
+pub(crate) fn announce_current_context(
+    is_on_services: bool,
+    notices: &Notices,
+) -> Result<(), Error> {
     let ResolvedContext { context, server, .. } = look_up_context((None, None))?;
-    notices.info(format_args!(
-        "using kubectl's current context {context} ({server}), because no cluster was named"
-    ));
+    let used = if is_on_services {
+        format!("the workers that are named after kubectl's current context {context}")
+    } else {
+        format!("kubectl's current context {context} ({server})")
+    };
+    notices.info(format_args!("using {used}, because no cluster was named"));
     Ok(())
+}
+
+/// Tells the user where `KUBECONFIG` leads, if suites on this host inherit it because their cluster has no kubeconfig.
+pub(crate) fn announce_inherited_context(spec: &RunSpec, notices: &Notices) {
+    let is_set = std::env::var_os("KUBECONFIG").is_some_and(|value| !value.is_empty());
+    let inheriting = spec.clusters.iter().filter(|cluster| is_set && cluster.kubeconfig.is_none());
+    let names = Vec::from_iter(inheriting.map(|cluster| cluster.name.as_str()));
+    if !names.is_empty()
+        && let Ok(ResolvedContext { context, server, .. }) = look_up_context((None, None))
+    {
+        notices.info(format_args!(
+            "the suite inherits KUBECONFIG, with the context {context} ({server}), because the run file has no kubeconfig for {}",
+            names.join(", ")
+        ));
+    }
 }
 
 fn pair_flags(args: &ClusterSelection) -> Result<Vec<KubeconfigAndContext<'_>>, Error> {

@@ -210,7 +210,8 @@ async fn interpret_flags(
         clusters
     } else {
         if !flags.specifies_clusters() {
-            announce_current_context(notices)?;
+            let is_on_services = location.is_some_and(|location| location.endpoint.is_some());
+            announce_current_context(is_on_services, notices)?;
         }
         identify_clusters(flags, resolve_cluster_flags(&flags.clusters)?, notices).await?
     };

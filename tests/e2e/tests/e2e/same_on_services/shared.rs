@@ -106,7 +106,8 @@ fn slow_a_run_without_clusters_uses_those_of_the_site() {
     );
     assert!(!all.contains("current context") && !all.contains("Ctrl-C"), "{all}");
     let current = submit("b").expect(0).stderr;
-    assert!(current.starts_with("using kubectl's current context b ("), "{current}");
+    let first = "using the workers that are named after kubectl's current context b, because";
+    assert!(current.starts_with(first), "{current}");
     assert!(current.contains("mode quick, on b\n") && !current.contains("on a"), "{current}");
     // The worker of this cluster is deployed, but not connected.
     let labels = json!({"multibeam.dev/cluster": "c"});
