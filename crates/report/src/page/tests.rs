@@ -212,16 +212,23 @@ fn an_incomplete_run_without_failures_does_not_look_passed() {
 
 #[test]
 fn a_pass_on_several_clusters_has_a_certification_caveat() {
-    let mut run = run(vec![Target {
-        certificate: Some(passing_certificate()),
-        ..target("t", &[], &["a"], "")
-    }]);
-    let sessions =
-        serde_json::json!([{"session": 1, "cluster": "east"}, {"session": 2, "cluster": "west"}]);
-    run.summary.targets[0].sessions = serde_json::from_value(sessions).unwrap();
-    let text = text(&page(&run));
+    let text_for = |names: &[&str]| {
+        let passed = |name: &&str| Target {
+            certificate: Some(passing_certificate()),
+            ..target(name, &[], &["a"], "")
+        };
+        let mut run = run(names.iter().map(passed).collect());
+        let sessions =
+            json!([{"session": 1, "cluster": "east"}, {"session": 2, "cluster": "west"}]);
+        run.summary.targets[0].sessions = serde_json::from_value(sessions).unwrap();
+        text(&page(&run))
+    };
+    let text = text_for(&["t"]);
     assert!(text.contains("All required tests passed, but the CNCF has no precedent"), "{text}");
     assert!(!text.contains("Yes."), "{text}");
+    // Only several targets get a table.
+    let text = text_for(&["t", "u"]);
+    assert!(text.contains("t no precedent v1.36") && !text.contains("Yes."), "{text}");
 }
 
 /// Renders the report for three targets with 7,500 specs each, of which `failures` fail.
