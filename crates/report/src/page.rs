@@ -23,7 +23,7 @@ use multibeam_reader::roster::OmittedSpecs;
 use multibeam_reader::{ReportedRunStatus, TargetRunStatus};
 use multibeam_results::Conclusion;
 use multibeam_results::plugins::PluginJson;
-use multibeam_results::summary::{RunState, Summary};
+use multibeam_results::summary::{RunState, Summary, resumed_suffix};
 use multibeam_results::triage::Triage;
 use multibeam_text::internal::to_sentence;
 use multibeam_text::shorten;
@@ -180,8 +180,7 @@ fn headline(run: &Run, summary: &Summary<'_>, plugins: &[Vec<PluginJson>]) -> Ma
     if let Some(took) =
         summary.verdict.and(summary.elapsed()).filter(|_| !run.summary.started.is_zero())
     {
-        let since = if summary.status.resumed { " since it was resumed" } else { "" };
-        text += &format!(" · took {}{since}", short_duration(took));
+        text += &format!(" · took {}{}", short_duration(took), resumed_suffix(&summary.status));
     }
     let counts_look_passed =
         [counts.failed, counts.interrupted, counts.lost, counts.not_run] == [0; 4];

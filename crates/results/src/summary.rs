@@ -266,6 +266,13 @@ fn last_activity(status: &RunStatus) -> Option<Timestamp> {
     Some(status.updated).filter(|time| *time != Timestamp::default())
 }
 
+/// The suffix for the elapsed time of a resumed run. That time counts from the resume, so that it excludes the pause.
+#[doc(hidden)]
+#[must_use]
+pub fn resumed_suffix(status: &RunStatus) -> &'static str {
+    if status.resumed { " since it was resumed" } else { "" }
+}
+
 /// The time from `from` to `to`; zero if `to` is earlier, because the clock was set back.
 #[must_use]
 pub fn duration_between(from: Timestamp, to: Timestamp) -> Duration {

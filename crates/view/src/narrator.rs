@@ -366,7 +366,7 @@ fn important_note(role: Role, subject: &str, text: String) -> Note {
 
 /// The suffix for the elapsed time of a resumed run. That time counts from the resume, so that it excludes the pause.
 pub fn resumed_suffix(status: &RunStatus) -> &'static str {
-    if status.resumed { " since it was resumed" } else { "" }
+    multibeam_results::summary::resumed_suffix(status)
 }
 
 /// Describes what a queued run is waiting for.
