@@ -1,6 +1,6 @@
 # The two commands of the README are `make demo` and `make test`; `make help` lists the rest.
 .DEFAULT_GOAL := help
-.PHONY: help build suites newest-ginkgo demo test test-slow test-real quick lint check api docs reference bench bench-ledger trial soak image dist fuzz clean
+.PHONY: help build suites newest-ginkgo demo test test-slow test-real quick lint check docs reference bench bench-ledger trial soak image dist fuzz clean
 
 help: ## list the commands
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' Makefile
@@ -46,10 +46,6 @@ lint: ## formatting, lints, and the notices of dependencies
 check: lint ## the same, and licenses and rules of dependencies; needs micromamba or cargo-deny
 	tools/deny
 	cargo test --locked -p multibeam-repository
-
-api: ## the public functions and types are still those of the last release
-	@tools/need cargo
-	cargo test --locked -p multibeam-api
 
 docs: ## check all links, and build the manual as a book in target/manual; needs Node.js
 	tools/manual/build

@@ -1,4 +1,4 @@
-# Builds the image with Docker: docker build -f deploy/image/Dockerfile -t multibeam:0.8.0 .
+# Builds the image with Docker: docker build -f deploy/image/Dockerfile -t multibeam:0.9.0 .
 # deploy/image/build creates the same image without Docker.
 FROM rust:1.95-bookworm AS build
 WORKDIR /src

@@ -44,7 +44,7 @@ spec:
               type: RuntimeDefault
           containers:
             - name: submit
-              image: multibeam:0.8.0
+              image: multibeam:0.9.0
               args:
                 - run
                 - --file=/file/run.yaml
