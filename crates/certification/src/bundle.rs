@@ -10,7 +10,7 @@ use multibeam_reader::own::{NoResultsReason, no_results_reason, runs_in};
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
 use multibeam_runner::clock::today;
-use multibeam_runner::error::{Error, ErrorKind, OrFail as _, combine_results};
+use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
 use multibeam_runner::notice::Notices;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::suites::required::required_test_lists;
@@ -21,7 +21,7 @@ use super::evidence::ineligibility_reason;
 use super::lists::{load_user_supplied_list, require_single_release};
 use super::releases::resolve_latest_release;
 pub use super::submission::{Settings, SubmissionOutcome};
-use super::submission::{SubmissionWriter, read_checksums, write_checksums};
+use super::submission::{SubmissionWriter, read_checksums};
 pub use crate::compat::bundle_names::*;
 
 /// Creates a submission for each target (a tested cluster configuration). `load_product` loads the vendor's product
@@ -78,8 +78,6 @@ pub fn create_submissions(
         writer.create(submission, run, directory, &mut checksums)
     });
     let output = output.collect::<Result<_, Error>>();
-    // Write the checksums even if a submission failed, because the submissions before it have already been written.
-    let output = combine_results(output, write_checksums(&settings.to, checksums));
     if is_new_directory {
         // Do not leave an empty directory behind if no submission was written. `remove_dir` fails harmlessly otherwise.
         let _ = std::fs::remove_dir(&settings.to);

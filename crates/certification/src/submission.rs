@@ -13,6 +13,7 @@ use multibeam_conformance::catalog::{Catalog, CatalogOrigin, KnownCatalogs};
 use multibeam_conformance::{
     MinorRelease, PullRequest, Request, Verdict, VerificationReport, input,
 };
+use multibeam_files::{OutputDir, OutputError};
 use multibeam_reader::own::read_contexts;
 use multibeam_results::layout::{E2E_LOG, JUNIT};
 use multibeam_results::{ArchiveInput, RunJson};
@@ -26,6 +27,8 @@ use super::lists::test_lists_for_results;
 
 /// The directory for pull request titles and bodies. They are not part of a submission, which has exactly four files.
 const PULL_REQUESTS_DIR: &str = "pull-requests";
+
+const PULL_REQUEST_FILES: [&str; 2] = ["title.txt", "body.md"];
 
 /// Lists the checksums of the archives and the files in them.
 const CHECKSUMS_FILE: &str = "SHA256SUMS";
@@ -107,17 +110,8 @@ impl SubmissionWriter<'_> {
                     }
                     return Ok(SubmissionOutcome { checked: report, directory: None });
                 }
-                move_to_destination(&staged, &destination)?;
-                // An archive from an earlier call would not match the new files.
-                let (archive, directory_prefix) =
-                    (archive_name(submission), submission.directory() + "/");
-                let old_archive = output_dir.join(&archive);
-                ignore_not_found(&old_archive, fs::remove_file(&old_archive))?;
-                checksums.retain(|path| path != archive && !path.starts_with(&directory_prefix));
-                self.write_pull_request_text(submission, &report)?;
-                if self.settings.archive {
-                    self.write_archive(submission, &destination, checksums)?;
-                }
+                self.stage_pull_request_text(submission, &report, &staging)?;
+                self.publish(submission, &staging, checksums)?;
                 Ok(SubmissionOutcome { checked: report, directory: Some(destination) })
             },
         );
@@ -188,66 +182,107 @@ impl SubmissionWriter<'_> {
         Ok(verify_certifiability(run, submission.target, evidence, &request, lists))
     }
 
-    fn write_pull_request_text(
+    fn stage_pull_request_text(
         &self,
         submission: &Submission<'_>,
         report: &VerificationReport,
+        staging: &Path,
     ) -> Result<(), Error> {
-        let directory = self.settings.to.join(PULL_REQUESTS_DIR).join(submission.name());
-        write_text(
-            &directory.join("title.txt"),
-            &format!("{}\n", pull_request::title(submission)),
-        )?;
-        write_text(&directory.join("body.md"), &pull_request::body(submission, report))
+        let directory = staging.join(PULL_REQUESTS_DIR).join(submission.name());
+        let [title, body] = PULL_REQUEST_FILES.map(|name| directory.join(name));
+        write_text(&title, &format!("{}\n", pull_request::title(submission)))?;
+        write_text(&body, &pull_request::body(submission, report))
     }
 
-    fn write_archive(
+    /// Moves the files of a submission from `staging` to their places, unless that would lose any file there.
+    fn publish(
         &self,
         submission: &Submission<'_>,
-        destination: &Path,
+        staging: &Path,
         checksums: &mut Checksums,
     ) -> Result<(), Error> {
-        let read_error = |error: io::Error| {
-            Error::environment(format!("cannot read {}: {error}", destination.display()))
-        };
-        let opened = SUBMISSION_FILES.map(|name| File::open(destination.join(name)));
-        let mut files =
-            opened.into_iter().collect::<io::Result<Vec<File>>>().map_err(read_error)?;
-        let mut inputs = Vec::new();
-        for (name, file) in SUBMISSION_FILES.into_iter().zip(&mut files) {
-            let bytes = file.metadata().map_err(read_error)?.len();
-            inputs.push(ArchiveInput { name, bytes, content: file });
+        let (root, output) = (&self.settings.to, OutputDir::new(&self.settings.to));
+        let (directory, archive) = (submission.directory(), archive_name(submission));
+        reject_other_files(&root.join(&directory))?;
+        let mut archived = Vec::from(SUBMISSION_FILES.map(|name| format!("{directory}/{name}")));
+        let texts = PULL_REQUEST_FILES
+            .map(|name| format!("{PULL_REQUESTS_DIR}/{}/{name}", submission.name()));
+        // An earlier archive would not match the new files.
+        let has_archive = root.join(&archive).exists();
+        let writes_archive = self.settings.archive || has_archive && output.check(&archive).is_ok();
+        if writes_archive {
+            write_archive(submission, &staging.join(&directory), &staging.join(&archive))?;
+            archived.push(archive.clone());
         }
-        let name = archive_name(submission);
-        let path = self.settings.to.join(&name);
-        write_creating_dirs(&path, |out| archive::write(submission, &mut inputs, out))?;
-        let archived_files = SUBMISSION_FILES
-            .map(|name| (format!("{}/{name}", submission.directory()), destination.join(name)));
-        for (name, path) in archived_files.into_iter().chain([(name, path)]) {
-            File::open(path).and_then(|file| checksums.add(name, file)).map_err(read_error)?;
+        for name in archived.iter().chain(&texts) {
+            output.check_move(name, &staging.join(name)).map_err(explain_refusal)?;
         }
-        Ok(())
+        if writes_archive {
+            let mut updated = checksums.clone();
+            for name in &archived {
+                let staged = staging.join(name);
+                let added = File::open(&staged).and_then(|file| updated.add(name.clone(), file));
+                added.map_err(|error| write_error(&staged, error))?;
+            }
+            updated.retain(|name| root.join(name).is_file() || staging.join(name).is_file());
+            output.write(CHECKSUMS_FILE, 0o666, updated.to_string().as_bytes())?;
+            *checksums = updated;
+        } else if has_archive {
+            self.notices.warn(format_args!(
+                "{} is kept, and may not match the submission",
+                root.join(archive).display()
+            ));
+        }
+        Ok(archived
+            .iter()
+            .chain(&texts)
+            .try_for_each(|name| output.move_in(name, &staging.join(name)))?)
     }
 }
 
-/// Replaces an earlier submission at `destination`, but fails if that directory contains other files.
-fn move_to_destination(staged: &Path, destination: &Path) -> Result<(), Error> {
-    let failed = |error: io::Error| write_error(destination, error);
-    if destination.exists() {
-        for entry in fs::read_dir(destination).map_err(failed)? {
-            let name = entry.map_err(failed)?.file_name();
-            if !SUBMISSION_FILES.iter().any(|expected| name == *expected) {
-                return Err(Error::input(format!(
-                    "{} contains {}, which is not part of a submission (hint: move it away, or choose another directory with --to)",
-                    destination.display(),
-                    Path::new(&name).display()
-                )));
-            }
-        }
-        fs::remove_dir_all(destination).map_err(failed)?;
+fn write_archive(submission: &Submission<'_>, directory: &Path, path: &Path) -> Result<(), Error> {
+    let read_error = |error: io::Error| {
+        Error::environment(format!("cannot read {}: {error}", directory.display()))
+    };
+    let opened = SUBMISSION_FILES.map(|name| File::open(directory.join(name)));
+    let mut files = opened.into_iter().collect::<io::Result<Vec<File>>>().map_err(read_error)?;
+    let mut inputs = Vec::new();
+    for (name, file) in SUBMISSION_FILES.into_iter().zip(&mut files) {
+        let bytes = file.metadata().map_err(read_error)?.len();
+        inputs.push(ArchiveInput { name, bytes, content: file });
     }
-    fs::create_dir_all(destination.parent().unwrap_or(destination)).map_err(failed)?;
-    fs::rename(staged, destination).map_err(failed)
+    write_creating_dirs(path, |out| archive::write(submission, &mut inputs, out))
+}
+
+fn explain_refusal(error: OutputError) -> Error {
+    match &error {
+        OutputError::Changed(path) if path.ends_with("README.md") => Error::input(error.to_string())
+            .hint("move your additions to `setup` in the product file, and delete it; or choose another directory with --to"),
+        _ => error.into(),
+    }
+}
+
+/// Fails if the directory of a submission has other files than a submission.
+fn reject_other_files(directory: &Path) -> Result<(), Error> {
+    let failed = |error: io::Error| write_error(directory, error);
+    for entry in directory
+        .exists()
+        .then(|| fs::read_dir(directory))
+        .transpose()
+        .map_err(failed)?
+        .into_iter()
+        .flatten()
+    {
+        let name = entry.map_err(failed)?.file_name();
+        if !SUBMISSION_FILES.iter().any(|expected| name == *expected) {
+            return Err(Error::input(format!(
+                "{} contains {}, which is not part of a submission (hint: move it away, or choose another directory with --to)",
+                directory.display(),
+                Path::new(&name).display()
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Reads the checksums that earlier invocations wrote, if any.
@@ -258,16 +293,6 @@ pub(super) fn read_checksums(output_dir: &Path) -> Result<Checksums, Error> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Checksums::default()),
         Err(error) => Err(Error::environment(format!("cannot read {}: {error}", path.display()))),
     }
-}
-
-/// Writes the checksums of all files that still exist.
-pub(super) fn write_checksums(output_dir: &Path, mut checksums: Checksums) -> Result<(), Error> {
-    checksums.retain(|file| output_dir.join(file).is_file());
-    let path = output_dir.join(CHECKSUMS_FILE);
-    if checksums.is_empty() {
-        return ignore_not_found(&path, fs::remove_file(&path));
-    }
-    write_text(&path, &checksums.to_string())
 }
 
 /// Writes a small file, and creates its parent directories.

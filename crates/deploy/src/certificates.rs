@@ -85,15 +85,15 @@ impl<'a> DeploymentCa<'a> {
     /// Removes the certificate and key for a role and name.
     pub(crate) fn remove_certificate(&self, role: Role, name: &str) -> Result<(), Error> {
         let files = pki::pem_files_for(&self.directory, &Identity { role, name: name.to_owned() });
-        remove_if_exists(&files.certificate).and_then(|_| remove_if_exists(&files.key)).map(drop)
+        remove_if_exists(&files.certificate).and_then(|()| remove_if_exists(&files.key))
     }
 }
 
-/// Removes a file, and returns whether it existed.
-pub(crate) fn remove_if_exists(path: &Path) -> Result<bool, Error> {
+fn remove_if_exists(path: &Path) -> Result<(), Error> {
     match fs::remove_file(path) {
-        Ok(()) => Ok(true),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(false),
-        Err(error) => Err(multibeam_runner::files::write_error(path, error)),
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            Err(multibeam_runner::files::write_error(path, error))
+        }
+        _ => Ok(()),
     }
 }

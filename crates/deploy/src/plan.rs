@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use multibeam_files::OutputDir;
 use multibeam_images::SuiteSource;
 use multibeam_kubernetes::ClusterAccess;
 use multibeam_kubernetes::kubeconfig::for_pod::kubeconfig_for_pod;
@@ -10,10 +11,12 @@ use multibeam_runfile::{DEFAULT_RUN_NAME, Mode};
 use multibeam_runner::error::OrFailWithSource as _;
 use multibeam_runner::files::read_text;
 use multibeam_runner::model::run::{ClusterSpec, PodSpec};
+use multibeam_runner::model::secrets::ENCRYPTED_PREFIX;
 use multibeam_runner::run_file::clusters::connection_settings;
 use multibeam_runner::run_file::disk::PathChecks;
 use multibeam_runner::run_file::load::{LoadedRunFile, SourceFile, load_source};
 use multibeam_runner::suites::images::suite_source;
+use multibeam_runner::suites::unfiltered::reject_unfiltered_targets;
 use multibeam_runner::{ClusterSelection, Error, ErrorKind, Location, Notices, Run};
 use serde_json::json;
 
@@ -41,6 +44,9 @@ pub struct DeployOptions {
     /// The directory to write to.
     pub output_dir: PathBuf,
 }
+
+/// The name of the generated run file in a site.
+pub(crate) const RUN_FILE: &str = "run.yaml";
 
 /// The validated input. It does not implement `Debug`, because it contains credentials.
 pub(crate) struct Plan {
@@ -76,7 +82,7 @@ pub(crate) struct CronJobSettings {
 impl Plan {
     pub(crate) async fn read(options: &DeployOptions, notices: &Notices) -> Result<Self, Error> {
         check_image_and_schedule(options)?;
-        let run_file = options.file.clone().unwrap_or_else(|| options.output_dir.join("run.yaml"));
+        let run_file = options.file.clone().unwrap_or_else(|| options.output_dir.join(RUN_FILE));
         let source = match &options.file {
             Some(file) if file == Path::new("-") || file.exists() && !file.is_file() => {
                 return Err(Error::input("expected the run file as a file that stays")
@@ -86,11 +92,29 @@ impl Plan {
             None => generate_run_file(&options.clusters, &run_file)?,
         };
         let run_file_content = source.bytes.clone();
+        if options.file.is_none() {
+            OutputDir::new(&options.output_dir).check_write(RUN_FILE, &run_file_content).map_err(
+                |error| {
+                    Error::from_source(ErrorKind::Input, error)
+                        .hint("deploy it with -f, or move it away")
+                },
+            )?;
+        }
+        if options.schedule.is_some()
+            && String::from_utf8_lossy(&run_file_content).contains(ENCRYPTED_PREFIX)
+        {
+            return Err(Error::input(format!(
+                "scheduled runs cannot decrypt the secrets in {}",
+                run_file.display()
+            ))
+            .hint("write their values into the file, which the site keeps in a Secret"));
+        }
         if let Some(file) = &options.file {
             check_for_services(file, options, notices).await?;
         }
         // Discard the file's warnings, because `check_for_services` has already shown them.
         let parsed_file = load_source(source, None, PathChecks::NOTHING, &Notices::default())?;
+        reject_unfiltered_targets(&parsed_file, false, notices).await?;
         let (workers, registry) = (plan_workers(&parsed_file, notices)?, registry(&parsed_file)?);
         warn_of_custom_suites(&parsed_file, notices);
         let (mut scheduled_file, mut run_name) = (run_file_content.clone(), parsed_file.run.name);
@@ -149,10 +173,6 @@ fn check_image_and_schedule(
 /// Generates a run file that certifies each cluster. Each cluster gets its own target, because the clusters may run
 /// different Kubernetes releases.
 fn generate_run_file(clusters: &ClusterSelection, path: &Path) -> Result<SourceFile, Error> {
-    if path.exists() && !read_text(path)?.starts_with(RUN_FILE_MARK) {
-        return Err(Error::input(format!("{} is yours, and is not replaced", path.display()))
-            .hint("deploy it with -f, or move it away"));
-    }
     let focus = json!(Mode::CertifiedConformance.focus());
     let mut text = format!(
         "{RUN_FILE_MARK}apiVersion: multibeam.dev/v1\nkind: Run\ncertified: true\n\

@@ -1,23 +1,23 @@
 //! Writes a site: the directory with the services' manifests and certificates. The user may edit its top-level files,
-//! while `multibeam deploy` overwrites the subdirectory `generated`.
+//! while `multibeam deploy` keeps the subdirectory `generated` up to date.
 
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use multibeam_files::AtomicFile;
+use multibeam_files::OutputDir;
 use multibeam_rt::identity::Role;
 use multibeam_runner::files::{read_text, write_error, write_file};
 use multibeam_runner::services::site::{
     CLUSTER_LABEL, COORDINATOR_HOST, DEFAULT_USER, ENDPOINT_FILE, NAMESPACE_FILE, PKI_DIR,
     SERVER_CERT_NAME,
 };
-use multibeam_runner::{Error, Notices};
+use multibeam_runner::{Error, ErrorKind, Notices};
 
-use crate::certificates::{DeploymentCa, remove_if_exists};
+use crate::certificates::DeploymentCa;
 use crate::manifests::{self, NAMESPACE, WORKER_IMAGE, WORKER_TAG, secret};
-use crate::plan::{DeployOptions, Plan};
+use crate::plan::{DeployOptions, Plan, RUN_FILE};
 
 const GENERATED: &str = "generated";
 const KUSTOMIZATION: &str = "kustomization.yaml";
@@ -77,19 +77,6 @@ pub async fn write_site(
     }
     let plan = Plan::read(options, notices).await?;
 
-    fs::create_dir_all(site_dir).map_err(|error| write_error(site_dir, error))?;
-    for (name, text) in USER_FILES.iter().filter(|(name, _)| !site_dir.join(name).exists()) {
-        write_file(&site_dir.join(name), text.as_bytes())?;
-    }
-    create_private_dir(&site_dir.join(PKI_DIR), "*")?;
-    create_private_dir(&generated, &format!("{SECRETS}*"))?;
-    let ca = DeploymentCa::open(site_dir.join(PKI_DIR), notices)?;
-    ca.ensure_certificate(Role::User, DEFAULT_USER, &[])?;
-    let secrets = secrets(&plan, &ca)?;
-    let path = generated.join(SECRETS);
-    let file = AtomicFile::new(&path, path.with_added_extension("partial")).mode(0o600);
-    file.write(secrets).map_err(|error| write_error(&path, error))?;
-
     let common = manifests::common().map(|(name, text)| (name.to_owned(), text.to_owned()));
     let mut files = BTreeMap::from(common);
     let workers = plan.workers.iter();
@@ -102,18 +89,43 @@ pub async fn write_site(
     let kustomization =
         manifests::kustomization(files.keys().chain([&SECRETS.into()]), &options.image);
     files.insert(KUSTOMIZATION.to_owned(), kustomization);
-    let delete_commands = remove_obsolete(&generated, &plan, &ca)?;
-    for (name, text) in &files {
-        write_file(&generated.join(name), text.as_bytes())?;
+    let (output, old_workers) = (OutputDir::new(site_dir), worker_manifests(&generated)?);
+    let fixed = [SECRETS, CRON_JOB_FILE, NAMESPACE_FILE];
+    let names = files.keys().chain(old_workers.keys()).map(String::as_str).chain(fixed);
+    let present =
+        Vec::from_iter(names.map(in_generated).filter(|name| site_dir.join(name).exists()));
+    // Releases up to 0.8 kept no record, and replaced these files each time.
+    if !output.has_record() {
+        present.iter().try_for_each(|name| output.adopt(name))?;
     }
-    if remove_if_exists(&generated.join(NAMESPACE_FILE))? {
+    present.iter().try_for_each(|name| output.check(name)).map_err(|error| {
+        Error::from_source(ErrorKind::Input, error).hint(format!(
+            "make your changes as patches in {}, and delete this file",
+            site_dir.join(KUSTOMIZATION).display()
+        ))
+    })?;
+
+    fs::create_dir_all(site_dir).map_err(|error| write_error(site_dir, error))?;
+    USER_FILES
+        .iter()
+        .try_for_each(|(name, text)| write_unless_present(&site_dir.join(name), text))?;
+    create_private_dir(&site_dir.join(PKI_DIR), "*")?;
+    create_private_dir(&generated, &format!("{SECRETS}*\n.*.part"))?;
+    let ca = DeploymentCa::open(site_dir.join(PKI_DIR), notices)?;
+    ca.ensure_certificate(Role::User, DEFAULT_USER, &[])?;
+    output.write(in_generated(SECRETS), 0o600, secrets(&plan, &ca)?.as_bytes())?;
+    let delete_commands = remove_obsolete(output, &old_workers, &plan, &ca)?;
+    for (name, text) in &files {
+        output.write(in_generated(name), 0o666, text.as_bytes())?;
+    }
+    if output.remove(in_generated(NAMESPACE_FILE))? {
         notices.warn(format_args!(
             "the namespace has moved from the kustomization to {}, so that `kubectl delete -k` keeps the ledger (hint: move your patches of it there, and do not let any tool prune it)",
             site_dir.join(NAMESPACE_FILE).display()
         ));
     }
     if options.file.is_none() {
-        write_file(&plan.run_file, &plan.run_file_content)?;
+        output.write(RUN_FILE, 0o666, &plan.run_file_content)?;
     }
     let patches = site_dir.join(KUSTOMIZATION);
     if plan.has_mirror && !read_text(&patches)?.contains(WORKER_IMAGE) {
@@ -137,7 +149,34 @@ fn create_private_dir(path: &Path, ignored: &str) -> Result<(), Error> {
     let result = fs::create_dir_all(path);
     let result = result.and_then(|()| fs::set_permissions(path, Permissions::from_mode(0o700)));
     result.map_err(|error| write_error(path, error))?;
-    write_file(&path.join(".gitignore"), format!("{ignored}\n").as_bytes())
+    write_unless_present(&path.join(".gitignore"), &format!("{ignored}\n"))
+}
+
+fn write_unless_present(path: &Path, text: &str) -> Result<(), Error> {
+    if path.exists() { Ok(()) } else { write_file(path, text.as_bytes()) }
+}
+
+fn in_generated(name: &str) -> PathBuf {
+    Path::new(GENERATED).join(name)
+}
+
+/// The cluster of each manifest of workers in `generated`, by file name.
+fn worker_manifests(generated: &Path) -> Result<BTreeMap<String, String>, Error> {
+    let mut clusters = BTreeMap::new();
+    let entries = generated.exists().then(|| fs::read_dir(generated)).transpose();
+    for entry in
+        entries.map_err(|error| write_error(generated, error))?.into_iter().flatten().flatten()
+    {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if name.starts_with("worker-") && name.ends_with(".yaml") {
+            clusters.insert(
+                name,
+                manifests::cluster_of_deployment(&read_text(&entry.path())?).to_owned(),
+            );
+        }
+    }
+    clusters.retain(|_, cluster| !cluster.is_empty());
+    Ok(clusters)
 }
 
 /// The Secrets that the manifests name.
@@ -181,26 +220,22 @@ fn secrets(plan: &Plan, authority: &DeploymentCa<'_>) -> Result<String, Error> {
 
 /// Removes obsolete manifests and certificates, and returns the commands that delete their resources from the cluster.
 fn remove_obsolete(
-    generated: &Path,
+    output: OutputDir<'_>,
+    old_workers: &BTreeMap<String, String>,
     plan: &Plan,
     ca: &DeploymentCa<'_>,
 ) -> Result<Vec<String>, Error> {
     let mut objects = Vec::new();
-    for entry in fs::read_dir(generated).map_err(|error| write_error(generated, error))?.flatten() {
-        if !entry.file_name().to_string_lossy().starts_with("worker-") {
-            continue;
-        }
-        let deployment = read_text(&entry.path())?;
-        let cluster = manifests::cluster_of_deployment(&deployment);
-        if plan.workers.iter().all(|worker| worker.cluster.name != cluster) {
+    for (name, cluster) in old_workers {
+        if plan.workers.iter().all(|worker| worker.cluster.name != *cluster) {
             ca.remove_certificate(Role::Worker, cluster)?;
-            remove_if_exists(&entry.path())?;
+            output.remove(in_generated(name))?;
             let selector = multibeam_text::shell::quote_word(&format!("{CLUSTER_LABEL}={cluster}"));
             objects.push(format!("deployment,secret --selector {selector}"));
         }
     }
     objects.sort();
-    if plan.cron_job.is_none() && remove_if_exists(&generated.join(CRON_JOB_FILE))? {
+    if plan.cron_job.is_none() && output.remove(in_generated(CRON_JOB_FILE))? {
         ca.remove_certificate(Role::User, "nightly")?;
         objects.push("cronjob/nightly secret/nightly-tls secret/nightly-file".to_owned());
     }

@@ -1,5 +1,5 @@
-//! I/O helpers: size-limited reads, atomic file replacement, tar and gzip readers, and standard output and
-//! error that a slow reader cannot block.
+//! I/O helpers: size-limited reads, atomic file replacement, the rule for what may be replaced, tar and gzip readers,
+//! and standard output and error that a slow reader cannot block.
 //!
 //! This crate is only for the other crates of Multibeam, and may change in any release.
 
@@ -10,6 +10,7 @@ mod blocking;
 mod gzip;
 #[doc(hidden)]
 pub mod output;
+mod output_dir;
 mod private;
 mod read;
 mod write;
@@ -17,6 +18,7 @@ mod write;
 pub use archive::{Entry, HeaderTooLarge, walk_tar, walk_tar_seeking};
 pub use blocking::{BROKEN_PIPE_EXIT_STATUS, BlockingWriter};
 pub use gzip::{Gzip, skip_padding};
+pub use output_dir::{OutputDir, OutputError};
 pub use private::{create_private_dir, create_private_file};
 pub use read::{ByteCountingReader, read_at_most, read_head};
 pub use write::{AtomicFile, PendingFile};

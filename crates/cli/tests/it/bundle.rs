@@ -20,6 +20,9 @@ const RELEASES: [(MinorRelease, &str, &str); 3] = [
     (MinorRelease::new(1, 37), "v1.37.0", "v1.37.2"),
 ];
 
+/// The record of the files that Multibeam has written in a directory.
+const RECORD: &str = ".multibeam-files.json";
+
 fn run(home: &Path, args: &[&str]) -> (i32, String, String) {
     let mut command = multibeam(home);
     command.args(args);
@@ -101,7 +104,7 @@ fn three_releases_become_three_submissions() {
     assert!(errors.starts_with(note), "{errors}");
     assert!(errors.contains("note: target v1.36 ran on 2 clusters, and no such"), "{errors}");
     let written = files(&dir.join("bundle"));
-    let mut expected = vec!["SHA256SUMS".to_owned()];
+    let mut expected = vec!["SHA256SUMS".to_owned(), RECORD.to_owned()];
     for release in ["v1.35", "v1.36", "v1.37"] {
         assert!(text.contains(&format!("bundle/{release}/turbo  verified\n")), "{text}");
         assert!(text.contains(&format!("wrote bundle/{release}/turbo\n")), "{text}");
@@ -167,18 +170,44 @@ fn checksums_accumulate_across_invocations() {
         remaining.lines().eq(all.lines().filter(|line| !line.contains("  v1.35/"))),
         "{remaining}"
     );
-    // A submission that is written again without --archive loses its checksums and its archive.
+    // A submission that is written again without --archive keeps an archive, and checksums, that match it.
+    let product = fs::read_to_string(dir.join("product.yaml")).unwrap();
+    fs::write(dir.join("product.yaml"), product.replace("v1.7.4", "v1.7.5")).unwrap();
     bundle(&["--to", "one", "--target", "v1.37"]);
-    let (before, remaining) = (remaining, sums("one"));
-    assert!(
-        remaining.lines().eq(before.lines().filter(|line| !line.contains("  v1.37"))),
-        "{remaining}"
-    );
-    assert!(!dir.join("one/v1.37-turbo.tar.gz").exists());
-    for release in ["v1.35", "v1.36"] {
-        bundle(&["--to", "one", "--target", release]);
+    assert_ne!(sums("one"), remaining);
+    bundle(&["--archive", "--target", "v1.37"]);
+    let archive =
+        |directory: &str| fs::read(dir.join(directory).join("v1.37-turbo.tar.gz")).unwrap();
+    assert!(archive("one") == archive("bundle"));
+    let mut check = Command::new("sha256sum");
+    check.args(["--check", "--quiet", "SHA256SUMS"]).current_dir(dir.join("one"));
+    assert!(check.status().unwrap().success());
+}
+
+#[test]
+fn edited_and_foreign_files_are_never_replaced_or_deleted() {
+    let home = tempfile::tempdir().unwrap();
+    let dir = home.path();
+    write_results(dir, &RELEASES[2..]);
+    write_product_file(dir);
+    assert_eq!(run(dir, &["bundle", "--archive"]).0, 0);
+    let written = files(&dir.join("bundle"));
+    for (name, content) in written.iter().filter(|(name, _)| *name != RECORD) {
+        let path = dir.join("bundle").join(name);
+        fs::write(&path, [content, &b"\n# mine\n"[..]].concat()).unwrap();
+        let before = files(&dir.join("bundle"));
+        let (code, _, errors) = run(dir, &["bundle", "--archive"]);
+        assert!(code == 3 && errors.contains(&format!("{name} was changed")), "{code}: {errors}");
+        assert!(files(&dir.join("bundle")) == before, "{name}");
+        fs::write(&path, content).unwrap();
     }
-    assert!(!dir.join("one/SHA256SUMS").exists());
+
+    fs::create_dir(dir.join("dist")).unwrap();
+    let sums = format!("{} *product.iso\n", "0".repeat(64));
+    fs::write(dir.join("dist/SHA256SUMS"), &sums).unwrap();
+    assert_eq!(run(dir, &["bundle", "--to", "dist"]).0, 0);
+    assert_eq!(run(dir, &["bundle", "--to", "dist", "--archive"]).0, 3);
+    assert_eq!(fs::read_to_string(dir.join("dist/SHA256SUMS")).unwrap(), sums);
 }
 
 #[test]
@@ -225,7 +254,8 @@ fn what_verify_rejects_is_refused_unless_forced() {
     assert!(!dir.join("none").exists(), "nothing was written");
     assert!(text.contains("wrote bundle/v1.36/turbo\nrefused bundle/v1.37/turbo: not verified\n"));
     assert!(errors.contains("--force writes them anyway"), "{errors}");
-    let names: Vec<String> = files(&dir.join("bundle")).into_keys().collect();
+    let names: Vec<String> =
+        files(&dir.join("bundle")).into_keys().filter(|name| name != RECORD).collect();
     assert_eq!(names.len(), 6, "{names:?}");
     assert!(names.iter().all(|name| name.contains("v1.36")), "{names:?}");
 

@@ -10,6 +10,7 @@ mod run_data;
 use std::path::{Path, PathBuf};
 
 pub use html_report::{HtmlReport, KnownCause};
+use multibeam_files::OutputDir;
 use multibeam_reader::own::is_from_other_tool;
 #[doc(hidden)]
 pub use multibeam_report::clusters::ClusterBreakdown;
@@ -40,25 +41,28 @@ pub fn write_html_report(
     output: Option<&Path>,
     notices: &Notices,
 ) -> Result<PathBuf, Error> {
-    let (html, default_path) =
-        match run.map(Path::new).filter(|path| is_from_other_tool(results_dir, path)) {
-            Some(path) => {
-                let html = match enclosed::render_enclosed_run(path)? {
-                    Some(html) => html,
-                    None => {
-                        let (run, details) = other_tools::load_report_data(path, notices)?;
-                        render_standalone(&run, &[], &details)
-                    }
-                };
-                (html, foreign_report_path(path))
-            }
-            None => {
-                let run_results = RunResults::open(results_dir, run)?;
-                (render_local_run(&run_results.directory)?, run_results.directory.join(HTML_REPORT))
-            }
-        };
+    let foreign = run.map(Path::new).filter(|path| is_from_other_tool(results_dir, path));
+    let (html, default_path) = match foreign {
+        Some(path) => {
+            let html = match enclosed::render_enclosed_run(path)? {
+                Some(html) => html,
+                None => {
+                    let (run, details) = other_tools::load_report_data(path, notices)?;
+                    render_standalone(&run, &[], &details)
+                }
+            };
+            (html, foreign_report_path(path))
+        }
+        None => {
+            let run_results = RunResults::open(results_dir, run)?;
+            (render_local_run(&run_results.directory)?, run_results.directory.join(HTML_REPORT))
+        }
+    };
     let path = output.map_or(default_path, Path::to_owned);
-    write_file(&path, html.as_bytes())?;
+    match path.parent().zip(path.file_name()).filter(|_| foreign.is_some() && output.is_none()) {
+        Some((directory, name)) => OutputDir::new(directory).write(name, 0o666, html.as_bytes())?,
+        None => write_file(&path, html.as_bytes())?,
+    }
     Ok(path)
 }
 

@@ -7,6 +7,7 @@ pub(crate) mod compat;
 pub mod conclusion;
 mod control_socket;
 #[doc(hidden)]
+mod destination;
 pub mod download;
 pub(crate) mod earlier_run;
 pub(crate) mod expected_results;

@@ -6,6 +6,7 @@ use std::{fmt, io};
 
 use multibeam_conformance::input::InputError;
 use multibeam_coverage::StoreError;
+use multibeam_files::OutputError;
 use multibeam_images::ImageError;
 use multibeam_reader::ReadError;
 use multibeam_results::ExportError;
@@ -260,11 +261,22 @@ impl From<ReadError> for Error {
     }
 }
 
+impl From<OutputError> for Error {
+    fn from(error: OutputError) -> Self {
+        match error {
+            OutputError::Io(..) => Self::from_source(ErrorKind::Environment, error),
+            _ => Self::from_source(ErrorKind::Input, error)
+                .hint("move it away, or choose another place to write to"),
+        }
+    }
+}
+
 impl From<WebhookError> for Error {
     fn from(error: WebhookError) -> Self {
         match error {
             WebhookError::NeedsTls { .. } => Self::from_source(ErrorKind::Input, error)
                 .hint("`multibeam coverage policy --for webhook` explains how to generate them"),
+            WebhookError::ShortToken => Self::from_source(ErrorKind::Input, error),
             WebhookError::Bind { .. } => Self::from_source(ErrorKind::Environment, error),
         }
     }

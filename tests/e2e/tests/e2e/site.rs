@@ -138,12 +138,29 @@ fn deleting_the_kustomization_keeps_the_ledger_also_of_an_earlier_site() {
     let _ = deploy(&scratch, "--kubeconfig east.yaml").expect(0);
     let site = scratch.path().join("site");
     fs::rename(site.join("namespace.yaml"), site.join("generated/namespace.yaml")).unwrap();
+    fs::remove_file(site.join(".multibeam-files.json")).unwrap();
     for should_warn in [true, false] {
         let printed = deploy(&scratch, "--kubeconfig east.yaml").expect(0);
         assert_eq!(printed.stderr.contains("the namespace has moved"), should_warn);
     }
     assert!(read(&scratch, "site/namespace.yaml").contains("kind: Namespace"));
     assert!(!objects(&scratch).contains_key("Namespace/multibeam"));
+}
+
+#[test]
+fn an_edited_file_is_not_replaced_or_deleted() {
+    let scratch = scratch_with_kubeconfigs();
+    let _ = deploy(&scratch, "--kubeconfig east.yaml --kubeconfig west.yaml").expect(0);
+    for name in ["run.yaml", "generated/worker-east.yaml", "generated/worker-west.yaml"] {
+        let name = format!("site/{name}");
+        let written = read(&scratch, &name);
+        scratch.write(&name, &format!("{written}# mine\n"));
+        let before = files(&scratch);
+        let stderr = deploy(&scratch, "--kubeconfig east.yaml").expect(3).stderr;
+        assert!(stderr.contains(&format!("{name} was changed")), "{stderr}");
+        assert!(files(&scratch) == before, "{name}");
+        scratch.write(&name, &written);
+    }
 }
 
 #[test]
@@ -370,7 +387,9 @@ fn other_mistakes_are_refused_before_anything_is_written() {
     assert_refused(&scratch, "-f run.yaml --schedule @daily", "its notes has 200 KiB");
 
     fs::create_dir(scratch.path().join("site")).unwrap();
-    for (file, reason) in [("run.yaml", "is yours"), ("kustomization.yaml", "is in use")] {
+    for (file, reason) in
+        [("run.yaml", "no record of writing it"), ("kustomization.yaml", "is in use")]
+    {
         scratch.write(&format!("site/{file}"), "mine");
         assert_refused(&scratch, "--kubeconfig east.yaml", reason);
         assert_eq!(read(&scratch, &format!("site/{file}")), "mine");

@@ -69,7 +69,8 @@ fn claim_build(builds: &Path, metadata: &ExportMetadata) -> Result<PathBuf, Erro
             write_creating_dirs(&path, |out| Ok(out.write_all(&started)?))?;
             return Ok(directory);
         }
-        if !directory.join("finished.json").exists() {
+        // A build is its run's own directory, so it begins empty.
+        if fs::read_dir(&directory).map_or(true, |mut files| files.next().is_none()) {
             fs::create_dir_all(&directory).map_err(|error| write_error(&directory, error))?;
             match write_new(&path, &started) {
                 Ok(()) => return Ok(directory),

@@ -16,7 +16,7 @@ use super::paste::{RunAt, format_command};
 use super::summarize::summarize_directory;
 pub use crate::compat::runs_find_names::*;
 use crate::run::request::RunRequest;
-use crate::services::run_directory;
+use crate::services::run_directory::{self, DirectoryIdentity};
 use crate::support::error::Error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
@@ -136,12 +136,30 @@ pub(crate) fn find_resumable_run(
         || newest_unfinished(results_dir, report_dir),
         |run| find_run_directory(results_dir, Some(run)),
     )?;
-    if let Some(reason) = own::no_results_reason(&directory) {
+    if !is_among_results(results_dir, &directory) {
+        return Err(Error::input(format!("expected a run in {}, but {} is elsewhere", results_dir.display(), directory.path().display()))
+            .hint("a resume starts the programs that the run names; if the run is your own, name its directory with --results"));
+    } else if let Some(reason) = own::no_results_reason(&directory) {
         return Err(ReadError::NoResults { run: directory.name(), why: reason }.into());
     } else if !was_executed_in(&directory) {
         require_ledger(&directory)?;
     }
     Ok(directory)
+}
+
+fn is_among_results(results_dir: &Path, run: &RunDirectory) -> bool {
+    resolved(run.results()).starts_with(resolved(results_dir))
+}
+
+/// Whether this user has created `run` in the results directory, as opposed to copying or downloading it.
+pub(crate) fn was_created_here(results_dir: &Path, run: &str) -> Result<bool, Error> {
+    let directory = find_run_directory(results_dir, Some(run))?;
+    let Some(origin) =
+        DirectoryIdentity::of(&directory).filter(|_| is_among_results(results_dir, &directory))
+    else {
+        return Ok(false);
+    };
+    Ok(RunRequest::load(&directory)?.is_some_and(|request| request.origin == Some(origin)))
 }
 
 /// Checks that a run's directory contains its ledger, the database of its results.

@@ -18,6 +18,7 @@ use super::checksums::clear_checksums_and_error_marker;
 use super::compat::legacy_process;
 use super::conclusion::update_triage_file;
 use super::control_socket::call_control_service;
+use super::destination::Destination;
 use super::fetch::{self, fetch_into_run_dir};
 use super::paste::RunAt;
 use super::stored::{OfflineLedger, is_writable};
@@ -66,19 +67,23 @@ impl ResultsWriter<'_> {
         let destination = destination.filter(|destination| {
             default_dir.is_none() || destination.canonicalize().ok() != default_dir
         });
+        let destination = destination.map(Destination::new);
+        let destination = destination.as_ref();
         let write = |access| async move {
             match (access, destination) {
                 (RunAccess::Starting(run), _) => Err(still_starting_error(&run)),
                 (RunAccess::Service(client), destination)
                 | (RunAccess::Running(_, client), destination @ Some(_)) => {
                     // Check that the run exists before creating its directory.
-                    fetch::fetch_summary(&client.results, &client.run).await?;
-                    let default_dir = location.results_dir().join(&client.run);
-                    self.fetch_result_files(
-                        &client,
-                        &lock_output_dir(destination.unwrap_or(&default_dir), notices).await?,
-                    )
-                    .await
+                    let summary = fetch::fetch_summary(&client.results, &client.run).await?;
+                    let dir_lock = match destination {
+                        Some(destination) => destination.lock(&summary, notices).await?,
+                        None => {
+                            lock_output_dir(&location.results_dir().join(&client.run), notices)
+                                .await?
+                        }
+                    };
+                    self.fetch_result_files(&client, &dir_lock).await
                 }
                 (RunAccess::Running(run, client), None) => {
                     if self.request_write(&run).await? {
@@ -92,7 +97,7 @@ impl ResultsWriter<'_> {
                     self.request_write(&run).await.and_then(|_| read_result_files(&run))
                 }
                 (RunAccess::Finishing(run, _), Some(destination)) => {
-                    self.copy(&run, &lock_output_dir(destination, notices).await?).await
+                    self.copy(&run, destination).await
                 }
                 (RunAccess::Idle(run), None) => {
                     self.regenerate(&lock_run_directory(&run, notices).await?, None).await
@@ -181,7 +186,7 @@ impl ResultsWriter<'_> {
     async fn regenerate(
         self,
         source_lock: &RunDirOwner,
-        destination: Option<&Path>,
+        destination: Option<&Destination<'_>>,
     ) -> Result<ResultFiles, Error> {
         if destination.is_none() && !source_lock.directory().ledger().is_dir() {
             return Ok(self
@@ -195,7 +200,9 @@ impl ResultsWriter<'_> {
         let ledger = OfflineLedger::open_with_lock(source_lock, self.notices).await?;
         let write_outcome = async {
             let destination_lock = match destination {
-                Some(destination) => lock_output_dir(destination, self.notices).await?,
+                Some(destination) => {
+                    destination.lock(&ledger.summary().await?, self.notices).await?
+                }
                 None if is_writable(source_lock.path()) => source_lock.clone(),
                 None => return Ok((ledger.summary().await?, source_lock.clone())),
             };
@@ -214,9 +221,10 @@ impl ResultsWriter<'_> {
     async fn copy(
         self,
         run: &RunDirectory,
-        destination: &RunDirOwner,
+        destination: &Destination<'_>,
     ) -> Result<ResultFiles, Error> {
         let summary = RunResults::in_directory(run.path().to_owned())?.summary;
+        let destination = &destination.lock(&summary, self.notices).await?;
         clear_checksums_and_error_marker(destination);
         let is_visible =
             |name: &PathBuf| !name.iter().any(|part| part.as_encoded_bytes().starts_with(b"."));

@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Write};
 use std::path::{Path, PathBuf};
 
+use multibeam_files::OutputDir;
 use multibeam_reader::plugins::read_plugin_records;
 use multibeam_results::export::ExportMetadata;
 use multibeam_results::export::sonobuoy::{
@@ -18,7 +19,7 @@ use super::plugins::{plugin_result_items, pod_error_path};
 use crate::addons::snapshot;
 use crate::results::runs::read::RunResults;
 use crate::support::error::Error;
-use crate::support::files::write_creating_dirs;
+use crate::support::files::{private_temp_dir, write_creating_dirs, write_error};
 
 /// The plugin with which Sonobuoy collects the systemd journals of nodes.
 const JOURNAL_PLUGIN: &str = "systemd-logs";
@@ -70,8 +71,16 @@ pub fn write_sonobuoy_archive(
     all_plugin_names.extend(user_plugin_names.iter().map(String::as_str));
     all_plugin_names.extend((!journals.is_empty()).then_some(JOURNAL_PLUGIN));
 
-    let path = output_dir.join(format!("{}.tar.gz", target.dir));
-    write_creating_dirs(&path, |out| {
+    let file_name = format!("{}.tar.gz", target.dir);
+    let path = output_dir.join(&file_name);
+    let is_among_results = std::path::absolute(output_dir)
+        .ok()
+        .zip(std::path::absolute(&results.directory).ok())
+        .is_some_and(|(output_dir, run_dir)| output_dir.starts_with(run_dir));
+    fs::create_dir_all(output_dir).map_err(|error| write_error(output_dir, error))?;
+    let staging = (!is_among_results).then(|| private_temp_dir(output_dir)).transpose()?;
+    let staged = staging.as_ref().map(|staging| staging.path().join(&file_name));
+    write_creating_dirs(staged.as_ref().unwrap_or(&path), |out| {
         let has_health =
             first_snapshot.is_some_and(|directory| directory.join(CLUSTER_HEALTH_PATH).is_file());
         let mut tarball = Tarball::begin(metadata, &all_plugin_names, has_health, out)?;
@@ -95,6 +104,9 @@ pub fn write_sonobuoy_archive(
         }
         tarball.archive.end()
     })?;
+    if let Some(staged) = staged {
+        OutputDir::for_run(output_dir, &results.summary.run).move_in(file_name, &staged)?;
+    }
     Ok(path)
 }
 

@@ -93,7 +93,7 @@ pub(super) fn samples(scratch: &Scratch) -> Vec<Sample> {
     }
     for (from, to) in [("conformance", "sonobuoy"), ("conformance-failed", "sonobuoy-failed")] {
         run(&[], &format!("export --format sonobuoy --results {from} --to exported"), 0);
-        sh(&format!("mkdir {to}; tar -xzf exported/t.tar.gz -C {to}"));
+        sh(&format!("mkdir {to}; tar -xzf exported/t.tar.gz -C {to}; rm -r exported"));
         // The suite of these tests has its own list of required tests.
         sh(&format!("cp {from}/*/t/conformance.yaml {to}/plugins/e2e/results/global"));
     }

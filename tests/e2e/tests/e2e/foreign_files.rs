@@ -1,0 +1,134 @@
+//! Commands replace and delete only what Multibeam has written, and only while that is unchanged.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use multibeam_e2e::{Program, Scratch, suites};
+
+use crate::support::generated::{GeneratedSuite, check_after, it, marked};
+use crate::support::vendor::{Build, Vendor};
+
+/// All files below a directory.
+fn files(directory: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    paths.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
+}
+
+/// Writes a file of the user.
+fn plant(planted: &mut BTreeMap<PathBuf, String>, path: PathBuf) {
+    let text = format!("the user's own {}\n", path.display());
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    fs::write(&path, &text).unwrap();
+    planted.insert(path, text);
+}
+
+#[track_caller]
+fn assert_unchanged(planted: &BTreeMap<PathBuf, String>, after: &str) {
+    for (path, text) in planted {
+        assert_eq!(fs::read_to_string(path).ok().as_ref(), Some(text), "{path:?} after {after}");
+    }
+}
+
+#[test]
+fn slow_foreign_files_in_every_output_directory_stay_unchanged() {
+    let vendor = Vendor::new();
+    let (scratch, root) = (&vendor.0, vendor.0.path());
+    let file = vendor.file(&[("metal", &Build::new(37, 1, ""))]);
+    let run = vendor.run(&file, &[]).1.run();
+    let kubeconfig = "current-context: c\ncontexts: [{name: c, context: {cluster: east, user: me}}]\n\
+        clusters: [{name: east, cluster: {server: 'https://east.invalid'}}]\nusers: [{name: me, user: {}}]";
+    scratch.write("east.yaml", kubeconfig);
+    let _ =
+        scratch.run(["run", "-f", "run.yaml", "--shard", "1/1", "--results", "shards"]).expect(0);
+
+    // Each command writes to OUT. True if the names that it writes there are its own choice, and not those of a run.
+    for (number, (line, chooses_names)) in [
+        ("run -f run.yaml --results OUT".to_owned(), false),
+        ("run -f run.yaml --results others --report-dir OUT".to_owned(), false),
+        ("merge shards --results OUT".to_owned(), false),
+        (format!("results {run} --to OUT"), true),
+        (format!("export {run} --format sonobuoy --to OUT"), true),
+        (format!("export {run} --format testgrid --to OUT"), true),
+        (format!("bundle results/{run} --latest v1.37 --archive --to OUT"), true),
+        ("deploy --kubeconfig east.yaml --image example.invalid/mb:1 --to OUT".to_owned(), true),
+        ("pki ca --dir OUT".to_owned(), true),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let write_to = |out: &str| scratch.run(line.replace("OUT", out).split(' '));
+        let (out, mut planted) = (format!("out-{number}"), BTreeMap::new());
+        let foreign =
+            ["notes.txt", "README.md", "old.tar.gz", "junit_mine.xml", ".hidden", "mine/e2e.log"];
+        foreign.iter().for_each(|name| plant(&mut planted, root.join(&out).join(name)));
+        for _ in 0..2 {
+            let _ = write_to(&out);
+            assert_unchanged(&planted, &line);
+        }
+        if !chooses_names {
+            continue;
+        }
+
+        // The user has a file of each name that the command writes.
+        let sample = format!("sample-{number}");
+        let _ = write_to(&sample).expect(0);
+        let mut written = files(&root.join(&sample));
+        // `deploy` renews the certificates of its services if they are damaged.
+        written.retain(|path| !path.parent().unwrap().ends_with("pki") || path.ends_with("ca.key"));
+        for (index, path) in written.iter().enumerate() {
+            let (out, mut planted) = (format!("clash-{number}-{index}"), BTreeMap::new());
+            plant(
+                &mut planted,
+                root.join(&out).join(path.strip_prefix(root.join(&sample)).unwrap()),
+            );
+            let _ = write_to(&out);
+            assert_unchanged(&planted, &line);
+        }
+    }
+
+    let mut planted = BTreeMap::new();
+    plant(&mut planted, root.join("mine/history.csv"));
+    let _ = scratch.run(["run", "-f", "run.yaml", "--results", "mine"]).expect(0);
+    assert_unchanged(&planted, "a run");
+}
+
+#[test]
+fn an_export_does_not_replace_that_of_another_run() {
+    let suite = GeneratedSuite::new(&[it("works", &["pass"])]);
+    suite.run_file(|file| file.target("t", &["a"]));
+    for results in ["first", "second"] {
+        suite.output(&format!("run -f run.yaml --results {results}"), 0);
+    }
+    let export = |results: &str, status| {
+        suite.output(&format!("export --format sonobuoy --results {results} --to out"), status)
+    };
+    let archive = || fs::read(suite.scratch.path().join("out/t.tar.gz")).unwrap();
+    export("first", 0);
+    export("first", 0);
+    let first = archive();
+    assert!(export("second", 3).contains("out/t.tar.gz has the results of run "));
+    assert!(archive() == first);
+}
+
+#[test]
+fn discovery_leaves_the_report_of_a_suite_alone() {
+    let suite =
+        GeneratedSuite::new(&[it("works", &["pass"]), marked("Writes", check_after("", "pass"))]);
+    suite.scratch.write("own.txt", "of the last run");
+    suite.output("list --suite ./s.test", 0);
+    assert_eq!(suite.read("own.txt"), "of the last run");
+}
+
+#[test]
+fn slow_a_ginkgo_whose_reporting_nodes_would_run_in_discovery_is_refused() {
+    let scratch = Scratch::new();
+    let report = scratch.write("report.txt", "succeeded: false");
+    for command in ["list", "plan", "run"] {
+        let mut command = scratch.multibeam([command, "--suite"]);
+        command.arg(suites::built("old", "old.test")).env("OLD_REPORT", &report);
+        let stderr = Program::start(command).wait().expect(3).stderr;
+        assert!(stderr.contains("expected a suite built with Ginkgo 2.15 or newer"), "{stderr}");
+        assert_eq!(fs::read_to_string(&report).unwrap(), "succeeded: false");
+    }
+}
