@@ -114,12 +114,13 @@ runs:
         merge-multiple: true
         path: ${{ steps.setup.outputs.home }}
 
+    # Only the subdirectory `multibeam` is cached: credential plugins keep their tokens beside it.
     - name: Restore the suite
       id: suite
       if: inputs.command == 'run'
       uses: actions/cache/restore@v6
       with:
-        path: ${{ runner.temp }}/multibeam-cache
+        path: ${{ runner.temp }}/multibeam-cache/multibeam
         key: ${{ steps.setup.outputs.suite-key }}
         restore-keys: ${{ steps.setup.outputs.suite-key }}
 
@@ -206,7 +207,7 @@ runs:
         !endsWith(steps.suite.outputs.cache-matched-key, steps.results.outputs.suites)
       uses: actions/cache/save@v6
       with:
-        path: ${{ runner.temp }}/multibeam-cache
+        path: ${{ runner.temp }}/multibeam-cache/multibeam
         key: ${{ steps.setup.outputs.suite-key }}${{ steps.results.outputs.suites }}
     - name: Save the durations for the next night
       if: always() && inputs.command == 'merge' && steps.results.outputs.verdict != ''

@@ -23,7 +23,8 @@ durations:
 test:
   stage: test
   parallel: 4
-  cache: {key: suite, paths: [cache]}
+  # Not all of `cache`: credential plugins keep their tokens there too.
+  cache: {key: multibeam-suite, paths: [cache/multibeam]}
   script:
     - |
       kind create cluster --name "job-$CI_JOB_ID" --kubeconfig kubeconfig --wait 5m --config - <<EOF

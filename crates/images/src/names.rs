@@ -1,5 +1,6 @@
 //! Parses image references, and maps them to their names in a mirror.
 
+use multibeam_text::ShownUrl;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
@@ -52,7 +53,11 @@ pub(crate) fn parse_image(text: &str) -> Result<Reference, ImageError> {
 
 /// Validates a registry host with an optional path.
 pub(crate) fn parse_registry(text: &str) -> Result<String, ImageError> {
-    let invalid = |hint: String| ImageError::Place { text: text.to_owned(), hint };
+    let shown = ShownUrl::new(text).to_string();
+    let invalid = |hint: String| ImageError::Place { text: shown.clone(), hint };
+    if text.contains(['@', '?']) {
+        return Err(invalid("give its credentials to `docker login`".to_owned()));
+    }
     let trimmed = text.trim_end_matches('/');
     for scheme in ["https://", "http://"] {
         if let Some(rest) = trimmed.strip_prefix(scheme) {

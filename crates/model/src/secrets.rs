@@ -6,13 +6,16 @@
 
 mod escapes;
 mod forms;
+mod inherited;
 mod mask;
 mod object;
 mod redactor;
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 pub use self::forms::json_forms;
+pub use self::inherited::InheritedSecrets;
 pub use self::redactor::Redactor;
 pub use crate::compat::secrets_names::*;
 use crate::run::SuiteSpec;
@@ -133,6 +136,15 @@ fn has_secret_name(name: &str, value: &str) -> bool {
         |word: &&str| SECRET_WORDS.contains(word) || (word.ends_with("pass") && *word != "bypass");
     SECRET_SUBSTRINGS.iter().any(|part| joined.contains(part))
         || (!is_path && words.iter().any(is_secret_word))
+}
+
+/// Whether a name that suggests a secret leaves no doubt, as `DB_PASSWORD` does, and `CACHE_KEY` does not.
+fn names_a_secret(name: &str) -> bool {
+    let name = split_name_into_words(name).concat();
+    let endings =
+        ["token", "secret", "pass", "pwd", "apikey", "accesskey", "privatekey", "secretkey"];
+    ["password", "passwd", "passphrase"].iter().any(|word| name.contains(word))
+        || endings.iter().any(|ending| name.ends_with(ending))
 }
 
 /// The words of `api-key`, `API_KEY`, or `apiKey`, in lower case.
@@ -271,13 +283,22 @@ pub fn mask_line(line: &str) -> Cow<'_, str> {
     })
 }
 
+/// Replaces each secret in the arguments and variables of a suite. `replace` gets the name and the value.
+pub fn replace_secrets(
+    args: &mut [String],
+    env: &mut BTreeMap<String, String>,
+    mut replace: impl FnMut(&str, &str) -> String,
+) {
+    replace_secrets_in_arguments(args, &mut replace);
+    for (name, value) in env.iter_mut().filter(|(name, value)| is_secret(name, value)) {
+        *value = replace(name, value);
+    }
+}
+
 impl SuiteSpec {
-    /// Replaces each secret in its arguments and environment. `replace` gets the name and the value.
-    pub fn replace_secrets(&mut self, mut replace: impl FnMut(&str, &str) -> String) {
-        replace_secrets_in_arguments(&mut self.args, &mut replace);
-        for (name, value) in self.env.iter_mut().filter(|(name, value)| is_secret(name, value)) {
-            *value = replace(name, value);
-        }
+    /// Applies [`replace_secrets`] to this suite.
+    pub fn replace_secrets(&mut self, replace: impl FnMut(&str, &str) -> String) {
+        replace_secrets(&mut self.args, &mut self.env, replace);
     }
 }
 

@@ -44,6 +44,22 @@ impl MaskedValues {
         has_new
     }
 
+    /// Scans a line of a JSON report as Ginkgo indents it, with one key on each line.
+    pub fn read_json_line(&mut self, line: &[u8]) {
+        if may_have_command(line) {
+            self.read_report(&[b"{", line.strip_suffix(b",").unwrap_or(line), b"}"].concat());
+        }
+    }
+
+    /// Scans the output in a JUnit file of Ginkgo, which has each piece of output on one line.
+    pub fn read_junit_line(&mut self, line: &[u8]) {
+        if may_have_command(line) {
+            for text in String::from_utf8_lossy(line).split(['<', '>']) {
+                self.read_text(quick_xml::escape::unescape(text).unwrap_or(text.into()).as_bytes());
+            }
+        }
+    }
+
     /// The values.
     #[must_use]
     pub fn values(&self) -> &[String] {

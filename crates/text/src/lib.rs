@@ -6,6 +6,7 @@
 //! | [`width()`], [`fit_to_width`], [`pad`], [`shorten`], [`truncate_to_bytes`] | measuring and shortening |
 //! | [`count`], [`plural`], [`join_with_and`], [`format_byte_size`] | numbers and lists in sentences |
 //! | [`format_error_chain`] | an error in one line |
+//! | [`ShownUrl`] | a URL without its credentials |
 //! | [`Table`] | aligned columns |
 //! | [`junit`] | Multibeam's own findings, for CI systems |
 //! | [`ci`] | escaping the workflow commands of CI runners |
@@ -27,6 +28,7 @@ pub mod release;
 mod safe;
 pub mod shell;
 mod table;
+mod url;
 #[doc(hidden)]
 pub mod version;
 mod width;
@@ -37,6 +39,7 @@ pub use safe::{
     escape_unprintable, escaped, is_unsafe, sanitize_line, sanitize_lines, without_colours,
 };
 pub use table::{Column, Table};
+pub use url::ShownUrl;
 pub use width::{fit_middle, fit_to_width, pad, shorten, truncate_to_bytes, width};
 pub use words::{count, format_byte_size, join_with_and, plural};
 

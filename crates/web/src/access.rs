@@ -56,6 +56,18 @@ impl AuthMethod {
         }
     }
 
+    /// The prefix as it is printed. A token that the user has chosen outlasts this process, so it stays out of logs.
+    pub(super) fn shown_path_prefix(&self) -> String {
+        match self {
+            Self::Token(token)
+                if std::env::var_os(TOKEN_ENV).is_some_and(|chosen| chosen == **token) =>
+            {
+                format!("/${TOKEN_ENV}")
+            }
+            _ => self.path_prefix(),
+        }
+    }
+
     /// Authenticates a request. Returns its sender, or the reason for rejecting it.
     pub(super) fn authenticate<B>(
         &self,

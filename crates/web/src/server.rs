@@ -70,7 +70,7 @@ impl WebServer {
         source.notices.info(format_args!(
             "web UI: {}{}/",
             server_url(address, &security),
-            auth.path_prefix()
+            auth.shown_path_prefix()
         ));
         let website =
             Website::new(source, auth.path_prefix(), known_failures_file, spawner.drain_signal());

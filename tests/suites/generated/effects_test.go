@@ -233,6 +233,8 @@ func act(ctx SpecContext, does string, id int) {
 		request()
 	case "print":
 		GinkgoWriter.Println(value)
+	case "tell":
+		GinkgoWriter.Println(os.Getenv("GENERATED_TOLD"))
 	case "step":
 		By(value)
 	case "meet":

@@ -1,17 +1,17 @@
-//! Finds secrets in a suite's arguments, and redacts them from its console output and reports. Also escapes text in the
-//! output that a CI runner would execute as a command, such as `::add-path::`.
+//! Finds secrets in a suite's arguments and variables, and redacts them from its console output and reports. Also
+//! escapes text in the output that a CI runner would execute as a command, such as `::add-path::`.
 
 use std::borrow::Cow;
 use std::fs::File;
-use std::io;
+use std::io::{self, BufRead as _, BufReader};
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
 use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_model::secrets::Redactor;
-use multibeam_redact::{MaskedValues, SecretCleaner};
+use multibeam_redact::{INHERITED_SECRETS, MaskedValues, SecretCleaner};
 use multibeam_runner::Error;
-use multibeam_runner::files::write_creating_dirs;
+use multibeam_runner::files::{write_creating_dirs, write_error};
 use multibeam_text::ci::escape_ci_commands;
 use multibeam_text::without_colours;
 
@@ -30,29 +30,28 @@ pub(super) struct OutputFilter {
     pub(super) redactor: Redactor,
     has_github_output: bool,
     removes_colours: bool,
-    /// The values that the suite has asked CI to mask. The CI runner masks them on the console. Shared between clones.
-    ci_masks: Arc<Mutex<MaskedValues>>,
 }
 
 impl OutputFilter {
     pub(super) fn new(suite: &SuiteInvocation<'_>) -> Self {
         let has_github_output = suite.has_switch(&["ginkgo.github-output"]);
         Self {
-            redactor: Redactor::from_arguments(&suite.args),
+            redactor: Redactor::from_arguments(&suite.args).with_secrets(&INHERITED_SECRETS.all()),
             has_github_output,
             removes_colours: has_no_color_variable(),
-            ci_masks: Arc::default(),
         }
     }
 
-    pub(super) fn ci_masks(&self) -> MutexGuard<'_, MaskedValues> {
-        self.ci_masks.lock().unwrap_or_else(PoisonError::into_inner)
+    /// The values that suites have asked CI to mask. The CI runner masks them on the console, for the rest of the job.
+    pub(super) fn ci_masks(&self) -> MutexGuard<'static, MaskedValues> {
+        static MASKS: LazyLock<Mutex<MaskedValues>> = LazyLock::new(Mutex::default);
+        MASKS.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Redacts the values that the suite asked CI to mask from an HTML report. Within markup, a value that is an
     /// ordinary word is kept, because it may be a tag or class name.
     pub(super) fn redact_html(&self, html: String) -> String {
-        let redactor = Redactor::default().with_declared_secrets(self.ci_masks().values());
+        let redactor = Redactor::of_values(self.ci_masks().values().to_vec());
         let cleaner = SecretCleaner::new(&redactor);
         let clean = |piece: &str| match piece.split_at(piece.find('<').unwrap_or(piece.len())) {
             (_, "</style>" | "</script>") => cleaner.redact_file_name(piece),
@@ -84,26 +83,38 @@ impl OutputFilter {
         rest.map_or(0, |rest| line.len() - rest.len())
     }
 
-    /// Redacts secrets from the report files that the suite's arguments name.
+    /// Redacts secrets and masked values from the report files that the suite's arguments name.
     pub(super) fn redact_reports(&self, suite: &SuiteInvocation<'_>) -> Result<(), Error> {
-        for name in take_flag_values(&mut suite.args.clone(), &GINKGO_ONLY_REPORT_FLAGS) {
-            self.redact_file(&suite.package.directory.join(name), "txt")?;
+        let others = take_flag_values(&mut suite.args.clone(), &GINKGO_ONLY_REPORT_FLAGS);
+        let others = others.into_iter().map(|name| ("txt", suite.package.directory.join(name)));
+        let reports =
+            suite.report_paths().into_iter().map(|(format, path)| (format.extension(), path));
+        let files = Vec::from_iter(reports.chain(others).filter(|(_, path)| path.is_file()));
+        // The console does not show what passed specs have written to `GinkgoWriter`.
+        for (extension, path) in &files {
+            self.read_masks(path, extension).map_err(|error| write_error(path, error))?;
         }
-        let reports = suite.report_paths();
-        reports.iter().try_for_each(|(format, path)| self.redact_file(path, format.extension()))
+        let redactor = self.redactor.with_secrets(self.ci_masks().values());
+        let cleaner = SecretCleaner::new(&redactor);
+        files.iter().filter(|_| !cleaner.has_no_secrets()).try_for_each(|(extension, path)| {
+            write_creating_dirs(path, |out| {
+                let copied =
+                    cleaner.copy_file(&format!("report.{extension}"), File::open(path)?, out)?;
+                Ok(copied.map_err(io::Error::other)?)
+            })
+        })
     }
 
-    /// Redacts secrets from one file. `extension` names its format.
-    fn redact_file(&self, path: &Path, extension: &str) -> Result<(), Error> {
-        let cleaner = SecretCleaner::new(&self.redactor);
-        if cleaner.has_no_secrets() || !path.is_file() {
-            return Ok(());
+    /// Ginkgo writes each piece of output on one line of a report.
+    fn read_masks(&self, path: &Path, extension: &str) -> io::Result<()> {
+        for line in BufReader::new(File::open(path)?).split(b'\n') {
+            match extension {
+                "json" => self.ci_masks().read_json_line(&line?),
+                "xml" => self.ci_masks().read_junit_line(&line?),
+                _ => {}
+            }
         }
-        write_creating_dirs(path, |out| {
-            let copied =
-                cleaner.copy_file(&format!("report.{extension}"), File::open(path)?, out)?;
-            Ok(copied.map_err(io::Error::other)?)
-        })
+        Ok(())
     }
 }
 

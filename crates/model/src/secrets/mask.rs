@@ -35,8 +35,8 @@ pub fn mask_text(text: &str) -> String {
 /// `inputs` are the values that were passed to the program, which are masked too.
 #[must_use]
 pub fn mask_error<'a>(text: &str, inputs: impl IntoIterator<Item = &'a str>) -> String {
-    let inputs = inputs.into_iter().map(str::to_owned).collect();
-    let text = without_pem(&Redactor::with_min_len(inputs, MIN_INPUT_LEN).redact(text));
+    let inputs = inputs.into_iter().filter(|input| input.len() >= MIN_INPUT_LEN);
+    let text = without_pem(&Redactor::of_values(inputs.map(str::to_owned).collect()).redact(text));
     let ends_word = |letter: char| !letter.is_ascii_alphanumeric() && !"_-+=.~".contains(letter);
     // A JSON web token starts with `{"` in Base64, and can be short.
     let is_jwt = |word: &str| word.starts_with("eyJ") && word.len() >= 12;

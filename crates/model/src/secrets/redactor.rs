@@ -1,23 +1,25 @@
 //! Finds and redacts known secrets in text, even if they are escaped or encoded.
 
 use std::borrow::Cow;
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
 use aho_corasick::{AhoCorasick, AhoCorasickKind};
 
-use super::REDACTED;
 use super::escapes::{ESCAPES, UnescapedText};
 use super::forms::{could_occur_by_chance, encoded_forms, secret_parts};
+use super::{REDACTED, names_a_secret};
 use crate::run::SuiteSpec;
 
-/// The minimum length of a secret that is searched for in texts: shorter ones would be found by chance.
-const MIN_SECRET_LEN: usize = 8;
+/// The minimum length of a secret that is searched for: shorter ones cannot be told from other text.
+const MIN_SECRET_LEN: usize = 4;
 
-/// The minimum length of a value that a suite explicitly declares as a secret.
-const MIN_DECLARED_SECRET_LEN: usize = 4;
+/// The length from which random bytes are not expected to contain a pattern by chance.
+const MIN_UNIQUE_LEN: usize = 6;
+
+/// The length from which a word or a number is not expected within another, and an encoded form not within a text.
+const MIN_EMBEDDED_LEN: usize = 8;
 
 /// How many nested layers of escapes are decoded, as for a URL in JSON in a quoted string.
 const MAX_ESCAPE_DEPTH: u8 = 3;
@@ -33,9 +35,18 @@ pub struct Redactor {
 /// supported encoding.
 struct Patterns {
     automaton: AhoCorasick,
-    /// For each pattern, whether it is an ordinary word, number, date, or path. [`RedactionContext::Name`] ignores such
-    /// patterns.
-    is_ordinary: Vec<bool>,
+    kinds: Vec<PatternKind>,
+}
+
+/// Where a match of a pattern counts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PatternKind {
+    /// Everywhere.
+    Unique,
+    /// In free text. It is a word, a number, a date, or a path, or very short.
+    Ordinary,
+    /// In free text, unless it is part of a longer word or number.
+    ShortWord,
 }
 
 /// The kind of text that is searched.
@@ -54,42 +65,33 @@ impl Redactor {
     #[must_use]
     pub fn of(suite: &SuiteSpec) -> Self {
         let mut secrets = Vec::new();
-        suite.clone().replace_secrets(|_, value| {
-            secrets.push(value.to_owned());
-            String::new()
-        });
+        suite.clone().replace_secrets(|name, value| collect_setting(&mut secrets, name, value));
         Self::of_values(secrets)
     }
 
-    /// A redactor for the secrets in the arguments of a suite.
+    /// A redactor for the secrets in the arguments of a program.
     #[doc(hidden)]
     #[must_use]
     pub fn from_arguments(args: &[String]) -> Self {
         let mut secrets = Vec::new();
-        super::replace_secrets_in_arguments(&mut args.to_vec(), &mut |_, value: &str| {
-            secrets.push(value.to_owned());
-            String::new()
+        super::replace_secrets_in_arguments(&mut args.to_vec(), &mut |name: &str, value: &str| {
+            collect_setting(&mut secrets, name, value)
         });
         Self::of_values(secrets)
     }
 
     /// A redactor for these secrets.
     #[must_use]
-    pub fn of_values(secrets: Vec<String>) -> Self {
-        Self::with_min_len(secrets, MIN_SECRET_LEN)
+    pub fn of_values(mut secrets: Vec<String>) -> Self {
+        secrets.retain(|secret| secret.len() >= MIN_SECRET_LEN);
+        Self { patterns: Patterns::new(all_forms(&secrets)), secrets }
     }
 
-    pub(super) fn with_min_len(mut secrets: Vec<String>, min_len: usize) -> Self {
-        secrets.retain(|secret| secret.len() >= min_len);
-        secrets.sort_by_key(|secret| Reverse(secret.len()));
-        let patterns = Patterns::new(all_forms(&secrets, min_len));
-        Self { secrets, patterns }
-    }
-
-    /// This redactor without the secrets for which `is_public` returns true.
+    /// This redactor without the short words for which `is_public` returns true. A password such as `test` is in the
+    /// names of specs anyway, and redacting it would garble every line.
     #[must_use]
-    pub fn except(mut self, is_public: impl Fn(&str) -> bool) -> Self {
-        self.secrets.retain(|secret| !is_public(secret));
+    pub fn except_words(mut self, is_public: impl Fn(&str) -> bool) -> Self {
+        self.secrets.retain(|secret| !(is_short_word(secret) && is_public(secret)));
         Self::of_values(self.secrets)
     }
 
@@ -98,20 +100,6 @@ impl Redactor {
     #[must_use]
     pub fn with_secrets(&self, more: &[String]) -> Self {
         Self::of_values([&self.secrets, more].concat())
-    }
-
-    /// This redactor with additional values that were explicitly declared as secrets. A lower minimum length applies to
-    /// these values.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_declared_secrets(&self, declared: &[String]) -> Self {
-        let mut secrets = [&self.secrets, declared].concat();
-        secrets
-            .retain(|secret| secret.len() >= MIN_DECLARED_SECRET_LEN && !REDACTED.contains(secret));
-        let mut search_patterns = all_forms(&secrets, MIN_SECRET_LEN);
-        let short = secrets.iter().filter(|secret| secret.len() < MIN_SECRET_LEN);
-        search_patterns.extend(short.map(|secret| (secret.clone(), true)));
-        Self { secrets, patterns: Patterns::new(search_patterns) }
     }
 
     /// The secrets that the redactor looks for.
@@ -160,17 +148,56 @@ impl std::fmt::Debug for Redactor {
     }
 }
 
-/// Builds the search patterns for the secrets. Each pattern maps to its [`Patterns::is_ordinary`] flag.
-fn all_forms(secrets: &[String], min_len: usize) -> BTreeMap<String, bool> {
+/// Adds the value of a flag or variable that looks like a secret, unless it is a setting such as `AUTH=basic`.
+fn collect_setting(secrets: &mut Vec<String>, name: &str, value: &str) -> String {
+    if !is_short_word(value) || names_a_secret(name) {
+        secrets.push(value.to_owned());
+    }
+    String::new()
+}
+
+fn is_short_word(text: &str) -> bool {
+    text.len() < MIN_EMBEDDED_LEN && could_occur_by_chance(text)
+}
+
+/// Builds the search patterns for the secrets.
+fn all_forms(secrets: &[String]) -> BTreeMap<String, PatternKind> {
     let mut patterns = BTreeMap::new();
-    let parts = secrets.iter().flat_map(|secret| secret_parts(secret));
-    for part in parts.filter(|part| part.len() >= min_len && !REDACTED.contains(part)) {
-        for form in encoded_forms(&part) {
-            patterns.entry(form).or_insert(false);
+    let parts = secrets.iter().flat_map(|secret| {
+        // A short line or word of a longer secret is rarely what is secret about it.
+        let is_filler =
+            |part: &str| is_short_word(part) || part.len() < MIN_EMBEDDED_LEN && part.contains(' ');
+        secret_parts(secret)
+            .into_iter()
+            .filter(move |part| part == secret.trim() || !is_filler(part))
+    });
+    for part in parts.filter(|part| part.len() >= MIN_SECRET_LEN && !REDACTED.contains(part)) {
+        for form in encoded_forms(&part).into_iter().filter(|form| form.len() >= MIN_EMBEDDED_LEN) {
+            patterns.entry(form).or_insert(PatternKind::Unique);
         }
-        patterns.insert(part.clone(), could_occur_by_chance(&part));
+        let kind = if is_short_word(&part) {
+            PatternKind::ShortWord
+        } else if part.len() < MIN_UNIQUE_LEN || could_occur_by_chance(&part) {
+            PatternKind::Ordinary
+        } else {
+            PatternKind::Unique
+        };
+        patterns.insert(part, kind);
     }
     patterns
+}
+
+/// Whether the letters or digits at the ends of `range` do not continue beyond it.
+fn is_whole_word(text: &[u8], Range { start, end }: Range<usize>) -> bool {
+    let continues = |edge: u8, next: Option<&u8>| {
+        next.is_some_and(|next| {
+            edge.is_ascii_alphabetic() && next.is_ascii_alphabetic()
+                || edge.is_ascii_digit() && next.is_ascii_digit()
+        })
+    };
+    let follows_colour_code = matches!(text[..start], [.., b'0'..=b'9' | b'[', b'm']);
+    (follows_colour_code || !continues(text[start], text[..start].last()))
+        && !continues(text[end - 1], text.get(end))
 }
 
 /// Adds a range, or extends the last one if they overlap.
@@ -184,13 +211,13 @@ fn push_or_merge(ranges: &mut Vec<Range<usize>>, new: Range<usize>) {
 // === impl Patterns ===
 
 impl Patterns {
-    fn new(patterns: BTreeMap<String, bool>) -> Option<Arc<Self>> {
+    fn new(patterns: BTreeMap<String, PatternKind>) -> Option<Arc<Self>> {
         (!patterns.is_empty()).then(|| {
             // A DFA would be faster, but would take megabytes for a single private key.
             let kind = Some(AhoCorasickKind::ContiguousNFA);
             let automaton = AhoCorasick::builder().kind(kind).build(patterns.keys());
             let automaton = automaton.expect("secrets are far smaller than the automaton's limit");
-            Arc::new(Self { automaton, is_ordinary: patterns.into_values().collect() })
+            Arc::new(Self { automaton, kinds: patterns.into_values().collect() })
         })
     }
 
@@ -229,7 +256,13 @@ impl Patterns {
         on_match: &mut dyn FnMut(Range<usize>),
     ) {
         for hit in self.automaton.find_overlapping_iter(text) {
-            if context == RedactionContext::Text || !self.is_ordinary[hit.pattern().as_usize()] {
+            let is_text = context == RedactionContext::Text;
+            let counts = match self.kinds[hit.pattern().as_usize()] {
+                PatternKind::Unique => true,
+                PatternKind::Ordinary => is_text,
+                PatternKind::ShortWord => is_text && is_whole_word(text, hit.range()),
+            };
+            if counts {
                 on_match(hit.range());
             }
         }

@@ -42,7 +42,8 @@ fn an_archive_is_left_out_only_if_it_has_a_secret() {
             [gzip(&tar), zstd::encode_all(&*tar, 1).unwrap(), [gzip(b"a"), gzip(&text)].concat()];
         let nested = self::zip("inner.tgz", &compressed[0]);
         let [tgz, zstd, multi_member_gzip] = compressed;
-        let with_names = [tar, zip, tgz, zstd, nested].into_iter();
+        let after_skippable_frame = [&b"\x50\x2a\x4d\x18\x01\0\0\0x"[..], &zstd].concat();
+        let with_names = [tar, zip, tgz, zstd, after_skippable_frame, nested].into_iter();
         for archive in with_names.chain((name == "a.log").then_some(multi_member_gzip)) {
             match clean(&["postgres", "hunter22"], "a.txt", &archive) {
                 Ok(copy) => assert!(!has_secret && copy == archive, "{name}"),

@@ -43,6 +43,18 @@ pub(crate) fn decrypt_text(stored: &str) -> Result<String, Error> {
     )
 }
 
+/// A text in which each secret is decrypted that this user's key fits.
+pub(crate) fn decrypt_within(text: &str) -> String {
+    let (key, mut parts) = (existing_key(), text.split(ENCRYPTED_PREFIX));
+    let start = parts.next().unwrap_or_default().to_owned();
+    parts.fold(start, |text, part| {
+        let rest = part.trim_start_matches(|c: char| c.is_ascii_hexdigit());
+        let ciphertext = &part[..part.len() - rest.len()];
+        let secret = key.as_ref().and_then(|key| key.decrypt(ciphertext));
+        text + secret.as_deref().unwrap_or(ciphertext) + rest
+    })
+}
+
 fn load_or_create_key(notices: &Notices) -> Key {
     let load = |file: io::Result<PathBuf>| Key::read_or_create(&file?);
     let key = load(key_file()).or_else(|error| load(temporary_key_file()).or(Err(error)));

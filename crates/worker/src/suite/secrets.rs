@@ -1,5 +1,6 @@
-//! Tracks the secrets to redact from a suite's output: those in its arguments and environment, the credentials of its
-//! cluster, and masks, which are values that the suite asks a CI runner to hide.
+//! Tracks the secrets to redact from a suite's output: those in its arguments and in its own and inherited
+//! variables, the credentials of its cluster, and masks, which are values that the suite asks a CI runner to
+//! hide.
 
 use std::borrow::Cow;
 use std::fs::File;
@@ -56,8 +57,7 @@ impl SecretTracker {
             *credentials = renewed;
             *redactor = None;
         }
-        let build =
-            || self.suite_redactor.with_secrets(credentials).with_declared_secrets(masks.values());
+        let build = || self.suite_redactor.with_secrets(&[credentials, masks.values()].concat());
         redactor.get_or_insert_with(build).clone()
     }
 

@@ -7,10 +7,12 @@ use std::process::Command;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use multibeam_e2e::{Program, ProgramOutput, RunFile, Scratch, suites, wait_for, zoo};
+use multibeam_fixtures::ClosedPort;
 use nix::sys::signal::Signal;
 use serde_json::json;
 
 use crate::support::collector::Collector;
+use crate::support::generated::{GeneratedSuite, it};
 use crate::support::lab::{Lab, mode, target};
 use crate::support::processes;
 use crate::support::redaction::{HARMLESS, Plan, PlannedOutput, Spec};
@@ -140,6 +142,124 @@ fn slow_planted_secrets_are_nowhere() {
             text.split("\\n").find(|line| secrets.iter().any(|secret| line.contains(secret)));
         assert_eq!(line, None);
     }
+}
+
+/// A suite that prints its environment, its arguments, its kubeconfig, and the registry's logins, and then fails.
+fn telling_suite(suite: &GeneratedSuite) -> PathBuf {
+    let script = format!(
+        r#"#!/bin/sh
+told="$(env | grep -e Ses -e SSH_; echo "$@"; cat "$KUBECONFIG"; echo ::add-mask::{SECRET_MARKER}-mask)"
+for word; do
+  shift
+  case $word in *docker-config-file=*) told="$told $(cat "${{word#*=}}")" ;; *Ses*) ;; *) set -- "$@" "$word" ;; esac
+done
+GENERATED_TOLD="$told" exec {own}/s.test "$@"
+"#,
+        own = suite.scratch.path().display()
+    );
+    let source = suite.scratch.write("suite.sh", &script);
+    fs::set_permissions(&source, fs::Permissions::from_mode(0o755)).unwrap();
+    multibeam_e2e::copy_program(&source, &source.with_extension("test"));
+    source.with_extension("test")
+}
+
+/// The content of a file, or of all files in an archive.
+fn unpacked(path: &Path) -> String {
+    let content = Command::new("gzip").arg("-cdf").arg(path).output().unwrap().stdout;
+    String::from_utf8_lossy(&content).into_owned()
+}
+
+#[test]
+fn slow_no_command_writes_a_secret_from_any_source() {
+    const SOCKET: &str = "/tmp/ssh-XXXXk3Zq9/agent.4711";
+    let (lab, scratch) = (Lab::new(), Scratch::new());
+    let own = GeneratedSuite::new(&[it("tells", &["tell+fail"]), it("works", &["pass"])]);
+    let (suite, cluster) = (telling_suite(&own), lab.cluster("east"));
+    let secret = |number: u32| format!("{SECRET_MARKER}-{number}");
+    let logins = json!({"auths": {"a.invalid": {"username": "me", "password": secret(1)}}});
+    let logins = own.scratch.write("docker.json", &logins.to_string());
+    let kubeconfig = fs::read_to_string(&cluster.kubeconfig).unwrap();
+    let mut words = kubeconfig.split([' ', ',', '"', '\'', '\n', '}']);
+    let server = words.find(|word| word.starts_with("https://")).unwrap();
+    let with_server = |name, url: &str| own.scratch.write(name, &kubeconfig.replace(server, url));
+    let closed = ClosedPort::new();
+    let unreachable = [
+        with_server("query.yaml", &format!("https://{}/?token={}", closed.address(), secret(2))),
+        with_server("login.yaml", &format!("me:{}@{}", secret(3), closed.address())),
+    ];
+    let file = RunFile::new(&suite)
+        .set(&["suite", "args"], json!([format!("--api-token={}", secret(4))]))
+        .set(&["images", "dockerConfig"], logins.to_str())
+        .env("DB_PASSWORD", "Ses5")
+        .target_json(target("t", &[&cluster]));
+    let file = own.scratch.run_file("run.yaml", file);
+    own.scratch.write("product.yaml", &scratch.run(["init", "--example", "product"]).stdout);
+
+    let (file, suite, east) = (file.display(), suite.display(), cluster.kubeconfig.display());
+    let flags = format!("--suite {suite} --env API_KEY={} --kubeconfig", secret(6));
+    let mut lines = vec![
+        (1, format!("run -f {file} --results results --report-dir reports --confirm-failures")),
+        (0, "results --to copy".to_owned()),
+        (0, "report -o page.html".to_owned()),
+        (0, "logs".to_owned()),
+        (0, "status --json".to_owned()),
+        (0, "export --format sonobuoy --to sonobuoy".to_owned()),
+        (0, "export --format testgrid --to testgrid".to_owned()),
+        (0, "grid --html grid.html".to_owned()),
+        (0, "durations export -o durations.csv".to_owned()),
+        (0, format!("list --json -f {file}")),
+        (0, format!("plan {flags} {east} --save saved.yaml")),
+        (1, format!("run --json -f {file} --shard 1/1 --results shards")),
+        (1, "merge shards --results merged".to_owned()),
+        (
+            1,
+            format!(
+                "ginkgo --junit-report=junit.xml --json-report=report.json --output-dir=ginkgo {suite}"
+            ),
+        ),
+    ];
+    for kubeconfig in unreachable.iter().map(|path| path.display()) {
+        lines.extend(
+            ["doctor", "clean"].map(|name| (-1, format!("{name} --kubeconfig {kubeconfig}"))),
+        );
+        lines.push((-1, format!("run {flags} {kubeconfig} --results unreachable")));
+    }
+    let has_secret = |text: &str| {
+        ["Ses5", SECRET_MARKER, "sesame-open"].iter().any(|secret| text.contains(secret))
+    };
+    for (status, line) in lines {
+        let mut command = scratch.multibeam(line.split(' '));
+        command.envs(own.variables()).env("MULTIBEAM_LOG", "debug").env("SSH_AUTH_SOCK", SOCKET);
+        command.env("CLOUD_API_TOKEN", secret(7));
+        command.env("DATABASE", format!("postgres://me:{}@db", secret(8)));
+        command.env("KUBECONFIG", "/dev/null");
+        let output = Program::start(command).wait();
+        assert!(output.code() == status || status < 0 && output.code() > 0, "{output:?}");
+        let printed = output.stdout + &output.stderr;
+        // The CI runner hides this value, and needs the line for that.
+        let is_mask = |text: &&str| line.starts_with("ginkgo") && text.contains("::add-mask::");
+        assert_eq!(
+            printed.lines().filter(|text| !is_mask(text)).find(|text| has_secret(text)),
+            None,
+            "{line}"
+        );
+    }
+    for path in files(scratch.path()) {
+        assert_eq!(unpacked(&path).lines().find(|text| has_secret(text)), None, "{path:?}");
+    }
+    let log = scratch.results().log("t");
+    for expected in ["CLOUD_API_TOKEN=[redacted]", "DB_PASSWORD=[redacted]", SOCKET] {
+        assert!(log.contains(expected), "{expected} in {log}");
+    }
+    assert!(unpacked(&scratch.path().join("ginkgo/junit.xml")).contains("add-mask::[redacted]"));
+}
+
+#[test]
+fn a_secret_in_the_name_of_a_spec_is_refused() {
+    let secret = format!("{SECRET_MARKER}-1");
+    let suite = GeneratedSuite::new(&[it(&format!("logs in with {secret}"), &["pass"])]);
+    let refusal = suite.output(&format!("DB_PASSWORD={secret} run --suite ./s.test"), 3);
+    assert!(refusal.contains("has a secret") && !refusal.contains(&secret), "{refusal}");
 }
 
 #[test]

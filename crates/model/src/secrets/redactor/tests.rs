@@ -20,8 +20,23 @@ fn a_secret_is_found_when_it_is_escaped_or_half_masked() {
     ] {
         assert_eq!(redactor.redact(&format!("a={text} b")), "a=[redacted] b");
     }
-    let fewer = redactor.except(|secret| secret.contains("horse"));
-    assert_eq!(fewer.redact("correct horse battery"), "correct horse battery");
+}
+
+#[test]
+fn short_secrets_are_found_but_not_within_other_words() {
+    assert_eq!(redactor("xK9q").redact("axK9qa"), "a[redacted]a");
+    assert_eq!(redactor("xK9q2Lw").redact(&STANDARD.encode("xK9q2Lw")), "[redacted]");
+    assert_eq!(redactor("db://me:xK9q@db").redact("a xK9q b"), "a [redacted] b");
+    assert_eq!(redactor("4711").redact("4711 147110"), "[redacted] 147110");
+    let word = redactor("test");
+    assert_eq!(
+        word.redact("latest tests \x1b[1mtest a\\ntest"),
+        "latest tests \x1b[1m[redacted] a\\n[redacted]"
+    );
+    assert_eq!(word.except_words(|word| word == "test").redact("test"), "test");
+    assert_eq!(redactor("xK9q").except_words(|_| true).redact("xK9q"), "[redacted]");
+    let settings = ["--auth=basic", "--password=hunter"].map(str::to_owned);
+    assert_eq!(Redactor::from_arguments(&settings).redact("basic hunter"), "basic [redacted]");
 }
 
 #[test]

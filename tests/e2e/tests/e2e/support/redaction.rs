@@ -19,7 +19,7 @@ pub(crate) const HARMLESS: &str = "all well";
 const MIN_LEAK_LEN: usize = 10;
 
 /// Shorter secrets need not be redacted.
-const MIN_SECRET_LEN: usize = 8;
+const MIN_SECRET_LEN: usize = 4;
 
 /// The secrets that the suite prints and saves, and where. tests/suites/quirks/secrets_test.go reads it.
 #[derive(Debug, Default, Serialize)]
