@@ -132,7 +132,12 @@ fn identify_peer<B>(request: &http::Request<B>, plaintext: bool) -> Result<Peer,
         .and_then(|info| info.remote)
         .is_some_and(|address| address.ip().to_canonical().is_loopback());
     if plaintext && loopback {
-        return Ok(Peer::Plaintext);
+        return match tcp.and_then(|info| info.stranger.as_ref()) {
+            None => Ok(Peer::Plaintext),
+            Some(stranger) => Err(Status::permission_denied(format!(
+                "the call is refused, because {stranger} (hint: --plaintext is for one user; others need certificates)"
+            ))),
+        };
     }
     Err(Status::unauthenticated("this server requires TLS"))
 }

@@ -14,6 +14,7 @@ pub mod drain;
 pub mod endpoints;
 pub mod identity;
 pub mod limits;
+pub mod local_user;
 pub mod memory;
 pub mod metrics;
 pub mod packed;

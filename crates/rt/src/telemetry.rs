@@ -124,6 +124,7 @@ impl Telemetry {
         let exporter = match exporter(endpoint) {
             Ok(exporter) => exporter,
             Err(error) => {
+                let endpoint = multibeam_text::ShownUrl::new(endpoint);
                 let warning = format!("no traces are exported to {endpoint}: {error}");
                 return Ok((None, TelemetryGuard { provider: None, warning: Some(warning) }));
             }

@@ -16,6 +16,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use multibeam_text::ShownUrl;
 use tokio::net::TcpListener;
 use tonic::transport::{Channel, Endpoint, Server, Uri};
 
@@ -238,7 +239,7 @@ impl Security {
             Self::MutualTls(_) => "https",
             Self::Plaintext => "http",
         };
-        let bad = || TlsError::BadUrl { url: url.to_owned(), scheme };
+        let bad = || TlsError::BadUrl { url: ShownUrl::new(url).to_string(), scheme };
         let uri: Uri = url.parse().map_err(|_| bad())?;
         // Check the scheme explicitly, because tonic would also accept a `unix:` URL.
         if uri.scheme_str() != Some(scheme) {

@@ -94,7 +94,8 @@ impl AggregatorGroup {
     pub async fn add(&self, node: u64, address: &str) -> Result<(), Error> {
         if !is_member_url(address) {
             return Err(Error::input(format!(
-                "expected a URL such as https://host:7401, got {address:?}"
+                "expected a URL such as https://host:7401, got \"{}\"",
+                multibeam_text::ShownUrl::new(address)
             )));
         }
         let add = |server| async move {

@@ -9,7 +9,9 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Once};
 use std::time::Duration;
 
-use http::header::ORIGIN;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use http::header::{AUTHORIZATION, ORIGIN};
 use http::{Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use hyper::body::Incoming as Body;
@@ -17,7 +19,9 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use multibeam_coverage::events::redact_to_log_lines;
+use multibeam_rt::local_user::Stranger;
 use multibeam_rt::tls::{Incoming, Security};
+use sha2::{Digest as _, Sha256};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::JoinSet;
@@ -35,6 +39,12 @@ const MAX_CONCURRENT_REQUESTS: usize = 3;
 /// How long a list may take to arrive. API servers give up after the same time.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The variable with the password of an API server that runs as another user of this host.
+const TOKEN_ENV: &str = "MULTIBEAM_AUDIT_TOKEN";
+
+/// The minimum length of that password.
+const MIN_TOKEN_LEN: usize = 16;
+
 /// The status and message for a rejected event list. API servers log them.
 pub type Refusal = (StatusCode, String);
 
@@ -47,6 +57,11 @@ pub enum WebhookError {
         /// The listen address.
         address: SocketAddr,
     },
+    /// The password is easy to guess.
+    #[error(
+        "expected at least {MIN_TOKEN_LEN} characters in {TOKEN_ENV} (hint: `openssl rand -hex 16` generates a token)"
+    )]
+    ShortToken,
     /// The address cannot be used.
     #[error("cannot listen for audit events on {address}")]
     Bind {
@@ -80,6 +95,8 @@ pub struct AuditEventBatch {
 struct RequestHandler {
     batches: mpsc::Sender<AuditEventBatch>,
     permits: Semaphore,
+    /// The value of [`TOKEN_ENV`].
+    token: Option<String>,
     /// Only the first refusal is passed to `warn`, because API servers send a list every second.
     warning: Once,
     warn: Box<dyn Fn(&str) + Send + Sync>,
@@ -98,6 +115,10 @@ impl Webhook {
         warn: impl Fn(&str) + Send + Sync + 'static,
     ) -> Result<Self, WebhookError> {
         security.check_listen(address).map_err(|_| WebhookError::NeedsTls { address })?;
+        let token = std::env::var(TOKEN_ENV).ok().filter(|token| !token.is_empty());
+        if token.as_ref().is_some_and(|token| token.len() < MIN_TOKEN_LEN) {
+            return Err(WebhookError::ShortToken);
+        }
         let listener = bind(address).await?;
         let scheme = if security.credentials().is_some() { "https" } else { "http" };
         let url = format!("{scheme}://{}", listener.local_addr().unwrap_or(address));
@@ -105,6 +126,7 @@ impl Webhook {
         let handler = RequestHandler {
             batches: sender,
             permits: Semaphore::new(MAX_CONCURRENT_REQUESTS),
+            token,
             warning: Once::new(),
             warn: Box::new(warn),
         };
@@ -155,7 +177,9 @@ async fn serve(mut incoming: Incoming, handler: Arc<RequestHandler>) {
                 .max_concurrent_streams(16)
                 .initial_stream_window_size(64 << 10)
                 .initial_connection_window_size(2 << 20);
-            let service = service_fn(move |request| Arc::clone(&handler).respond(request));
+            let stranger = connection.stranger().cloned();
+            let service =
+                service_fn(move |request| Arc::clone(&handler).respond(request, stranger.clone()));
             if let Err(error) = server.serve_connection(TokioIo::new(connection), service).await {
                 tracing::debug!(%error, "a connection to the audit webhook broke");
             }
@@ -169,9 +193,10 @@ impl RequestHandler {
     async fn respond(
         self: Arc<Self>,
         request: Request<Body>,
+        stranger: Option<Stranger>,
     ) -> Result<Response<String>, Infallible> {
         let mut response = Response::default();
-        if let Err((status, reason)) = self.receive_events(request).await {
+        if let Err((status, reason)) = self.receive_events(request, stranger).await {
             self.warning.call_once(|| {
                 (self.warn)(&format!("the audit webhook refuses a request: {reason}"))
             });
@@ -181,8 +206,32 @@ impl RequestHandler {
         Ok(response)
     }
 
-    async fn receive_events(&self, request: Request<Body>) -> Result<(), Refusal> {
+    /// Whether a request has the token as its password. Over plain HTTP, an API server sends no credentials but those in
+    /// its URL.
+    fn has_token(&self, request: &Request<Body>) -> bool {
+        let header = request.headers().get(AUTHORIZATION);
+        let login = header
+            .and_then(|header| STANDARD.decode(header.as_bytes().strip_prefix(b"Basic ")?).ok());
+        let password =
+            login.as_ref().and_then(|login| login.splitn(2, |byte| *byte == b':').nth(1));
+        // Compare digests, so that the timing reveals nothing about the token.
+        password
+            .zip(self.token.as_ref())
+            .is_some_and(|(given, token)| Sha256::digest(given) == Sha256::digest(token))
+    }
+
+    async fn receive_events(
+        &self,
+        request: Request<Body>,
+        stranger: Option<Stranger>,
+    ) -> Result<(), Refusal> {
         let refuse = |status, reason: &str| (status, reason.to_owned());
+        if let Some(stranger) = stranger.filter(|_| !self.has_token(&request)) {
+            let hint = format!(
+                "an API server of another user needs {TOKEN_ENV}: see `multibeam coverage policy --for webhook`"
+            );
+            return Err((StatusCode::FORBIDDEN, format!("{stranger} (hint: {hint})")));
+        }
         if request.method() != Method::POST {
             return Err(refuse(
                 StatusCode::METHOD_NOT_ALLOWED,

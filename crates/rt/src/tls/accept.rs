@@ -23,6 +23,7 @@ use tonic::transport::server::Connected;
 
 use super::Credentials;
 use crate::limits;
+use crate::local_user::{Stranger, require_same_user};
 use crate::reverse::Io;
 
 /// How long to wait after a failed accept, for example when no file descriptors are left.
@@ -83,6 +84,8 @@ pub struct ConnectInfo {
     pub remote: Option<SocketAddr>,
     /// The certificates that the handshake has accepted; `None` in plain text.
     pub certificates: Option<Arc<Vec<CertificateDer<'static>>>>,
+    /// Set if a connection in plain text is neither from this process's user nor from root.
+    pub stranger: Option<Stranger>,
 }
 
 /// The open connections, including handshakes.
@@ -184,17 +187,12 @@ impl Stream for Incoming {
             };
             let (slot, close_requested) =
                 (ConnectionSlot::take(&this.open_connections), this.close_requested.clone());
-            match &this.credentials {
-                None => return Poll::Ready(Some(Connection::plain(stream, close_requested, slot))),
+            match this.credentials.clone() {
+                None => this.handshakes.spawn(Connection::plain(stream, close_requested, slot)),
                 Some(credentials) => {
-                    this.handshakes.spawn(handshake(
-                        credentials.clone(),
-                        stream,
-                        close_requested,
-                        slot,
-                    ));
+                    this.handshakes.spawn(handshake(credentials, stream, close_requested, slot))
                 }
-            }
+            };
         }
     }
 }
@@ -217,7 +215,7 @@ async fn handshake(
     let certificates = Some(Arc::new(certificates.unwrap_or_default().to_vec()));
     Ok(Connection {
         stream: Box::new(stream),
-        info: ConnectInfo { remote, certificates },
+        info: ConnectInfo { remote, certificates, stranger: None },
         trust: Some(TrustCheck { credentials, renewals }),
         close_requested: Box::pin(wait_for_close(close_requested)),
         _slot: slot,
@@ -238,19 +236,25 @@ fn is_connection_error(error: &io::Error) -> bool {
 }
 
 impl Connection {
-    fn plain(
+    async fn plain(
         stream: TcpStream,
         close_requested: watch::Receiver<bool>,
         slot: ConnectionSlot,
     ) -> io::Result<Self> {
         stream.set_nodelay(true)?;
+        let stranger = require_same_user(&stream).await.err();
         Ok(Self {
-            info: ConnectInfo { remote: stream.peer_addr().ok(), certificates: None },
+            info: ConnectInfo { remote: stream.peer_addr().ok(), certificates: None, stranger },
             stream: Box::new(stream),
             trust: None,
             close_requested: Box::pin(wait_for_close(close_requested)),
             _slot: slot,
         })
+    }
+
+    /// See [`ConnectInfo::stranger`].
+    pub fn stranger(&self) -> Option<&Stranger> {
+        self.info.stranger.as_ref()
     }
 
     /// Fails if the server has shut down, or the peer's certificate is no longer trusted.

@@ -1,8 +1,7 @@
 //! The connection of a suite process that speaks Ginkgo's default parallel protocol, Go's `net/rpc`.
 //!
 //! That protocol cannot carry a token or a process number. So a worker gives each process its own port, which accepts
-//! one client and then closes. An impostor therefore cannot go unnoticed: if it connected first, the real process could
-//! not connect, and the run would fail.
+//! one client of this user and then closes.
 
 use std::io;
 
@@ -14,7 +13,7 @@ use multibeam_ginkgo::protocol::{Answer, MessageError, ReceivedBody};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::socket::accept_with_retry;
+use super::socket::own_connections;
 use crate::blocking;
 
 /// The free space of the input buffer before each read.
@@ -32,10 +31,11 @@ pub struct RpcConnection {
 impl RpcConnection {
     /// The clients that complete Go's RPC handshake. Other connections are ignored.
     pub fn clients(listener: TcpListener) -> BoxStream<'static, TcpStream> {
-        let accepted = stream::unfold(listener, |listener| async {
-            Some((accept_with_retry(&listener).await, listener))
-        });
-        accepted.map(handshake).buffer_unordered(usize::MAX).flat_map(stream::iter).boxed()
+        own_connections(listener)
+            .map(handshake)
+            .buffer_unordered(usize::MAX)
+            .flat_map(stream::iter)
+            .boxed()
     }
 
     /// Wraps a stream from [`Self::clients`].

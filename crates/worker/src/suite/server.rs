@@ -2,8 +2,8 @@
 //!
 //! With RPC, a server has only one process (see `rpc`).
 //! With HTTP, every process has its own URL, `http://127.0.0.1:PORT/TOKEN/NUMBER`. The number is needed because `GET
-//! /counter` does not name the process. The token prevents other users of the host from posting results. The
-//! server makes no decisions: it turns requests into [`IncomingRequest`], and writes the answers.
+//! /counter` does not name the process. Only connections of this user are accepted, and the token keeps out
+//! web pages in this user's browser. The server makes no decisions: it turns requests into [`IncomingRequest`], and writes the answers.
 //!
 //! A wrong or missing answer does harm. For example, a broken connection makes process 1 start its serial
 //! specs at once. So requests that get no answer are held open. End the processes first, and then the server.
@@ -40,7 +40,7 @@ use tokio::task::JoinSet;
 
 use super::rpc::RpcConnection;
 use super::secrets::SecretTracker;
-use super::socket::accept_with_retry;
+use super::socket::own_connections;
 use crate::blocking;
 pub use crate::compat::suite_server_names::*;
 
@@ -192,17 +192,17 @@ impl Server {
             log_unknown_message_once: Once::new(),
         });
         let mut connections = JoinSet::new();
-        let mut listener = Some(self.listener);
-        if let Some((process, fields)) = self.rpc
-            && let Some(listener) = listener.take()
-        {
+        let mut accepted = if let Some((process, fields)) = self.rpc {
             let codec = Codec::new(self.body_limit, fields);
-            connections.spawn(serve_rpc(listener, codec, process, Arc::clone(&handler)));
-        }
+            connections.spawn(serve_rpc(self.listener, codec, process, Arc::clone(&handler)));
+            futures::stream::pending().boxed()
+        } else {
+            own_connections(self.listener)
+        };
         tokio::pin!(shutdown);
         loop {
             tokio::select! {
-                Some(stream) = async { Some(accept_with_retry(listener.as_ref()?).await) } => {
+                Some(stream) = accepted.next() => {
                     connections.spawn(serve_http(stream, Arc::clone(&handler)));
                 }
                 Some(ended) = connections.join_next() => {

@@ -8,6 +8,10 @@
 #   --audit-webhook-batch-max-wait=1s
 #   --audit-webhook-initial-backoff=100ms
 #
+# The API server must run as root or as Multibeam's user, and in a pod it needs the host's network. For any other user,
+# start Multibeam with a random MULTIBEAM_AUDIT_TOKEN, use http://apiserver:TOKEN@127.0.0.1:7490 below, and let only
+# that user read this file.
+#
 # If Multibeam runs on another host, open a tunnel from there:
 #   ssh -N -R 7490:127.0.0.1:7490 NODE
 # Or, for --listen, use certificates. Both sides then prove who they are:
