@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use active_checks::{CheckResults, CheckRunner};
-use futures::future::{join_all, join3};
+use futures::future::join3;
 use multibeam_probe::needs::{Checkup, DoctorTrust, NEEDS, UnmetNeed};
 pub use objects::{read_namespace_objects, timestamp_seconds_ago};
 use tokio::time::timeout;
@@ -104,19 +104,14 @@ pub async fn run_active_checks(
     checkup
         .unchecked
         .extend(error.map(|error| ("all".to_owned(), message_without_cluster(&error))));
-    let name = &scratch.name;
-    let cluster_scoped_paths = [
-        format!("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/{name}"),
-        format!(
-            "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/trials.{name}.example.com"
-        ),
-        format!("/api/v1/persistentvolumes/{name}"),
-    ];
     let delete_all = async {
         scratch.delete().await;
-        let removals =
-            Vec::from_iter(cluster_scoped_paths.iter().map(|path| scratch.delete_at_path(path)));
-        join3(scratch.delete_all("pods"), scratch.delete_all("services"), join_all(removals)).await
+        join3(
+            scratch.delete_all("pods"),
+            scratch.delete_all("services"),
+            scratch.delete_cluster_scoped(),
+        )
+        .await
     };
     let _ = timeout(REMOVAL_TIMEOUT, delete_all).await;
     FinishedCheckup { checkup, scratch, poll_interval: settings.poll }

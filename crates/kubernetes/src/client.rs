@@ -21,7 +21,7 @@ pub(crate) mod session;
 mod tls;
 mod transport;
 
-pub(crate) use cluster::Cluster;
+pub(crate) use cluster::{Cluster, Creator};
 pub(crate) use error::{ClusterError, UnreachableReason};
 pub(crate) use explain::{message_without_cluster, status_message};
 pub(crate) use read::list_mapped;

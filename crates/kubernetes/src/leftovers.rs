@@ -5,3 +5,4 @@
 pub mod clean;
 pub mod cleanup;
 pub(crate) mod mark;
+pub(crate) mod sweep;

@@ -46,6 +46,7 @@ pub use diagnosis::{doctor, host, probe, pull};
 pub use doctor::{ClusterFacts, Diagnosis, Finding, RunRequirements, Severity, diagnose};
 pub use kubeconfig::{ClusterAccess, Server};
 pub use leftovers::mark::{InvalidMark, SuiteMark};
+pub use leftovers::sweep::sweep;
 pub use leftovers::{clean, cleanup};
 pub use lock::{LockError, LockMember, LockSettings, LockWaitPolicy, RunLock};
 #[doc(hidden)]

@@ -33,6 +33,7 @@ pub struct CleanArgs {
 
     /// Also delete objects that a client named e2e.test created outside of test namespaces, such as webhooks
     /// and priority classes. Kubernetes' suite has this name, but other projects' tests may have it too.
+    /// Also delete the results that Sonobuoy and Hydrophone hold in the cluster.
     #[arg(long)]
     pub by_name: bool,
 

@@ -401,6 +401,13 @@ impl<'a> CheckRunner<'a> {
                 pod["spec"]["restartPolicy"] = restart_policy;
             }
             body = pod.to_string();
+        } else if method == "POST"
+            && !path.contains("/namespaces/")
+            && let Ok(mut object) = serde_json::from_str::<serde_json::Value>(&body)
+            && object["metadata"]["ownerReferences"].is_array()
+        {
+            object["metadata"]["labels"] = serde_json::json!(self.scratch.labels());
+            body = object.to_string();
         }
         let mut request = http::Request::builder().method(method).uri(path);
         for (name, value) in headers {

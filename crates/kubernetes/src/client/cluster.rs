@@ -27,6 +27,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 #[derive(Clone)]
 pub struct Cluster {
     pub(crate) connection: Arc<Connection>,
+    /// For whom objects are created. `None` outside of runs.
+    pub(crate) creator: Option<Arc<Creator>>,
+}
+
+/// The part of a run that creates objects in a cluster. They carry both names.
+#[derive(Debug)]
+pub(crate) struct Creator {
+    pub(crate) run: String,
+    /// A name that stays the same after a restart.
+    pub(crate) worker: String,
 }
 
 /// The UID, version, and platform of a cluster.
@@ -111,7 +121,14 @@ impl Cluster {
     /// If the kubeconfig or its credentials cannot be used.
     pub async fn open(access: &ClusterAccess, timeouts: Timeouts) -> Result<Self, ClusterError> {
         let connection = Connection::open(access, timeouts).await?;
-        Ok(Self { connection: Arc::new(connection) })
+        Ok(Self { connection: Arc::new(connection), creator: None })
+    }
+
+    /// The same connection, for a worker of a run. What it creates can be [swept](crate::sweep) later.
+    #[must_use]
+    pub fn for_worker(&self, run: &str, worker: &str) -> Self {
+        let creator = Creator { run: run.to_owned(), worker: worker.to_owned() };
+        Self { creator: Some(Arc::new(creator)), ..self.clone() }
     }
 
     /// The cluster's name in the run file.

@@ -12,7 +12,8 @@ use base64::engine::general_purpose::STANDARD;
 use http::HeaderValue;
 use jiff::{SignedDuration, Timestamp};
 use kube::config::{AuthInfo, Cluster};
-use multibeam_model::secrets::is_secret;
+use multibeam_model::secrets::{Redactor, is_secret};
+use multibeam_text::ShownUrl;
 use secrecy::ExposeSecret;
 use tokio::sync::watch;
 
@@ -64,15 +65,18 @@ impl Credentials {
             variables.filter_map(|variable| variable.get("name").zip(variable.get("value")));
         let named_settings =
             provider_settings.chain(variables).map(|(name, value)| (name.as_str(), value));
+        let named_secrets = named_settings.filter(|(name, value)| is_secret(name, value));
         let urls = [&cluster.server, &cluster.proxy_url].into_iter().flatten();
-        let other_secrets =
-            named_settings.chain(urls.filter(|url| url.contains('@')).map(|url| ("", url)));
-        let other_secrets = other_secrets.filter(|(name, value)| is_secret(name, value));
-        let other_secrets = other_secrets.map(|(_, value)| value.as_str());
+        let arguments = user.exec.as_ref().and_then(|exec| exec.args.as_deref());
+        let arguments = Redactor::from_arguments(arguments.unwrap_or_default());
+        let key_data = user.client_key_data.iter().map(|key| key.expose_secret());
         header_secret
             .chain(key)
+            .chain(key_data)
             .chain(inline_secrets)
-            .chain(other_secrets)
+            .chain(named_secrets.map(|(_, value)| value.as_str()))
+            .chain(urls.flat_map(|url| ShownUrl::new(url).hidden_parts()))
+            .chain(arguments.secrets().iter().map(String::as_str))
             .map(str::to_owned)
             .collect()
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::StatusCode;
 use jiff::Timestamp;
+use multibeam_text::ShownUrl;
 use multibeam_text::internal::root_cause;
 use rustls::{AlertDescription, CertificateError};
 use serde::Deserialize;
@@ -32,7 +33,7 @@ impl ConnectionInfo {
     pub(crate) fn new(cluster: &str, server: &str, connect_timeout: Duration) -> Self {
         Self {
             cluster: cluster.to_owned(),
-            server: without_password(server),
+            server: ShownUrl::new(server).to_string(),
             connect_timeout,
             awaits_login: watch::Sender::default(),
             certificate_not_after: Mutex::default(),
@@ -250,16 +251,6 @@ pub(crate) fn short_cause(error: &(dyn Error + 'static)) -> String {
     match error.downcast_ref::<ClusterError>() {
         Some(ClusterError::Unreachable { obstacle: reason, .. }) => reason.to_string(),
         _ => redact(&root_cause(error), []),
-    }
-}
-
-/// Removes the credentials from a URL. A kubeconfig's `server` may have the form `https://user:password@host`.
-fn without_password(server: &str) -> String {
-    match server.split_once("://") {
-        Some((scheme, rest)) => {
-            format!("{scheme}://{}", rest.rsplit_once('@').map_or(rest, |(_, host)| host))
-        }
-        None => server.to_owned(),
     }
 }
 

@@ -10,10 +10,12 @@ use std::{fmt, io};
 
 use kube::config::{AuthInfo, Cluster, Kubeconfig, KubeconfigError};
 use multibeam_model::run::ClusterSpec;
+use multibeam_text::ShownUrl;
 pub use private::write_private_copy;
 use sha2::{Digest as _, Sha256};
 
 use super::bounded_file;
+use super::credentials::Credentials;
 use super::error::ClusterError;
 pub use crate::compat::client_kubeconfig_names::*;
 
@@ -58,14 +60,9 @@ impl Server {
     }
 }
 
-/// The URL without login and query, which may hold credentials.
 impl fmt::Display for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (scheme, rest) = self.url.split_at(self.url.find("://").map_or(0, |at| at + 3));
-        let start = rest.rfind('@').map_or(0, |at| at + 1);
-        let end = rest.find(['?', '#']).unwrap_or(rest.len());
-        // An `@` after a `?` may be in a query or end a password, so no part is safe to show.
-        write!(f, "{scheme}{}", rest.get(start..end).unwrap_or("…"))
+        ShownUrl::new(&self.url).fmt(f)
     }
 }
 
@@ -269,6 +266,17 @@ pub fn resolve_context(access: &ClusterAccess) -> Result<ResolvedContext, Cluste
         cluster: cluster.unwrap_or_default(),
         server: Server { url, proxy, tls_name, login },
     })
+}
+
+/// The secrets that a program finds in kubectl's current context, if that is in regular files. The program reports a
+/// kubeconfig that cannot be read.
+pub fn secrets_of_current_context() -> Vec<String> {
+    let access = ClusterAccess { cluster: String::new(), kubeconfig: None, context: None };
+    let files = Vec::from_iter(default_paths().into_iter().filter(|path| path.is_file()));
+    let selected = access
+        .merge_files(&files, true)
+        .and_then(|(all, files)| access.reduce_to_context(all, files));
+    selected.map(|selected| Credentials::default().secrets(&selected)).unwrap_or_default()
 }
 
 /// Validates the context like [`resolve_context`], and returns only its API server.

@@ -24,6 +24,7 @@ use crate::leftovers::cleanup::{
 };
 use crate::lock::{self, LockError, LockMember, LockSettings, LockWaitPolicy, RunLock};
 use plan::Inventory;
+use tool::PodActivity;
 
 /// An object or node change left behind by an earlier run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,7 +75,8 @@ impl Leftover {
 /// Scans a cluster for leftovers, without changing it.
 ///
 /// With `trust_binary_name`, an object outside of test namespaces also counts as a leftover if its field manager is
-/// `e2e.test`. That is weaker evidence, because other projects give their suites the same name.
+/// `e2e.test`. That is weaker evidence, because other projects give their suites the same name. Results that Sonobuoy and
+/// Hydrophone hold in the cluster are kept without it, because they may be the only copy.
 ///
 /// # Errors
 /// If the cluster cannot be read.
@@ -90,18 +92,20 @@ pub async fn scan_for_leftovers(
     let (cluster_scoped_objects, (other_objects, list_errors)) =
         (cluster_scoped_objects?, other_objects?);
     let inventory = Inventory::new(cluster_scoped_objects, other_objects, trust_binary_name);
-    let active_tools = inventory.tool_namespaces().map(|(tool, namespace)| async move {
+    let tools = inventory.tool_namespaces().map(|(tool, namespace)| async move {
         let pods: Api<Pod> =
             Api::namespaced(cluster.connection.client(RetryBudget::Full), namespace);
         let params = ListParams::default();
-        let active =
-            list_mapped(cluster, "pods", &pods, params, |pod| tool.has_active_run(&pod)).await?;
-        let busy = format!("{tool} in the namespace {namespace}");
-        Ok::<_, ClusterError>(active.contains(&true).then_some(busy))
+        let pods = list_mapped(cluster, "pods", &pods, params, |pod| tool.activity(&pod)).await?;
+        Ok::<_, ClusterError>((tool, namespace, pods))
     });
-    let active_tools = join_all(active_tools).await.into_iter().collect::<Result<Vec<_>, _>>()?;
-    let mut scan = inventory.classify();
-    scan.busy.splice(..0, lock_holder?.into_iter().chain(active_tools.into_iter().flatten()));
+    let tools = join_all(tools).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let with = |activity| tools.iter().filter(move |(_, _, pods)| pods.contains(&activity));
+    let with_results = with(PodActivity::HoldsResults).filter(|_| !trust_binary_name);
+    let mut scan = inventory.classify(&Vec::from_iter(with_results.map(|(_, name, _)| *name)));
+    let active_tools = with(PodActivity::Runs)
+        .map(|(tool, namespace, _)| format!("{tool} in the namespace {namespace}"));
+    scan.busy.splice(..0, lock_holder?.into_iter().chain(active_tools));
     scan.unseen = list_errors.iter().map(ToString::to_string).collect();
     Ok(scan)
 }

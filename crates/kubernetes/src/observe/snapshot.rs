@@ -18,6 +18,7 @@ use jiff::Timestamp;
 use journal_pod::JournalPods;
 pub use logs::JOURNAL_FILE;
 use multibeam_model::secrets::Redactor;
+use multibeam_redact::INHERITED_SECRETS;
 use serde_json::json;
 pub use writer::Gap;
 use writer::SnapshotWriter;
@@ -43,7 +44,7 @@ pub struct SnapshotSettings {
     /// The image for privileged pods that read the journals of nodes whose kubelet does not serve logs. The image must
     /// contain `chroot`. With `None`, no such pods are started.
     pub journal_image: Option<String>,
-    /// Secrets to redact everywhere, in addition to the cluster's credentials.
+    /// Secrets to redact everywhere, in addition to the cluster's credentials and inherited secrets.
     pub redactor: Redactor,
 }
 
@@ -57,7 +58,8 @@ pub async fn take(
     settings: &SnapshotSettings,
     stop: impl Future<Output = ()>,
 ) -> io::Result<Vec<Gap>> {
-    let redactor = settings.redactor.with_secrets(&cluster.secrets());
+    let redactor =
+        settings.redactor.with_secrets(&[cluster.secrets(), INHERITED_SECRETS.all()].concat());
     let (writer, taken) = (SnapshotWriter::new(directory, redactor), Timestamp::now());
     let pods = settings.journal_image.as_deref().map(|image| JournalPods::new(cluster, image));
     let work = async {

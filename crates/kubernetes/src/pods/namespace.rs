@@ -7,6 +7,7 @@ mod scratch;
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt as _};
@@ -14,11 +15,11 @@ use serde_json::{Value, json};
 
 pub(crate) use scratch::{ScratchNamespace, ScratchPurpose, restricted_pod_spec};
 
-use super::labels::{MANAGED_BY, RUN_LABEL};
+use super::labels::{CREATOR_ANNOTATION, MANAGED_BY, RUN_LABEL};
 use crate::client::{Cluster, ClusterError, RetryBudget, read};
 
 /// The name of the namespace for the workers of a run.
-pub(super) fn run_namespace_name(run: &str) -> String {
+pub(crate) fn run_namespace_name(run: &str) -> String {
     format!("multibeam-{run}").to_lowercase()
 }
 
@@ -55,10 +56,13 @@ pub(super) async fn delete(
 pub struct ManagedNamespace {
     /// The namespace's name.
     pub name: String,
-    /// The id of its run. Namespaces for journals and probes have none.
+    /// The id of its run. Those of `multibeam doctor` have none.
     pub run: Option<String>,
     /// Whether the namespace is being deleted.
     pub is_terminating: bool,
+    /// The worker that has created a scratch namespace.
+    pub(crate) creator: Option<String>,
+    pub(crate) created: Option<Timestamp>,
 }
 
 impl ManagedNamespace {
@@ -74,6 +78,8 @@ impl ManagedNamespace {
             read::list_mapped(cluster, "the namespaces", &api, selector, |namespace| Self {
                 name: namespace.name_any(),
                 run: namespace.labels().get(RUN_LABEL).cloned(),
+                creator: namespace.annotations().get(CREATOR_ANNOTATION).cloned(),
+                created: namespace.metadata.creation_timestamp.map(|time| time.0),
                 is_terminating: namespace.metadata.deletion_timestamp.is_some()
                     || namespace.status.and_then(|status| status.phase).as_deref()
                         == Some("Terminating"),

@@ -157,11 +157,15 @@ impl PlaceholderPods {
 
     fn metadata(&self, name: &str) -> Value {
         let (managed_by, manager) = MANAGED_BY;
-        json!({
+        let mut metadata = json!({
             "name": name,
             "labels": {managed_by: manager, "app.kubernetes.io/component": "placeholder", INSTANCE_LABEL: self.name},
             "annotations": {"kubernetes.io/description":
-                "Created by `multibeam run --skip-idle-waits` to end a test's wait. It does nothing, and is deleted automatically."}})
+                "Created by `multibeam run --skip-idle-waits` to end a test's wait. It does nothing, and is deleted automatically."}});
+        if let Some(creator) = &self.cluster.creator {
+            metadata["labels"][super::labels::RUN_LABEL] = json!(creator.run);
+        }
+        metadata
     }
 }
 

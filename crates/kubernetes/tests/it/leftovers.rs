@@ -182,10 +182,13 @@ async fn a_name_alone_is_no_proof() {
     for name in ["deny", "noxus.mygroup.example.com", "n1 color", "n1"] {
         assert!(!removable.iter().any(|removable| removable == name), "{name} in {removable:?}");
     }
-    for name in ["PriorityClass p1", "pods-1", "sonobuoy"] {
+    for name in ["PriorityClass p1", "pods-1"] {
         assert!(removable.iter().any(|removable| removable == name), "{name} not in {removable:?}");
     }
     assert!(names(&scan.kept).contains(&"deny"), "{scan:?}");
+    // This run of Sonobuoy has ended, and its pod holds the results.
+    assert!(names(&scan.kept).contains(&"sonobuoy"), "{scan:?}");
+    assert!(!removable.iter().any(|name| name.ends_with("sonobuoy")), "{removable:?}");
     let scan = scan_cluster(&cluster).await;
     assert!(
         !scan.leftovers.iter().any(|leftover| leftover.name().contains("standard")),

@@ -72,8 +72,8 @@ impl ReportDir {
         })
     }
 
-    /// Passes `--report-dir` to each suite that knows this flag.
-    pub(crate) async fn pass_to_suites(spec: &mut RunSpec) {
+    /// Passes `--report-dir` to each suite that knows this flag. Without `may_start`, no suite is started to find out.
+    pub(crate) async fn pass_to_suites(spec: &mut RunSpec, may_start: bool) {
         let default_binary = PodSpec::default().suite;
         let mut flag_support = std::collections::BTreeMap::new();
         for suite in spec.targets.iter_mut().map(|target| &mut target.suite) {
@@ -83,7 +83,7 @@ impl ReportDir {
             }
             if !flag_support.contains_key(binary) {
                 let is_supported = *binary == default_binary
-                    || suite_accepts_flag(Path::new(binary), REPORT_DIR_FLAG).await;
+                    || may_start && suite_accepts_flag(Path::new(binary), REPORT_DIR_FLAG).await;
                 flag_support.insert(binary.clone(), is_supported);
             }
             if flag_support[binary] {

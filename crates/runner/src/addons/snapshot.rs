@@ -153,6 +153,11 @@ pub(crate) async fn take_planned_snapshots(
     let stop = stop.shared();
     let snapshots = clusters.iter().map(|spec| async {
         let cluster = open_cluster(&*spec).await.or_fail(ErrorKind::Environment)?;
+        let cluster = cluster.for_worker(&summary.run, "snapshot");
+        // An earlier attempt may have been killed while it read journals.
+        if let Err(error) = multibeam_kubernetes::sweep(&cluster, None).await {
+            notices.warn(format_args!("namespaces of this run may be left: {error}"));
+        }
         let settings = journals.snapshot_settings(&cluster, since, repo_list.as_deref()).await;
         let settings = SnapshotSettings { redactor: redactor.clone(), ..settings };
         snapshot_cluster(&cluster, &directory.join(&spec.name), &settings, stop.clone(), notices)

@@ -7,13 +7,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use multibeam_kubernetes::lock::LockError;
-use multibeam_kubernetes::{Baseline, RunLock, SuiteMark};
+use multibeam_kubernetes::{Baseline, Cluster, RunLock, SuiteMark, sweep};
 use multibeam_model::{ProcessId, ProcessNumber, RunId, SessionId};
 
 use super::cluster::{ClusterConnection, ClusterOperationError};
 
 /// How often the run lock is renewed: a third of the time after which it expires.
 pub(super) const LOCK_RENEWAL_INTERVAL: Duration = Duration::from_secs(20);
+
+/// How long the end of a run waits for a cluster, which may be gone, to delete what the run has left.
+const LAST_SWEEP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The file with the cluster's state before the run. It is next to the directories of the run's processes.
 const BASELINE_FILE: &str = "baseline.json";
@@ -25,6 +28,8 @@ pub(super) struct ClusterHold {
     lock: tokio::sync::Mutex<Option<RunLock>>,
     /// `None` if nothing should be cleaned up.
     pub(super) baseline: Option<Baseline>,
+    /// The cluster, as this worker of the run uses it.
+    cluster: Cluster,
 }
 
 /// The holds of one worker, by run.
@@ -65,6 +70,11 @@ impl ClusterHolds {
             Ok(lock) => (Some(lock), Vec::new()),
             Err(error) => (None, vec![error.into_permission_warning()?]),
         };
+        let own_cluster = cluster.cluster().for_worker(&run.0, worker);
+        // Without clean-up, what other runs have left stays.
+        if let Err(error) = sweep(&own_cluster, lock.as_ref().filter(|_| cleanup)).await {
+            warnings.push(format!("namespaces of earlier runs may be left: {error} (hint: `multibeam clean` deletes them)"));
+        }
         let baseline_result = if cleanup {
             load_or_record_baseline(cluster, directory, &mut warnings).await
         } else {
@@ -84,7 +94,7 @@ impl ClusterHolds {
             return Err(ClusterOperationError { message, is_transient: false });
         }
         let lock = tokio::sync::Mutex::new(lock);
-        held.insert(run.clone(), Arc::new(ClusterHold { lock, baseline }));
+        held.insert(run.clone(), Arc::new(ClusterHold { lock, baseline, cluster: own_cluster }));
         Ok(Some(warnings))
     }
 
@@ -149,7 +159,12 @@ impl ClusterHold {
     }
 
     async fn release(&self) {
-        release_lock(self.lock.lock().await.take()).await;
+        let lock = self.lock.lock().await.take();
+        // An outage may have kept a probe from deleting its namespaces.
+        let swept = tokio::time::timeout(LAST_SWEEP_TIMEOUT, sweep(&self.cluster, None));
+        if !matches!(tokio::join!(swept, release_lock(lock)).0, Ok(Ok(()))) {
+            tracing::info!("the next run deletes any namespace that this one has left");
+        }
     }
 }
 

@@ -8,10 +8,12 @@ use std::sync::atomic::AtomicBool;
 
 use multibeam_ginkgo::admission::DiscoveryRecord;
 use multibeam_ginkgo::catalog::Catalog;
+use multibeam_kubernetes::kubeconfig::secrets_of_current_context;
 use multibeam_model::compat::is_worker_variable;
 use multibeam_model::link::{DiscoverySummary, Prepare, PrepareError};
 use multibeam_model::run::SuiteSpec;
 use multibeam_model::secrets::Redactor;
+use multibeam_redact::INHERITED_SECRETS;
 use multibeam_text::format_error_chain;
 use sha2::{Digest, Sha256};
 
@@ -25,6 +27,9 @@ use crate::discover::{
 };
 use crate::suite::process::GuardProgram;
 use crate::suite::secrets::SecretTracker;
+
+/// The size limit of the file with a suite's registry logins.
+const MAX_LOGINS_BYTES: u64 = 4 << 20;
 
 /// Where discovery runs, and where it stores its results.
 #[derive(Clone, Debug)]
@@ -122,7 +127,18 @@ fn explain_discovery_error(
     error: &DiscoverError,
 ) -> String {
     let message = loader_error(suite, &options.suite).unwrap_or_else(|| format_error_chain(error));
-    Redactor::of(suite).redact(&message).into_owned()
+    suite_redactor(suite).redact(&message).into_owned()
+}
+
+/// A redactor for the secrets in a suite's settings, in its environment, and in its registry logins.
+fn suite_redactor(suite: &SuiteSpec) -> Redactor {
+    // The suite reports a file that cannot be read.
+    let logins = suite.images.docker_config.as_ref().and_then(|path| {
+        let json =
+            multibeam_files::read_head(std::fs::File::open(path).ok()?, MAX_LOGINS_BYTES).ok()?;
+        Some(serde_json::from_slice::<serde_json::Value>(&json).ok()?.to_string())
+    });
+    Redactor::of(suite).with_secrets(&[INHERITED_SECRETS.all(), Vec::from_iter(logins)].concat())
 }
 
 /// Whether a suite's filters select no spec, or it exits successfully without ever calling Ginkgo.
@@ -197,6 +213,14 @@ async fn build_target(
             .and_then(|compressed| compressed)
             .map_err(|error| io_error("compress the catalog", error))?;
     let traits = BinaryTraits::read(&discovery.suite).await;
+    // A suite without a cluster of its own may use kubectl's.
+    let login = if cluster.is_none() { secrets_of_current_context() } else { Vec::new() };
+    let is_in_names = |word: &str| {
+        discovery.catalog.specs.iter().any(|spec| {
+            spec.match_text().split(|c: char| !c.is_alphanumeric()).any(|own| own == word)
+        })
+    };
+    let redactor = suite_redactor(suite).with_secrets(&login).except_words(is_in_names);
     Ok(PreparedTarget {
         name: order.target_name.clone(),
         protocol: traits.protocol,
@@ -210,7 +234,7 @@ async fn build_target(
             ginkgo_options(&order.suite).identifying_args(*seed),
         ),
         redactor: SecretTracker::new(
-            Redactor::of(suite),
+            redactor,
             cluster.map(|connection| connection.cluster().clone()),
         ),
         suite_map: Arc::new(build_suite_map(&discovery.catalog)),

@@ -258,6 +258,14 @@ impl WorkerState {
         Ok(())
     }
 
+    /// This worker's name in the cluster: its host and data directory, which survive a restart. So a restarted worker
+    /// need not wait for its own earlier lock to expire, and knows what it has left.
+    pub(super) fn lasting_name(&self) -> String {
+        let data =
+            std::path::absolute(&self.config.data).unwrap_or_else(|_| self.config.data.clone());
+        format!("{}:{}", self.config.host, data.display())
+    }
+
     /// Takes the run's hold on the cluster: the lock that keeps other runs out, and a baseline of the existing objects.
     async fn acquire_hold(
         &self,
@@ -266,10 +274,7 @@ impl WorkerState {
     ) -> Result<(), PrepareError> {
         let (run, config) = (&order.run, &self.config);
         let directory = run_directory(&config.data, run);
-        // The lock holder is named after the host and the data directory, which survive a restart. So a restarted
-        // worker need not wait for its own earlier lock to expire.
-        let data = std::path::absolute(&config.data).unwrap_or_else(|_| config.data.clone());
-        let worker = format!("{}:{}", config.host, data.display());
+        let worker = self.lasting_name();
         let cleanup = order.limits.cleanup;
         let acquire =
             || self.cluster_holds.acquire(cluster, run, &config.host, &worker, &directory, cleanup);

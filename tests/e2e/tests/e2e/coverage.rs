@@ -157,8 +157,10 @@ fn slow_a_release_that_is_not_built_in_is_described_by_its_cluster() {
     let cluster = lab.cluster("a");
     cluster.server.objects(|objects| objects.git_version = "v1.99.1-eks-1".to_owned());
     let description = json!({"paths": {"/api/v1/things": {"get": {"operationId": "listThing"}}}});
-    let expected_args =
-        format!("get --raw /openapi/v2 --kubeconfig={}", cluster.kubeconfig.display());
+    let expected_args = format!(
+        "get --raw /openapi/v2 --kubeconfig={} --context=lab",
+        cluster.kubeconfig.display()
+    );
     let kubectl = scratch.write(
         "kubectl",
         &format!("#!/bin/sh\n[ \"$*\" = '{expected_args}' ] && echo '{description}'"),

@@ -7,9 +7,11 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use multibeam_apiserver::Reply;
 use multibeam_e2e::{Program, ProgramOutput, Scratch, suites, wait_for};
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use crate::support::lab::{Cluster, Lab};
+use crate::support::processes::wait_for_suites_to_exit;
 
 const AGNHOST: &str = "registry.k8s.io/e2e-test-images/agnhost:2.63.0";
 
@@ -154,4 +156,47 @@ fn slow_a_run_waits_for_a_node_that_is_starting_and_says_so() {
     let line =
         "may still be starting: waiting up to 30 minutes for west-1 (tainted with node.cilium.io";
     assert!(stdout.contains(line) && !stdout.contains("non-blocking"), "{stdout}");
+}
+
+#[test]
+fn slow_a_resume_or_the_next_run_removes_the_probe_of_a_killed_run() {
+    let suite = suites::shaped(suites::KUBERNETES);
+    for is_resumed in [true, false] {
+        let (lab, scratch) = (Lab::new(), Scratch::new());
+        let cluster = lab.cluster("west");
+        let probes = || {
+            let paths =
+                cluster.server.objects(|objects| Vec::from_iter(objects.all.keys().cloned()));
+            let names = paths.iter().filter_map(|path| path.strip_prefix("/api/v1/namespaces/"));
+            let names = names.filter(|name| name.contains("multibeam-") && !name.contains('/'));
+            Vec::from_iter(names.filter(|name| cluster.has_namespace(name)).map(str::to_owned))
+        };
+        let gate = format!("--env=SHAPED_GATE={}", scratch.path().join("gate").display());
+        let flags = ["--focus=should get a host IP", &gate];
+        let run = start(&scratch, &cluster, ready_node(), &suite, AGNHOST, &flags);
+        wait_for("both namespaces of the probe", || (probes().len() == 2).then_some(()));
+        run.signal(Signal::SIGKILL);
+        let _ = run.wait();
+        wait_for_suites_to_exit(scratch.path());
+        let left = probes();
+        for name in &left {
+            let path = format!("/api/v1/namespaces/{name}");
+            let labels =
+                cluster.server.objects(|objects| objects.all[&path]["metadata"]["labels"].clone());
+            assert_eq!(labels["multibeam.dev/run"], scratch.results().run(), "{labels}");
+        }
+
+        scratch.open_gate();
+        let next = if is_resumed {
+            scratch.start(["run", "--resume"])
+        } else {
+            // This saves the wait until the lock expires.
+            cluster
+                .server
+                .objects(|objects| objects.all.retain(|path, _| !path.contains("/leases/")));
+            start(&scratch, &cluster, ready_node(), &suite, AGNHOST, &[flags[0], "--no-probe"])
+        };
+        let _ = next.wait().expect(0);
+        assert_eq!((left.len(), probes()), (2, Vec::new()));
+    }
 }

@@ -8,6 +8,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use kube::config::{ExecAuthCluster, ExecConfig, ExecInteractiveMode};
+use multibeam_model::secrets::Redactor;
+use multibeam_redact::INHERITED_SECRETS;
 use serde::Deserialize;
 use serde_json::json;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
@@ -239,7 +241,9 @@ fn parse_credentials(
 fn secrets(exec: &ExecConfig) -> Vec<String> {
     let values = exec.env.iter().flatten().filter_map(|variable| variable.get("value").cloned());
     // In an argument such as `--secret=x`, the value is treated as a secret too.
-    let arguments = exec.args.iter().flatten();
-    let arguments = arguments.filter_map(|argument| Some(argument.split_once('=')?.1.to_owned()));
-    values.chain(arguments).collect()
+    let arguments = exec.args.as_deref().unwrap_or_default();
+    let settings =
+        arguments.iter().filter_map(|argument| Some(argument.split_once('=')?.1.to_owned()));
+    let named = Redactor::from_arguments(arguments).secrets().to_vec();
+    values.chain(settings).chain(named).chain(INHERITED_SECRETS.all()).collect()
 }

@@ -57,7 +57,8 @@ pub(crate) fn replace_in_kubeconfigs(
     let changes = replacements.iter().filter(|(old, new)| !old.is_empty() && old != new);
     let changes: Vec<_> = changes.collect();
     let mut is_replaced = changes.is_empty();
-    for file in files {
+    // A pipe cannot be written back.
+    for file in files.iter().filter(|file| file.is_file()) {
         let failed = |source| ReplaceError::Io { file: file.clone(), source };
         let old = String::from_utf8(crate::client::bounded_file::read(file).map_err(failed)?);
         let old = old.map_err(|error| failed(io::Error::other(error)))?;

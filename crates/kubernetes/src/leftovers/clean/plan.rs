@@ -111,8 +111,9 @@ impl Inventory {
         tools.map(|namespace| (namespace.tool, namespace.name.as_str()))
     }
 
-    /// Sorts the objects into leftovers to remove and objects to keep.
-    pub(super) fn classify(&self) -> LeftoverScan {
+    /// Sorts the objects into leftovers to remove and objects to keep. The namespaces `with_results` are kept, with
+    /// the roles that identify them.
+    pub(super) fn classify(&self, with_results: &[&str]) -> LeftoverScan {
         let mut scan = LeftoverScan {
             now: self.now,
             busy: self.active_suites.clone(),
@@ -132,7 +133,8 @@ impl Inventory {
         for (name, node) in &self.state.nodes {
             self.plan_node(&mut scan, name, node);
         }
-        for other in &self.others {
+        let has_results = |role| with_results.iter().any(|name| role_belongs_to(role, name));
+        for other in self.others.iter().filter(|other| !has_results(other)) {
             let (collection, name) = (other.collection.clone(), other.name.clone());
             let action =
                 Action::DeleteOther { place: collection, name, uid: other.origin.uid.clone() };
@@ -149,8 +151,12 @@ impl Inventory {
             }
         }
         for ToolNamespace { tool, name, uid, is_created_by_tool } in &self.tools {
-            if *is_created_by_tool {
-                let reason = format!("created by {tool}, which keeps results there");
+            if *is_created_by_tool && with_results.contains(&&**name) {
+                let reason =
+                    format!("{tool} keeps results there (hint: retrieve them, and add --by-name)");
+                record_kept(&mut scan, LeftoverKind::Namespace, name, reason);
+            } else if *is_created_by_tool {
+                let reason = format!("created by {tool}");
                 self.plan_deletion(&mut scan, LeftoverKind::Namespace, name, uid, reason);
             } else {
                 let reason = format!("{tool} has used it, but may not have created it");

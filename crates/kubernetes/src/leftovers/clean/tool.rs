@@ -38,6 +38,14 @@ impl fmt::Display for Tool {
     }
 }
 
+/// What a pod of a [`Tool`] is still there for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum PodActivity {
+    Runs,
+    HoldsResults,
+    None,
+}
+
 /// A namespace in which a [`Tool`] runs suites.
 #[derive(Debug)]
 pub(super) struct ToolNamespace {
@@ -129,9 +137,9 @@ impl Tool {
         }
     }
 
-    /// Whether this pod of the tool indicates a run in progress. The pods of Sonobuoy and Hydrophone outlive the run,
-    /// because they hold the results.
-    pub(super) fn has_active_run(self, pod: &Pod) -> bool {
+    /// What a pod of the tool is doing. The pods of Sonobuoy and Hydrophone outlive the run, because they hold the
+    /// results.
+    pub(super) fn activity(self, pod: &Pod) -> PodActivity {
         let status = pod.status.as_ref();
         let phase = status.and_then(|status| status.phase.as_deref()).unwrap_or_default();
         let is_alive = phase == "Pending" || phase == "Running";
@@ -155,7 +163,11 @@ impl Tool {
             }
             Self::Multibeam => false,
         };
-        is_alive && !is_finished
+        match (is_alive, is_finished) {
+            (false, _) => PodActivity::None,
+            (true, false) => PodActivity::Runs,
+            (true, true) => PodActivity::HoldsResults,
+        }
     }
 }
 
@@ -175,15 +187,15 @@ mod tests {
             let status = json!({SONOBUOY_STATUS: json!({"status": status}).to_string()});
             pod(json!({"metadata": {"annotations": status}, "status": {"phase": phase}}))
         };
-        for (status, phase, runs) in [
-            ("running", "Running", true),
-            ("post-processing", "Running", true),
-            ("complete", "Running", false),
-            ("running", "Failed", false),
+        for (status, phase, activity) in [
+            ("running", "Running", PodActivity::Runs),
+            ("post-processing", "Running", PodActivity::Runs),
+            ("complete", "Running", PodActivity::HoldsResults),
+            ("running", "Failed", PodActivity::None),
         ] {
             assert_eq!(
-                Tool::Sonobuoy.has_active_run(&sonobuoy(status, phase)),
-                runs,
+                Tool::Sonobuoy.activity(&sonobuoy(status, phase)),
+                activity,
                 "{status}, {phase}"
             );
         }
@@ -196,15 +208,16 @@ mod tests {
                 json!({"metadata": {}, "status": {"phase": "Running", "containerStatuses": containers}}),
             )
         };
-        assert!(Tool::Hydrophone.has_active_run(&hydrophone(json!({"running": {}}))));
-        assert!(
-            !Tool::Hydrophone.has_active_run(&hydrophone(json!({"terminated": {"exitCode": 1}})))
-        );
+        for (state, activity) in [
+            (json!({"running": {}}), PodActivity::Runs),
+            (json!({"terminated": {"exitCode": 1}}), PodActivity::HoldsResults),
+        ] {
+            assert_eq!(Tool::Hydrophone.activity(&hydrophone(state)), activity);
+        }
         let started = pod(json!({"metadata": {}, "status": {"phase": "Pending"}}));
-        assert!(
-            Tool::Sonobuoy.has_active_run(&started) && Tool::Hydrophone.has_active_run(&started)
-        );
-        assert!(Tool::Multibeam.has_active_run(&started));
+        for tool in [Tool::Sonobuoy, Tool::Hydrophone, Tool::Multibeam] {
+            assert_eq!(tool.activity(&started), PodActivity::Runs);
+        }
     }
 }
 

@@ -1,9 +1,10 @@
-//! A temporary namespace for a few short-lived pods. If `multibeam` is killed, the pods terminate by themselves, and
-//! [`clean`](crate::clean) finds the namespace.
+//! A temporary namespace for a few short-lived pods. If `multibeam` is killed, the pods terminate by themselves, and a
+//! [`sweep`](crate::sweep) or [`clean`](crate::clean) finds the namespace.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures::future::join_all;
 use http::header::CONTENT_TYPE;
 use http::{Method, Request};
 use jiff::Timestamp;
@@ -15,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::namespace_manifest;
 use crate::client::{Cluster, ClusterError, RetryBudget};
 use crate::leftovers::cleanup::E2E_RUN_LABEL;
-use crate::pods::labels::MANAGED_BY;
+use crate::pods::labels::{CREATOR_ANNOTATION, MANAGED_BY, RUN_LABEL};
 use crate::pods::pull_secret::PullSecret;
 
 const PULL_SECRET_NAME: &str = "logins";
@@ -69,8 +70,13 @@ impl ScratchPurpose {
 
     /// Whether a namespace has the name of a scratch namespace, for any purpose.
     pub(crate) fn is_scratch_name(namespace: &str) -> bool {
+        Self::of_namespace(namespace).is_some()
+    }
+
+    /// The purpose that a namespace's name shows, if it is that of a scratch namespace.
+    fn of_namespace(name: &str) -> Option<Self> {
         let purposes = [Self::Pull, Self::Probe, Self::Journal, Self::Checkup];
-        purposes.iter().any(|purpose| namespace.starts_with(&purpose.prefix()))
+        purposes.into_iter().find(|purpose| name.starts_with(&purpose.prefix()))
     }
 }
 
@@ -98,8 +104,19 @@ impl ScratchNamespace {
         Self { cluster: cluster.clone(), name, purpose, secret }
     }
 
-    fn labels(&self) -> BTreeMap<&str, &str> {
-        BTreeMap::from([MANAGED_BY, ("app.kubernetes.io/component", self.purpose.as_str())])
+    /// The namespace of this name, if it is a scratch namespace.
+    pub(crate) fn existing(cluster: &Cluster, name: &str) -> Option<Self> {
+        let purpose = ScratchPurpose::of_namespace(name)?;
+        Some(Self { cluster: cluster.clone(), name: name.to_owned(), purpose, secret: None })
+    }
+
+    /// The labels of the namespace, and of the objects that belong to it.
+    pub(crate) fn labels(&self) -> BTreeMap<&str, &str> {
+        let run = self.cluster.creator.as_ref().map(|creator| (RUN_LABEL, creator.run.as_str()));
+        [MANAGED_BY, ("app.kubernetes.io/component", self.purpose.as_str())]
+            .into_iter()
+            .chain(run)
+            .collect()
     }
 
     /// The metadata of an object.
@@ -125,6 +142,9 @@ impl ScratchNamespace {
         for mode in ["enforce", "warn", "audit"] {
             labels[format!("pod-security.kubernetes.io/{mode}")] =
                 json!(if needs_privileged_pods { "privileged" } else { "baseline" });
+        }
+        if let Some(creator) = &self.cluster.creator {
+            namespace["metadata"]["annotations"] = json!({CREATOR_ANNOTATION: creator.worker});
         }
         self.post("namespaces", "/api/v1/namespaces", &namespace).await?;
         match &self.secret {
@@ -238,7 +258,22 @@ impl ScratchNamespace {
         let _ = self.delete_at_path(&self.collection_path("v1", plural)).await;
     }
 
-    pub(crate) async fn delete_at_path(&self, path: &str) -> Result<(), ClusterError> {
+    /// Deletes the objects outside of the namespace that belong to it, because the garbage collector may be slow or broken.
+    pub(crate) async fn delete_cluster_scoped(&self) {
+        let name = &self.name;
+        let paths = [
+            format!("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/{name}"),
+            format!(
+                "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/trials.{name}.example.com"
+            ),
+            format!("/api/v1/persistentvolumes/{name}"),
+        ];
+        if self.purpose == ScratchPurpose::Checkup {
+            join_all(paths.iter().map(|path| self.delete_at_path(path))).await;
+        }
+    }
+
+    async fn delete_at_path(&self, path: &str) -> Result<(), ClusterError> {
         let options = json!({"apiVersion": "v1", "kind": "DeleteOptions"});
         self.send("delete a namespace", Method::DELETE, path, &options).await
     }

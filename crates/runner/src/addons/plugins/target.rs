@@ -11,7 +11,9 @@ use multibeam_kubernetes::plugins::{
     PluginDeployment, PluginPodError, PluginRunSettings, create_namespace,
 };
 use multibeam_kubernetes::pods::{RunNamespace, RunPods};
-use multibeam_kubernetes::{Cluster, Identity, LockMember, LockSettings, LockWaitPolicy, RunLock};
+use multibeam_kubernetes::{
+    Cluster, Identity, LockMember, LockSettings, LockWaitPolicy, RunLock, sweep,
+};
 use multibeam_model::outcome::Verdict;
 use multibeam_reader::plugins::read_plugin_records;
 use multibeam_results::plugins::{PluginJson, PluginState};
@@ -132,6 +134,9 @@ async fn run_on_cluster(
         return Ok(PodCleanup::NotAttempted);
     };
     let (lock, _guard, cluster, identity) = locked_cluster?;
+    if let Err(error) = sweep(&cluster.for_worker(run, "plugins"), lock.as_ref()).await {
+        notices.warn(format_args!("namespaces of earlier runs may be left: {error}"));
+    }
     let namespace = format!("multibeam-{run}-plugins-{target_number}").to_lowercase();
     let run_pods =
         RunPods::new(cluster.clone(), RunNamespace { run: run.clone(), namespace, own: true });

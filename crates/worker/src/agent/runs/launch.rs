@@ -67,7 +67,7 @@ impl ActiveRuns {
             run: run.clone(),
             process,
             target: Arc::clone(&target),
-            cluster: connection.cluster().clone(),
+            cluster: connection.cluster().for_worker(&run.0, &worker_state.lasting_name()),
             guard: worker_state.config.guard.clone(),
             directory: directory.clone(),
             notices: notices.clone(),
