@@ -40,7 +40,7 @@ const MAX_COUNTER_REPEATS: u32 = 3;
 
 /// The oldest Ginkgo release for quiet probes. They need the poll before each selected spec, which 2.9.4 added, but
 /// 2.12.0 is the first release since then that can be recognised from its reports.
-const QUIET_MIN_VERSION: Version = Version::new(2, 12, 0);
+pub const QUIET_MIN_VERSION: Version = Version::new(2, 12, 0);
 
 /// Answers the probed process's requests, and collects the specs that it reports.
 #[derive(Debug)]

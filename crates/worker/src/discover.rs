@@ -1,5 +1,5 @@
-//! Discovery: lists a suite's specs by starting it without a cluster. If the Ginkgo version allows, none of the suite's
-//! nodes (hooks and specs) run.
+//! Discovery: lists a suite's specs by starting it without a cluster. None of the suite's nodes (hooks and specs) run,
+//! except for reporting nodes that tolerate it.
 //!
 //! The specs can depend on any environment variable or file, so every discovery starts the suite. Only Kubernetes'
 //! suite, whose specs take long to list, uses a cached list. Even that suite is started briefly, to check that the list
@@ -34,7 +34,9 @@ use multibeam_ginkgo::own_settings::describe_suite_overrides;
 use multibeam_ginkgo::probe::ProbeOutcome;
 use multibeam_ginkgo::serial::AdjacentSpecPairs;
 use multibeam_ginkgo::version::Version;
-use multibeam_model::secrets::redact_arguments;
+use multibeam_model::secrets::internal::RedactionContext;
+use multibeam_model::secrets::{InheritedSecrets, Redactor, redact_arguments};
+use multibeam_redact::INHERITED_SECRETS;
 
 pub(crate) use self::binary::BinaryTraits;
 pub use self::binary::{Binary, check_executable, inspect, inspect_blocking};
@@ -201,8 +203,36 @@ async fn build_catalog(
         lasting: &listing.always_adjacent,
     });
     match catalog {
-        Ok(catalog) => Ok((catalog, listing.report, ran_no_nodes)),
+        Ok(catalog) => {
+            reject_secrets_in_names(&catalog, options)?;
+            Ok((catalog, listing.report, ran_no_nodes))
+        }
         Err(error) => Err(discoverer.explain_protocol_error(error.into(), listing.version).await),
+    }
+}
+
+/// Fails if the name or a label of a spec has a secret, unless that is an ordinary word or a phrase.
+fn reject_secrets_in_names(
+    catalog: &Catalog,
+    options: &DiscoverOptions,
+) -> Result<(), DiscoverError> {
+    let variables = options
+        .env
+        .iter()
+        .map(|(name, value)| (name.display().to_string(), value.display().to_string()));
+    let variables = InheritedSecrets::from_variables(variables).certain;
+    let redactor = Redactor::from_arguments(&options.options.args)
+        .with_secrets(&[&variables[..], &INHERITED_SECRETS.certain].concat());
+    let has_secret = |text: &String| {
+        let found = redactor.find(text.as_bytes(), RedactionContext::Name);
+        found.into_iter().any(|secret| !text[secret].contains(' '))
+    };
+    let mut specs = catalog.specs.iter();
+    match specs
+        .find(|spec| spec.containers.iter().chain([&spec.leaf]).chain(&spec.labels).any(has_secret))
+    {
+        Some(spec) => Err(DiscoverError::SecretInName { location: spec.location.to_string() }),
+        None => Ok(()),
     }
 }
 
@@ -212,10 +242,9 @@ impl Discoverer<'_> {
         if let Some(listing) = self.list_without_running_nodes().await? {
             return Ok((listing, true));
         }
-        tracing::warn!(
-            suite = %self.suite_path().display(),
-            "its reporting nodes cannot be prevented from running during discovery"
-        );
+        if !self.traits.tolerates_dry_runs {
+            return Err(DiscoverError::ReportingNodesWouldRun { suite: self.suite_path() });
+        }
         self.list_with_dry_runs().await.map(|listing| (listing, false))
     }
 }

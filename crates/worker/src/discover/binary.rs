@@ -12,6 +12,7 @@ use multibeam_ginkgo::protocol::rpc::NewerFieldsPolicy;
 use multibeam_model::compat::ASK_VERSION_VARIABLE;
 
 use super::DiscoverError;
+use super::discoverer::DISCOVERY_VARIABLE;
 use super::file_memo::FileMemo;
 use crate::suite::server::Protocol;
 
@@ -106,6 +107,9 @@ pub(crate) struct BinaryTraits {
     pub(crate) detects_races: bool,
     /// See [`may_fail_in_test_main`].
     may_fail_in_test_main: bool,
+    /// Whether a dry run, which runs reporting nodes such as `ReportAfterSuite`, does no harm. That holds for a suite
+    /// that has none, for one that knows how to detect a discovery, and for Kubernetes', whose nodes need `--report-dir`.
+    pub(super) tolerates_dry_runs: bool,
     /// The parallel protocol to use: HTTP for Kubernetes' suite, or if Ginkgo's environment variable selects HTTP.
     /// Otherwise Go RPC.
     pub(crate) protocol: Protocol,
@@ -113,7 +117,7 @@ pub(crate) struct BinaryTraits {
 
 impl BinaryTraits {
     pub(crate) async fn read(path: &Path) -> Self {
-        static MATCHES: FileMemo<[bool; 6]> = FileMemo::new();
+        static MATCHES: FileMemo<[bool; 8]> = FileMemo::new();
         let needles = [
             ".TestMain\0",
             KUBERNETES_SUITE,
@@ -122,6 +126,9 @@ impl BinaryTraits {
             "LeafNodeText string; State types.SpecState",
             "\nbuild\t-race=true\n",
             "testing.(*M).Run\0",
+            // The start of the names of all four reporting nodes. Go's linker leaves out unused functions.
+            "ginkgo/v2.Report",
+            DISCOVERY_VARIABLE.0,
         ];
         let search = move |file| {
             MATCHES.get_or_compute(file, SystemTime::now(), |file| find_strings(file, needles))
@@ -133,6 +140,8 @@ impl BinaryTraits {
             has_old_json,
             detects_races,
             is_go_test,
+            has_reporting_nodes,
+            detects_discovery,
         ] = search_file(path, search).await;
         let wants_http =
             std::env::var_os(Protocol::ENV_VARIABLE).is_some_and(|name| name == "HTTP");
@@ -149,6 +158,9 @@ impl BinaryTraits {
             detects_races,
             // A file that is not a Go test may be a wrapper script for any suite.
             may_fail_in_test_main: (has_test_main || !is_go_test) && !is_kubernetes,
+            tolerates_dry_runs: is_go_test && !has_reporting_nodes
+                || detects_discovery
+                || is_kubernetes,
             protocol: if is_kubernetes || wants_http {
                 Protocol::Http
             } else {

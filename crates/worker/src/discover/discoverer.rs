@@ -19,7 +19,7 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The environment variable that tells a suite that its specs are only being listed. Code that still runs then, such as
 /// `TestMain` or some reporting nodes, can check it. Users rely on this name.
-const DISCOVERY_VARIABLE: (&str, &str) = ("MULTIBEAM_DISCOVERY", "1");
+pub(super) const DISCOVERY_VARIABLE: (&str, &str) = ("MULTIBEAM_DISCOVERY", "1");
 
 /// The inputs shared by all steps of one discovery.
 pub(super) struct Discoverer<'a> {

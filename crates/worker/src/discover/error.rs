@@ -7,6 +7,7 @@ use multibeam_ginkgo::argv::ArgvError;
 use multibeam_ginkgo::catalog::CatalogError;
 use multibeam_ginkgo::dryrun::DryRunError;
 use multibeam_ginkgo::probe::ProbeError;
+use multibeam_ginkgo::version::Version;
 use thiserror::Error;
 
 use crate::guard::wire::Exit;
@@ -54,6 +55,33 @@ pub enum DiscoverError {
     GinkgoV1 {
         /// Path of the suite.
         suite: PathBuf,
+    },
+    /// The suite's Ginkgo cannot list specs without running the reporting nodes.
+    #[error(
+        "expected a suite built with Ginkgo 2.15 or newer, but {suite} is built with Ginkgo {} or older, so listing its specs would run its reporting nodes (hint: `go get github.com/onsi/ginkgo/v2@latest`)",
+        format_args!("{}.{}", .below.major, .below.minor.saturating_sub(1))
+    )]
+    GinkgoTooOld {
+        /// Path of the suite.
+        suite: PathBuf,
+        /// A version that is newer than the suite's.
+        below: Version,
+    },
+    /// Something else than its Ginkgo keeps the suite from listing its specs without running the reporting nodes.
+    #[error(
+        "listing the specs of {suite} would run its reporting nodes, such as ReportAfterSuite (hint: a wrapper script must `exec` the suite; in a suite that sets Ginkgo's options in code, let those nodes return if MULTIBEAM_DISCOVERY is set)"
+    )]
+    ReportingNodesWouldRun {
+        /// Path of the suite.
+        suite: PathBuf,
+    },
+    /// A spec's name or label has a secret. Names identify specs, so they cannot be redacted.
+    #[error(
+        "the name or a label of the spec at {location} has a secret of the suite's arguments or variables, which every report would show (hint: keep it out of the name)"
+    )]
+    SecretInName {
+        /// Where the spec is defined.
+        location: String,
     },
     /// The binary runs, but is not a Ginkgo suite.
     #[error("expected a Ginkgo 2 suite, but {suite} left no report of a dry run ({exit}){output}")]

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use multibeam_ginkgo::probe::{Probe, ProbeAction, ProbeError, ProbeOutcome};
 use multibeam_ginkgo::protocol::{Answer, MessageError, Request};
+use multibeam_ginkgo::version::GinkgoVersion;
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
 use tokio::sync::{mpsc, oneshot};
@@ -27,6 +28,8 @@ pub(super) struct ProbeRun {
     pub(super) exit: Exit,
     /// Whether the process called the server, which shows that the suite is built with Ginkgo 2.
     pub(super) contacted_server: bool,
+    /// The suite's Ginkgo, if the process got far enough to show it.
+    pub(super) ginkgo: Option<GinkgoVersion>,
     pub(super) outcome: Result<ProbeOutcome, ProbeError>,
 }
 
@@ -104,7 +107,7 @@ impl ProbeSession {
     /// Answers the process's requests until it exits. If the process ignores an interrupt, the probe fails with
     /// `NotQuiet`, which means that the specs cannot be listed without running Ginkgo nodes.
     async fn run(mut self, mut probe: Probe) -> Result<ProbeRun, MessageError> {
-        let (mut contacted_server, mut failure) = (false, None);
+        let (mut contacted_server, mut ginkgo, mut failure) = (false, None, None);
         let exit = loop {
             let deadline = self.held.as_ref().map(|(_, deadline)| *deadline);
             let overdue = sleep_until(deadline.unwrap_or_else(Instant::now));
@@ -112,7 +115,8 @@ impl ProbeSession {
                 exit = self.handle.wait() => break exit,
                 Some(message) = self.incoming.recv() => {
                     contacted_server = true;
-                    if matches!(message.request, Request::SuiteWillBegin(_)) {
+                    if let Request::SuiteWillBegin(suite) = &message.request {
+                        ginkgo = Some(suite.header.ginkgo);
                         self.output.record_original();
                     }
                     let is_stdout_captured = matches!(message.request, Request::ShouldAbort)
@@ -137,7 +141,7 @@ impl ProbeSession {
             self.handle.kill().await;
         };
         let outcome = failure.map_or_else(|| probe.finish(), Err);
-        Ok(ProbeRun { handle: self.handle, exit, contacted_server, outcome })
+        Ok(ProbeRun { handle: self.handle, exit, contacted_server, ginkgo, outcome })
     }
 
     /// Executes the probe's action. Send errors are ignored, because the process may have been killed.

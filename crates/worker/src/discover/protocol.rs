@@ -64,6 +64,9 @@ impl Discoverer<'_> {
     }
 
     async fn ginkgo_version(&self) -> Option<Version> {
+        if !self.traits.tolerates_dry_runs {
+            return None;
+        }
         self.dry_run(self.options.seed, false).await.ok()?.1
     }
 

@@ -8,7 +8,7 @@ use multibeam_ginkgo::conclude::{InferredOrder, infer_spec_order};
 use multibeam_ginkgo::dryrun;
 use multibeam_ginkgo::order::OrderInferenceError;
 use multibeam_ginkgo::priority;
-use multibeam_ginkgo::probe::{Probe, ProbeError, ProbeOutcome};
+use multibeam_ginkgo::probe::{Probe, ProbeError, ProbeOutcome, QUIET_MIN_VERSION};
 use multibeam_ginkgo::spec::SpecKey;
 use multibeam_ginkgo::version::Version;
 
@@ -77,7 +77,13 @@ impl Discoverer<'_> {
             if matches!(probe_run.outcome, Err(ProbeError::NotQuiet))
                 && probe_run.exit != Exit::LeaseExpired
             {
-                return Ok(None);
+                let below = probe_run.ginkgo.and_then(|ginkgo| ginkgo.below);
+                return match below.filter(|below| *below <= QUIET_MIN_VERSION) {
+                    Some(below) if !self.traits.tolerates_dry_runs => {
+                        Err(DiscoverError::GinkgoTooOld { suite: self.suite_path(), below })
+                    }
+                    _ => Ok(None),
+                };
             }
             let mut probe = self.probe_outcome(probe_run)?;
             if !probe.is_selection_reliable() {
@@ -141,7 +147,7 @@ impl Discoverer<'_> {
 
     /// Extracts a probe's outcome, or converts its failure to an error for the user.
     pub(super) fn probe_outcome(&self, probe_run: ProbeRun) -> Result<ProbeOutcome, DiscoverError> {
-        let ProbeRun { handle, exit, contacted_server, outcome } = probe_run;
+        let ProbeRun { handle, exit, contacted_server, outcome, .. } = probe_run;
         if exit == Exit::LeaseExpired {
             return Err(self.timeout_error("list its specs", &handle));
         }
