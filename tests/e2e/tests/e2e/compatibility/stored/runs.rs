@@ -1,17 +1,19 @@
-//! Reads stored data introduced in 0.6.0 and 0.7.0: skips that other clusters have overruled, provisional reports, the
-//! phase of a run, and a run's expected targets.
+//! Reads stored data introduced from 0.6.0 on: skips that other clusters have overruled, provisional reports, the
+//! phase of a run, its expected targets, its rounds, and the backup of a running group.
 
 use std::collections::BTreeSet;
-use std::fs;
+use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 
-use multibeam_e2e::Results;
+use multibeam_e2e::{Program, Results};
 use serde_json::{Value, json};
 
 use super::archive::{
     self, assert_json_subset, assert_runs, conclusion, read_json, run, start_mounted, words,
 };
-use crate::support::stored::{StoredReleaseData, stop};
+use crate::support::stored::{SUITE_DIR, StoredReleaseData, stop};
+use crate::support::system::{certificate_args, serve, strings};
 
 const RELEASES: [&str; 2] = ["0.6.0", "0.7.0"];
 
@@ -254,7 +256,7 @@ fn merged_shards_keep_an_unchecked_test_main() {
 
 #[test]
 fn run_files_stay_valid() {
-    for (stored, _) in RELEASES.map(open) {
+    for (stored, _) in ["0.6.0", "0.7.0", "0.8.0"].map(open) {
         for entry in fs::read_dir(stored.scratch.path().join("files")).unwrap() {
             let path = entry.unwrap().path();
             if path.extension().is_some_and(|extension| extension == "yaml") {
@@ -262,5 +264,85 @@ fn run_files_stay_valid() {
                     stored.run(&["check", "--file-only", "-f", path.to_str().unwrap()]).expect(0);
             }
         }
+    }
+}
+
+#[test]
+fn slow_steps_keep_their_endings_and_rounds_their_names() {
+    let (stored, expected) = open("0.8.0");
+    assert_states(&stored, &expected, "results", "--results results");
+    let runs = &expected["results"];
+    for id in runs.as_object().unwrap().keys() {
+        fs::remove_file(results(&stored, "results", id).path().join("run.json")).unwrap();
+        for command in ["results", "logs", "report -o report.html"] {
+            run(&stored, &format!("{command} {id}"), 0);
+        }
+    }
+    assert_runs(&stored, "results", runs);
+    run(&stored, "merge shards --results merged", 0);
+    assert_eq!(stored.only_run("merged").target("v1.34")["specs"]["states"], json!({"passed": 4}));
+    run(&stored, "merge shards/1 --results half", 2);
+
+    for (name, targets) in
+        [("stopped", &["v1.34"][..]), ("stopped-rounds", &["v1.34#1", "v1.34#2"])]
+    {
+        let id = id(runs, name);
+        let Some(resumed) = start_mounted(&stored, &format!("run --resume {id}")) else { return };
+        let _ = resumed.wait().expect(0);
+        for target in targets {
+            let target = results(&stored, "results", id).target(target);
+            assert_eq!(target["specs"]["states"], json!({"passed": 2}));
+        }
+    }
+}
+
+/// Starts the group of 0.8.0 at its addresses. Returns its members, and the flags that name them.
+fn start_group(stored: &StoredReleaseData, dir: &str) -> ([Program; 3], String) {
+    let each = |flag: fn(u8) -> String| [1, 2, 3].map(flag).join(" ");
+    let members = each(|node| format!("--member {node}=https://localhost:741{node}"));
+    let start = |node| {
+        let line =
+            format!("--node {node} {members} --listen 127.0.0.1:741{node} --data {dir}/{node}");
+        serve(&stored.scratch, "aggregator", &strings(&words(&line))).0
+    };
+    ([1, 2, 3].map(start), each(|node| format!("--aggregator https://localhost:741{node}")))
+}
+
+#[test]
+fn slow_a_group_goes_on_and_a_new_one_takes_its_online_backup() {
+    let (stored, expected) = open("0.8.0");
+    // Tests of another checkout may be using the same addresses.
+    fs::create_dir_all(SUITE_DIR).unwrap();
+    let lock = File::create(Path::new(SUITE_DIR).join("tls-group.lock")).unwrap();
+    lock.lock().unwrap();
+    stored.scratch.certificates(&[]);
+    run(&stored, "pki issue worker --name east", 0);
+    let tls = |holder| certificate_args(holder).join(" ");
+    let mut runs = expected["served"].clone();
+    let stopped = id(&expected["served"], "served-stopped");
+
+    for dir in ["ledger", "new"] {
+        let (members, aggregators) = start_group(&stored, dir);
+        if dir == "new" {
+            let from = format!("--from online.backup {aggregators} {}", tls("aggregator-one"));
+            run(&stored, &format!("aggregator restore {from}"), 0);
+            runs.as_object_mut().unwrap().remove(stopped);
+        }
+        let line = format!("--name coordinator-2 --take-over {aggregators}");
+        let (coordinator, url) = serve(&stored.scratch, "coordinator", &strings(&words(&line)));
+        let endpoint = format!("--endpoint {url} {}", tls("user-me"));
+        for id in runs.as_object().unwrap().keys() {
+            run(&stored, &format!("results {id} --to from-{dir}/{id} {endpoint}"), 0);
+        }
+        assert_runs(&stored, &format!("from-{dir}"), &runs);
+        if dir == "ledger" {
+            assert_states(&stored, &expected, "served", &endpoint);
+            let worker = format!("worker --cluster east --processes 1 --coordinator {url}");
+            let worker = format!("{worker} --data east {aggregators} {}", tls("worker-east"));
+            let Some(worker) = start_mounted(&stored, &worker) else { return };
+            run(&stored, &format!("attach {stopped} {endpoint}"), 0);
+            stop(worker);
+        }
+        [coordinator].into_iter().chain(members).for_each(stop);
     }
 }
