@@ -130,6 +130,7 @@ pub(crate) async fn engine_run_config(
         clusters: vec![cluster],
         limits,
         matrix_junit: false,
+        disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
         pods: None,
     };
     Ok(EngineRunConfig {

@@ -35,6 +35,48 @@ pub struct RunSpec {
     /// The pods that the run's workers run in; `None` for workers on hosts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pods: Option<PodSpec>,
+    /// Whether Kubernetes' disruptive specs outside of conformance may run.
+    #[serde(default, skip_serializing_if = "DisruptiveSpecs::are_allowed")]
+    pub disruptive_specs: DisruptiveSpecs,
+}
+
+/// When Kubernetes' disruptive specs outside of conformance may run. They reboot nodes and stop components.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum DisruptiveSpecs {
+    /// Whenever they are selected, as under `ginkgo`.
+    #[default]
+    Allowed,
+    /// In a target whose filter selects them.
+    IfFiltered,
+    /// Never, because the user has not named the clusters.
+    UnnamedCluster,
+}
+
+impl DisruptiveSpecs {
+    fn are_allowed(&self) -> bool {
+        *self == Self::Allowed
+    }
+
+    /// Why the disruptive specs of `suite` must not run, and what to do about it. `None` if they may.
+    pub fn objection(self, suite: &SuiteSpec) -> Option<&'static str> {
+        let has_filter =
+            suite.focus.iter().chain(&suite.label_filter).any(|text| !text.trim().is_empty())
+                || suite
+                    .args
+                    .iter()
+                    .any(|arg| arg.trim_start_matches('-').starts_with("ginkgo.focus-file"));
+        match self {
+            Self::Allowed => None,
+            Self::IfFiltered if has_filter => None,
+            Self::IfFiltered => Some(
+                r"no filter asks for them (hint: set suite.focus to ['\[Conformance\]']; to run them, set a suite.focus or suite.labelFilter that selects them)",
+            ),
+            Self::UnnamedCluster => Some(
+                r"no cluster was named (hint: leave them out with --skip '\[Disruptive\]'; to run them, name the cluster with --kubeconfig or --context)",
+            ),
+        }
+    }
 }
 
 /// Workers that run as pods of the clusters under test.

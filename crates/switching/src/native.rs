@@ -78,11 +78,3 @@ impl fmt::Display for NativeCommand {
         redacted.args().iter().try_for_each(|arg| write!(f, " {}", quote_word(arg)))
     }
 }
-
-/// Strips a URL's credentials and query, which may contain a token, for use in messages.
-pub(crate) fn without_credentials(url: &str) -> String {
-    let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
-    let rest = rest.split(['?', '#']).next().unwrap_or_default();
-    let (server, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    format!("{scheme}://{}{path}", server.rsplit('@').next().unwrap_or_default())
-}

@@ -115,6 +115,7 @@ pub(crate) fn run_spec() -> RunSpec {
         clusters: vec![cluster],
         limits: Limits::default(),
         matrix_junit: true,
+        disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
         pods: None,
     }
 }

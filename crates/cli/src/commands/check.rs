@@ -3,8 +3,12 @@
 use multibeam_bundle::{example_keys, is_product_file, parse};
 use multibeam_certification::bundle::warn_about_example_values;
 use multibeam_runfile::{self as runfile, Diagnostics};
+use multibeam_runner::blocking::block_on;
+use multibeam_runner::error::OrFail as _;
 use multibeam_runner::run_file::disk::PathChecks;
-use multibeam_runner::run_file::load::{SourceFile, load_source, validate_run_file};
+use multibeam_runner::run_file::load::{LoadedRunFile, SourceFile, load_source, validate_run_file};
+use multibeam_runner::suites::unfiltered::reject_unfiltered_targets;
+use multibeam_runner::{Error, ErrorKind};
 
 use crate::args::{CheckArgs, SchemaOf};
 use crate::error::{CliError, Exit};
@@ -32,16 +36,32 @@ pub(super) fn run(args: &CheckArgs) -> Result<Exit, CliError> {
     }
     if args.json {
         let (run_file, diagnostics) = validate_run_file(source, None, paths_to_check);
-        return print_json(&diagnostics, run_file.is_some());
+        let Some(run_file) = run_file else { return print_json(&diagnostics, false) };
+        return match check_filters(&run_file, args) {
+            Ok(()) => print_json(&diagnostics, true),
+            Err(error) => match error.findings().and_then(|findings| findings.in_file.clone()) {
+                Some(refusals) if refusals.has_errors() => {
+                    print_json(&diagnostics.merged_with(refusals.items), false)
+                }
+                _ => Err(error.into()),
+            },
+        };
     }
     let run_file = load_source(source, None, paths_to_check, &stderr_notices())?;
     if !args.file_only {
         multibeam_runner::plugins::check(&run_file, &stderr_notices())?;
     }
+    check_filters(&run_file, args)?;
     let targets = count(run_file.run.targets.len(), "target");
     let clusters = count(run_file.run.clusters.len(), "cluster");
     print_text(&format!("{}: valid, {targets} on {clusters}\n", run_file.name))?;
     Ok(Exit::SUCCESS)
+}
+
+fn check_filters(run_file: &LoadedRunFile, args: &CheckArgs) -> Result<(), Error> {
+    let notices = stderr_notices();
+    block_on(reject_unfiltered_targets(run_file, !args.file_only, &notices))
+        .or_fail(ErrorKind::Environment)?
 }
 
 fn check_product(source: &SourceFile, json: bool) -> Result<Exit, CliError> {

@@ -1,7 +1,7 @@
 //! Displays a run's events, and turns signals into stop or cancel requests. A stopped run can be resumed; a cancelled
 //! run is over.
 
-use std::io;
+use std::io::{self, IsTerminal as _};
 use std::time::Duration;
 
 use multibeam_files::{BROKEN_PIPE_EXIT_STATUS, output};
@@ -24,7 +24,7 @@ const TEARDOWN_NOTE_DELAY_SECS: u64 = 2;
 const TEARDOWN_NOTE_INTERVAL_SECS: u64 = 10;
 
 /// For a run on services, because Ctrl-C only stops a local run.
-const CANCEL_NOTICE: &str = "Ctrl-C cancels this run (hint: to keep a run going, start it with --detach, and follow it with `multibeam attach`)";
+const CANCEL_NOTICE: &str = "Ctrl-C cancels this run, in a terminal at the second press (hint: to keep a run going, start it with --detach, and follow it with `multibeam attach`)";
 
 /// The error for output that is closed while the run continues. Other commands exit with 0 on a closed pipe, but here 0
 /// would be mistaken for a passed run.
@@ -37,7 +37,7 @@ enum CtrlCAction {
     /// Stops the run. A second press cancels it, and a third kills the remaining specs. Holds the command that resumes
     /// the run.
     Stop(String),
-    /// Cancels the run. A second press kills the remaining specs.
+    /// Cancels the run, in a terminal at the second press. A further press kills the remaining specs.
     Cancel,
     /// Closes the view. The run continues.
     Detach,
@@ -190,6 +190,11 @@ async fn event_loop<T>(
                     }
                     // The run continues without this process.
                     CtrlCAction::Cancel if received == ShutdownSignal::Hangup => return Err(OUTPUT_CLOSED),
+                    // A cancel cannot be undone, so a person must confirm it, as for a local run.
+                    CtrlCAction::Cancel if received == ShutdownSignal::Interrupt && !has_had_signal && io::stdin().is_terminal() => {
+                        has_had_signal = true;
+                        view.note("the run continues; a second Ctrl-C cancels it permanently")
+                    }
                     CtrlCAction::Stop(resume_command) if !has_had_signal && (stopping_for.is_zero() || received != ShutdownSignal::Terminate) => {
                         (is_stopping, has_had_signal) = (true, true);
                         control.stop();

@@ -219,6 +219,7 @@ fn run_setup(run: &str, clusters: &[&str]) -> RunSetup {
         clusters: clusters.iter().map(cluster).collect(),
         limits: Limits::default(),
         matrix_junit: false,
+        disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
         pods: None,
     };
     RunSetup {

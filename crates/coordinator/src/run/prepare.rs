@@ -174,6 +174,10 @@ impl ActiveRun {
         if let Err(reason) = self.check_suite_version(target, &catalog) {
             return self.refuse_target(target, reason.to_string(), now);
         }
+        let suite = &self.spec.targets[target.0 as usize].suite;
+        if let Err(reason) = catalog.check_disruptive_specs(self.spec.disruptive_specs, suite) {
+            return self.refuse_target(target, reason, now);
+        }
         if let Err(reason) = self.check_serial_names(target, &catalog) {
             return self.refuse_target(target, reason, now);
         }

@@ -1,7 +1,9 @@
 //! Scheduling constraints of Kubernetes' e2e suite that Ginkgo's decorators do not express.
 
 use multibeam_model::plan::BuiltInLimit;
+use multibeam_model::run::{DisruptiveSpecs, SuiteSpec};
 use multibeam_model::spec_text::is_disruptive;
+use multibeam_text::count;
 
 use super::{Catalog, Placement, SpecIndex};
 
@@ -16,6 +18,34 @@ impl Catalog {
     #[must_use]
     pub fn is_kubernetes(&self) -> bool {
         !self.required_tests.is_empty() || self.suite_description == KUBERNETES_SUITE
+    }
+
+    /// Checks that no disruptive spec outside of conformance is selected, unless the user has asked for it.
+    ///
+    /// # Errors
+    /// The message for the user.
+    pub fn check_disruptive_specs(
+        &self,
+        rule: DisruptiveSpecs,
+        suite: &SuiteSpec,
+    ) -> Result<(), String> {
+        let Some(objection) = rule.objection(suite).filter(|_| self.is_kubernetes()) else {
+            return Ok(());
+        };
+        let disruptive = self.specs.iter().filter(|spec| {
+            let has_label = |label: &str| spec.labels.iter().any(|own| own == label);
+            let text = spec.match_text();
+            spec.is_selected()
+                && (is_disruptive(&text) || has_label("Disruptive"))
+                && !(text.contains("[Conformance]") || has_label("Conformance"))
+        });
+        match disruptive.count() {
+            0 => Ok(()),
+            specs => Err(format!(
+                "it selects {} outside of conformance, which can damage a cluster, and {objection}",
+                count(specs, "[Disruptive] spec")
+            )),
+        }
     }
 
     /// The strictest concurrency limit among the selected specs of `group`. A group's specs are scheduled together.

@@ -26,7 +26,9 @@ pub(super) async fn check_run(run: &mut ResolvedRun) -> Result<(), Error> {
         if run.rerun.is_none() {
             reports.delete_stale_reports(Some(spec))?;
         }
-        ReportDir::pass_to_suites(spec).await;
+        // The settings of a rerun on services are those of whoever has submitted the earlier run.
+        let may_ask_suites = run.rerun.is_none() || run.location.endpoint.is_none();
+        ReportDir::pass_to_suites(spec, may_ask_suites).await;
     }
     let is_local = run.location.endpoint.is_none();
     let notices = &run.notices;

@@ -19,6 +19,7 @@ use crate::results::runs::find;
 use crate::services::embedded::StartKind;
 use crate::services::limitations::ServiceLimitation;
 use crate::services::locked_run::LockedRun;
+use crate::services::run_directory::DirectoryIdentity;
 use crate::services::served::RunClient;
 use crate::support::clock::now;
 use crate::support::error::Error;
@@ -44,6 +45,7 @@ pub(super) async fn prepare_run(
                     Box::new(LockedRun::create(location.results_dir(), &spec.name, control).await?)
                 }
             };
+            run.request.origin = DirectoryIdentity::of(locked_run.directory());
             if let Err(error) = save_for_resume(run, spec, &locked_run.dir_lock) {
                 locked_run.release(Some(&error)).await;
                 return Err(error);

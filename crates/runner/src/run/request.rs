@@ -20,6 +20,7 @@ use super::new_kubeconfigs::NewKubeconfigs;
 use super::options::RunOptions;
 use crate::addons::triage::classify::TriageCriteria;
 use crate::results::runs::{expected_results, fetch};
+use crate::services::run_directory::DirectoryIdentity;
 use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::{read_error, read_limited, write_json};
@@ -65,6 +66,9 @@ pub(crate) struct RunRequest {
     /// and discovery. Services download and discover after the submission, and order their runs by it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) created: Option<Timestamp>,
+    /// The directory in which a local run was created. Its settings are trusted only there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) origin: Option<DirectoryIdentity>,
 }
 
 impl RunRequest {
@@ -81,6 +85,7 @@ impl RunRequest {
             flag_digests: FlagDigests::default(),
             new_kubeconfigs: NewKubeconfigs::default(),
             created: None,
+            origin: None,
         }
     }
 

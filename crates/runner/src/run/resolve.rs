@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use multibeam_model::compat::idle_waits;
-use multibeam_model::run::RunSpec;
+use multibeam_model::run::{DisruptiveSpecs, RunSpec};
 use multibeam_text::join_with_and;
 
 use super::builder::{Run, RunSource};
@@ -23,11 +23,14 @@ use crate::addons::report_dir::ReportDir;
 use crate::addons::shards::changing_names::ChangingSpecNames;
 use crate::addons::shards::{ShardSettings, env_digests};
 use crate::addons::snapshot::SnapshotPlan;
-use crate::results::runs::find::has_results_without_ledger;
+use crate::results::runs::find::{has_results_without_ledger, was_created_here};
 use crate::results::runs::{earlier_run, past, scrub};
 use crate::services::embedded::StartKind;
 use crate::services::limitations::ServiceLimitation;
-use crate::setup::run_file::clusters::announce_inherited_context;
+use crate::services::secrets::decrypt_secrets;
+use crate::setup::run_file::clusters::{
+    announce_inherited_context, pin_contexts, require_lasting_kubeconfig,
+};
 use crate::setup::run_file::disk::PathChecks;
 use crate::setup::run_file::load::load_run_file;
 use crate::setup::run_file::load::{LoadedRunFile, load_single_target};
@@ -162,6 +165,16 @@ pub(super) async fn resolve(
             warn_of_service_limitations(&run, spec, file.as_ref());
         }
         adapt::apply_options(options, spec);
+        if is_dry_run {
+            spec.disruptive_specs = DisruptiveSpecs::Allowed;
+        }
+        if is_local {
+            pin_contexts(spec);
+        }
+        let kubeconfigs = spec.clusters.iter().filter_map(|cluster| cluster.kubeconfig.as_ref());
+        for path in kubeconfigs.filter(|_| is_local && run.is_detached) {
+            require_lasting_kubeconfig(Path::new(path), "a run in the background")?;
+        }
         shard_settings.apply_shard_label_and_seed(spec);
         is_local.then(|| repo_list::apply_environment(spec, &run.notices)).transpose()?;
         plugins = PluginPlan::from_definitions(spec, file.as_ref(), &run.plugins, &run.notices)?;
@@ -252,20 +265,29 @@ impl Run {
         location: Option<&Location>,
         path_checks: PathChecks,
     ) -> Result<LoadedRunFile, Error> {
-        let Some((path, target)) = path.zip(self.only_target.clone()) else {
-            return selection::load_or_generate(
-                path,
-                selection_flags,
-                &self.options,
-                purpose,
-                location,
-                path_checks,
-                &self.notices,
-            )
-            .await;
+        let Self { options, notices, .. } = self;
+        let mut run_file = match path.zip(self.only_target.clone()) {
+            Some((path, target)) => {
+                let single_target =
+                    SingleTarget { target, clusters: self.cluster_overrides.clone() };
+                load_single_target(path, &single_target, options.mode, path_checks, notices)?
+            }
+            None => {
+                selection::load_or_generate(
+                    path,
+                    selection_flags,
+                    options,
+                    purpose,
+                    location,
+                    path_checks,
+                    notices,
+                )
+                .await?
+            }
         };
-        let single_target = SingleTarget { target, clusters: self.cluster_overrides.clone() };
-        load_single_target(path, &single_target, self.options.mode, path_checks, &self.notices)
+        // `--save` encrypts them.
+        run_file.run = decrypt_secrets(&run_file.run)?;
+        Ok(run_file)
     }
 
     /// Rejects `--target` without a run file, and cluster flags that would be ignored.
@@ -399,16 +421,15 @@ async fn load_rerun(
     flags: &Selection,
 ) -> Result<(RunSpec, RunOptions, multibeam_reader::Run), Error> {
     let Run { location, notices, .. } = run;
-    // Results from outside the results directory may have been downloaded, so their stored settings are untrusted. If
-    // the user supplies settings, read only the result files.
-    let results_dir = location.results_dir().canonicalize().ok();
-    let is_outside_results = Path::new(id)
-        .canonicalize()
-        .is_ok_and(|path| results_dir.is_none_or(|results_dir| !path.starts_with(results_dir)));
-    let has_settings = file.is_some() || flags.specifies_cluster_or_suite()?;
-    let earlier = if has_results_without_ledger(location, Some(id))
-        || is_outside_results && has_settings
-    {
+    // The settings of a run name programs to start, so those of a download are never read.
+    let is_foreign = match location.endpoint {
+        Some(_) => Path::new(id).exists(),
+        None => {
+            has_results_without_ledger(location, Some(id))
+                || !was_created_here(location.results_dir(), id)?
+        }
+    };
+    let earlier = if is_foreign {
         earlier_run::read_run_from_files(location, id, notices)?
     } else {
         let (mut spec, earlier) = earlier_run::read_run_from_ledger(location, id, notices).await?;
@@ -422,7 +443,7 @@ async fn load_rerun(
     if file.is_none() {
         if !flags.specifies_cluster_or_suite()? {
             return Err(Error::input(format!("expected a cluster, a run file, or a suite for the failed specs of {id}"))
-                .hint("name a cluster with --kubeconfig, a run file with -f, or a test binary with --suite"));
+                .hint("results that were not created here give only the names of specs: name a cluster with --kubeconfig, a run file with -f, or a test binary with --suite"));
         }
         notices.note(format_args!(
             "only the names of specs are taken from {id}, not the suite's arguments or variables"

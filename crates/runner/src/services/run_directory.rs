@@ -1,7 +1,7 @@
 //! Creates and removes the directories of local runs, and records their phases.
 
 use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use multibeam_reader::own;
@@ -9,6 +9,8 @@ use multibeam_results::expected::EXPECTED_JSON;
 use multibeam_results::layout::RunDirectory;
 use multibeam_state::{Phase, RunDirOwner};
 use nix::errno::Errno;
+use nix::unistd::geteuid;
+use serde::{Deserialize, Serialize};
 
 use super::disk::FILE_SYSTEM_HINT;
 use crate::results::runs::expected_results;
@@ -17,6 +19,24 @@ use crate::support::error::{Error, ErrorKind};
 /// The permissions of a run's hidden `.multibeam` directory, which holds the run's database and the output of suite
 /// processes.
 const PRIVATE_MODE: u32 = 0o700;
+
+/// Tells a run's directory from every copy of it. No archive or copy can set the time at which an inode has changed, and
+/// nobody can predict that time to the nanosecond.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DirectoryIdentity {
+    inode: u64,
+    /// Seconds and nanoseconds.
+    changed: (i64, i64),
+}
+
+impl DirectoryIdentity {
+    /// The identity of a directory, from a file that is written only once. `None` unless that belongs to this user.
+    pub(crate) fn of(directory: &RunDirectory) -> Option<Self> {
+        let file = fs::symlink_metadata(directory.name_file_path()).ok()?;
+        let identity = Self { inode: file.ino(), changed: (file.ctime(), file.ctime_nsec()) };
+        (file.uid() == geteuid().as_raw()).then_some(identity)
+    }
+}
 
 /// Picks the directory for a new run. A run id is a timestamp in seconds plus a random suffix, and the greatest id
 /// counts as the newest run. So this generates ids until one sorts after all existing ids from the same second.

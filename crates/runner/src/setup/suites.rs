@@ -12,3 +12,4 @@ pub mod releases;
 pub mod repo_list;
 pub mod required;
 pub mod selection;
+pub mod unfiltered;

@@ -8,9 +8,10 @@ use multibeam_runner::error::OrFail as _;
 use multibeam_runner::files::{MAX_TEXT, write_error};
 use multibeam_runner::suites::images::{fetch_suite, suite_source};
 use multibeam_runner::{Error, ErrorKind, Notices};
+use multibeam_text::ShownUrl;
 use tempfile::NamedTempFile;
 
-use crate::native::{NativeCommand, REGISTRY_ENV, without_credentials};
+use crate::native::{NativeCommand, REGISTRY_ENV};
 
 /// Downloads each `--plugin` URL to a temporary file, and substitutes its path. The files can be dropped once the run
 /// has started.
@@ -24,7 +25,7 @@ pub(super) async fn download_plugins(
         if command.words[index - 1] != "--plugin" || !url.contains("://") {
             continue;
         }
-        let safe_url = without_credentials(url);
+        let safe_url = ShownUrl::new(url);
         let definition = download_small_file(url, MAX_TEXT as u64).await.map_err(|error| {
             Error::environment(format!("cannot download the plugin {safe_url}")).caused_by(error)
         })?;

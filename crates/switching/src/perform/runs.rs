@@ -6,6 +6,7 @@ use std::io::{self, BufRead as _, BufReader, Write};
 use std::path::Path;
 use std::process::Stdio;
 
+use multibeam_kubernetes::kubeconfig::resolve_context;
 use multibeam_reader::{Outcome, RunResults, TestRole};
 use multibeam_results::layout::{E2E_LOG, JUNIT, RunDirectory};
 use multibeam_results::plugins::LOGS;
@@ -18,7 +19,8 @@ use multibeam_text::{sanitize_line, sanitize_lines};
 use super::archive::unpack;
 use super::child_process::{self, echo_command, print_escaped};
 use super::current_run::{
-    CurrentRun, CurrentRunLink, NO_SYSTEMD_LOGS_MARKER, cluster_error, connect, ensure_archive,
+    CurrentRun, CurrentRunLink, NO_SYSTEMD_LOGS_MARKER, cluster_access, cluster_error, connect,
+    ensure_archive,
 };
 use super::prepare::{download_plugins, fetch_suite_or_use_pods};
 use crate::native::NativeCommand;
@@ -45,6 +47,12 @@ pub(super) async fn start(
     }
     if let Some(directory) = wait_options.as_ref().and_then(|wait| wait.output_dir.as_ref()) {
         fs::create_dir_all(directory).map_err(|error| write_error(directory, error))?;
+    }
+    // These tools run whatever is selected on kubectl's current context, which `multibeam run` does only by name.
+    if scope.kubeconfig.is_none() && scope.context.is_none() {
+        let current =
+            resolve_context(&cluster_access(scope)).map_err(|error| cluster_error(&error))?;
+        command.add_flag("context", [current.context]);
     }
     let downloads = download_plugins(&mut command, notices).await?;
     fetch_suite_or_use_pods(&mut command, &version.suite_release().unwrap_or_default(), notices)

@@ -10,7 +10,7 @@ use multibeam_runner::{Error, Mode};
 
 use super::e2e::{E2eSettings, FOCUS, PARALLEL, PROVIDER, SKIP, flag_name};
 use super::flags::{Flags, invalid_value, unsupported};
-use crate::native::{NativeCommand, without_credentials};
+use crate::native::NativeCommand;
 use crate::request::{Action, CurrentRunScope, WaitOptions};
 
 /// A sentinel that the parser stores when `--wait` is given without a number.
@@ -141,9 +141,13 @@ fn plugins_only_command(mut e2e: E2eSettings, flags: &mut Flags) -> Result<Nativ
 /// Rejects the plugin options that Multibeam cannot honour: renaming with `FILE@NAME`, restricted permissions, and a
 /// custom service account.
 fn check_plugins(flags: &mut Flags, plugins: &[String]) -> Result<(), Error> {
-    let is_renamed = |path: &String| path.rsplit('/').next().is_some_and(|name| name.contains('@'));
-    if let Some(renamed) = plugins.iter().map(|plugin| without_credentials(plugin)).find(is_renamed)
-    {
+    let is_renamed = |plugin: &&String| {
+        let path = plugin.split(['?', '#']).next().unwrap_or_default();
+        path.rsplit('/').next().is_some_and(|name| name.contains('@'))
+    };
+    if let Some(plugin) = plugins.iter().find(is_renamed) {
+        // In a URL, the `@` might also end a password.
+        let renamed = if plugin.contains("://") { "URL@NAME" } else { plugin };
         let hint = "change `plugin-name` in a copy of the file";
         return Err(unsupported(&format!("--plugin {renamed}"), hint));
     }

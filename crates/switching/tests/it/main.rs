@@ -126,7 +126,7 @@ fn errors_name_the_unsupported_argument() {
         ("sonobuoy run -f gen.yaml", "--file"),
         ("sonobuoy run --mode quick --e2e-focus a", "--e2e-focus"),
         ("sonobuoy run --mode fast", "fast"),
-        ("sonobuoy run -p https://me:sesame@example.com/p.yaml@q", "--plugin https://example.com"),
+        ("sonobuoy run -p https://me:sesame@example.com/p.yaml@q", "--plugin URL@NAME"),
         ("sonobuoy --new-switch run", "--new-switch"),
         ("sonobuoy --new-switch run --mode quick --wait", "--new-switch"),
         ("sonobuoy --new-switch", "--new-switch"),

@@ -198,6 +198,7 @@ pub(crate) fn run_spec(clusters: Vec<String>, processes: u32) -> RunSpec {
         clusters: clusters.into_iter().map(cluster).collect(),
         limits: Limits::default(),
         matrix_junit: false,
+        disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
         pods: None,
     }
 }

@@ -103,12 +103,11 @@ fn slow_a_resume_takes_the_run_file_of_the_first_command_unless_that_has_changed
 }
 
 #[test]
-fn slow_a_certified_run_without_a_focus_gets_one_warning_with_a_count() {
+fn slow_a_certified_run_without_a_focus_gets_one_warning() {
     let suite = GeneratedSuite::new(&[it("a [Conformance]", &[]), it("b", &[]), it("c", &[])]);
     suite.run_file(|file| file.set(&["certified"], true).target("t", &["a"]));
     for command in ["list", "run"] {
         let output = suite.output(&format!("{command} -f run.yaml"), 0);
-        assert_has(&output, &["; 2 of the 3 specs of target t are not conformance tests"]);
         assert_eq!(output.matches("runs every spec of its suite").count(), 1, "{output}");
     }
     assert_has(&suite.output("check -f run.yaml", 0), &["runs every spec of its suite"]);

@@ -1,7 +1,9 @@
 //! A coordinator, an aggregator, and workers as separate processes, with mutual TLS.
 
+use std::io::Write as _;
+
 use multibeam_e2e::{
-    Outcome, Results, RunFile, Scratch, assert_plain_zoo, assert_rendered_as_by_ginkgo,
+    Outcome, Program, Results, RunFile, Scratch, assert_plain_zoo, assert_rendered_as_by_ginkgo,
     assert_same, suites, trace, wait_for, zoo,
 };
 use multibeam_fixtures::ClosedPort;
@@ -50,6 +52,29 @@ fn slow_services_give_the_same_results_as_a_local_run() {
         "{}",
         runs.stdout
     );
+}
+
+#[test]
+fn slow_in_a_terminal_only_the_second_ctrl_c_cancels_a_run() {
+    let scratch = Scratch::new();
+    let system = System::without_workers(&scratch);
+    scratch.run_file("run.yaml", zoo(VERSION).target("t", &["a"]));
+    let args = system.user_args(&["run", "--plain", "-f", "run.yaml"]).join(" ");
+    let line = format!("exec {} {args}", multibeam_e2e::program_path().display());
+    let (keyboard, mut keys) = std::io::pipe().unwrap();
+    let mut command = scratch.multibeam_at("script".as_ref(), ["-qefc", &line, "/dev/null"]);
+    command.stdin(keyboard);
+    let mut terminal = Program::start(command);
+    terminal.wait_for_text("Ctrl-C cancels this run");
+    keys.write_all(b"\x03").unwrap();
+    terminal.wait_for_text("the run continues");
+    assert!(!system.run(&["runs"]).expect(0).stdout.contains("incomplete"));
+    // A press that follows the first one too soon is ignored.
+    wait_for("the cancel", || {
+        let _ = keys.write_all(b"\x03");
+        (terminal.has_ended() || terminal.stdout().contains("cancelling")).then_some(())
+    });
+    let _ = terminal.wait().expect(2);
 }
 
 /// Checks calls that must be refused.

@@ -103,6 +103,7 @@ pub(crate) fn submissions() -> Vec<Vec<u8>> {
         clusters: vec![cluster("east"), cluster("west")],
         limits: Limits::default(),
         matrix_junit: true,
+        disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
         pods: None,
     };
     let spec_json = Bytes::from(serde_json::to_vec(&spec).expect("it has string keys only"));

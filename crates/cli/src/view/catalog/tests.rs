@@ -94,6 +94,7 @@ fn run() -> RunSpec {
         clusters: vec![cluster("x"), cluster("y")],
         limits: Limits::default(),
         matrix_junit: false,
+        disruptive_specs: multibeam_model::run::DisruptiveSpecs::Allowed,
         pods: None,
     }
 }

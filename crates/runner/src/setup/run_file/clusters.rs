@@ -12,6 +12,7 @@ use multibeam_runfile::MAX_RUN_OR_CLUSTER_NAME;
 use super::load::LoadedRunFile;
 pub use crate::compat::run_file_clusters_names::*;
 use crate::support::error::Error;
+use crate::support::files::resolve_regular_file;
 use crate::support::notice::Notices;
 
 /// The values of `--kubeconfig` and `--context`. If both are empty, the current context of the default kubeconfig is
@@ -53,7 +54,7 @@ type KubeconfigAndContext<'a> = (Option<&'a Path>, Option<&'a str>);
 /// The connection settings for the clusters in the run file, or else for those in the flags.
 ///
 /// # Errors
-/// As `resolve_cluster_flags`.
+/// As `resolve_cluster_flags`, and if a cluster of the run file is only a name. That does not mean kubectl's cluster.
 pub fn connection_settings(
     run_file: Option<&LoadedRunFile>,
     args: &ClusterSelection,
@@ -64,7 +65,17 @@ pub fn connection_settings(
             .map(ChosenCluster::connection_settings)
             .collect());
     };
-    Ok(run_file.run.clusters.iter().map(ClusterAccess::from).collect())
+    let clusters = &run_file.run.clusters;
+    if let Some(ClusterSpec { name, .. }) =
+        clusters.iter().find(|cluster| cluster.kubeconfig.is_none() && cluster.context.is_none())
+    {
+        return Err(Error::input(format!(
+            "expected a kubeconfig for the cluster {name} in {}",
+            run_file.name
+        ))
+        .hint("add one, or name the cluster with --kubeconfig or --context in place of -f"));
+    }
+    Ok(clusters.iter().map(ClusterAccess::from).collect())
 }
 
 /// Connects to a cluster with the default timeouts, which allow for an interactive login.
@@ -99,13 +110,56 @@ pub(crate) fn resolve_cluster_flags(args: &ClusterSelection) -> Result<Vec<Chose
     let named = unique_names(&entries).into_iter().zip(entries);
     let chosen = named.map(|(name, ResolvedContext { files, context, server, .. })| {
         // `$KUBECONFIG` may list several files. Look for a single file that defines the whole context.
-        let kubeconfig = files.into_iter().find(|file| {
-            let entry_in_file = look_up_context((Some(file), Some(&context)));
-            entry_in_file.is_ok_and(|entry_in_file| entry_in_file.server == server)
+        let kubeconfig = files.iter().find(|file| {
+            files.len() == 1
+                || look_up_context((Some(file), Some(&context)))
+                    .is_ok_and(|alone| alone.server == server)
         });
+        let kubeconfig = kubeconfig.cloned();
         ChosenCluster { name, kubeconfig, context }
     });
     Ok(chosen.collect())
+}
+
+/// The name of the cluster of kubectl's current context; `None` if there is no kubeconfig, or no such context.
+///
+/// # Errors
+/// If the kubeconfig cannot be used.
+pub(crate) fn current_cluster_name() -> Result<Option<String>, Error> {
+    match resolve_context(&ClusterAccess {
+        cluster: String::new(),
+        kubeconfig: None,
+        context: None,
+    }) {
+        Ok(current) => Ok(Some(sanitize_name(&current.cluster))),
+        Err(ClusterError::NoKubeconfig { .. } | ClusterError::NoCurrentContext { .. }) => Ok(None),
+        Err(error) => Err(Error::input(strip_cluster_prefix(&error, ""))),
+    }
+}
+
+/// Writes down the current context of each kubeconfig, so that `kubectl config use-context` cannot send a resume or a
+/// rerun to another cluster. Later checks report a kubeconfig that cannot be used.
+pub(crate) fn pin_contexts(spec: &mut RunSpec) {
+    for cluster in spec.clusters.iter_mut().filter(|cluster| cluster.kubeconfig.is_some()) {
+        if let Ok(resolved) = resolve_context(&ClusterAccess::from(&*cluster)) {
+            cluster.context = Some(resolved.context);
+        }
+    }
+}
+
+/// Fails if another process could not read a kubeconfig again, as after `--kubeconfig <(…)`. `reader` says what needs that.
+///
+/// # Errors
+/// If it is a pipe, or a file that is only known by a descriptor of this process.
+pub fn require_lasting_kubeconfig(path: &Path, reader: &str) -> Result<(), Error> {
+    if path.exists() && resolve_regular_file(path).is_none() {
+        return Err(Error::input(format!(
+            "{reader} cannot use the kubeconfig {}, because that is a pipe or a stream",
+            path.display()
+        ))
+        .hint("another process has to read it later, so save it as a file"));
+    }
+    Ok(())
 }
 
 /// Tells the user which cluster is used by default. On services, the context only names the workers, whose server may

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use multibeam_model::secrets::replace_secrets;
 use multibeam_runfile::{
     AUTO_PROCESSES, Code, Diagnostics, HumanDuration, MAX_RUN_OR_CLUSTER_NAME, Mode, is_target_name,
 };
@@ -41,6 +42,8 @@ pub(crate) struct RunFromFlags {
     pub(crate) has_only_plugins: bool,
     /// Whether earlier failures will select the specs.
     pub(crate) is_rerun: bool,
+    /// Whether flags name the clusters, which are otherwise a default.
+    pub(crate) are_clusters_named: bool,
     /// The clusters; at least one.
     pub(crate) clusters: Vec<ClusterEntry>,
 }
@@ -151,6 +154,14 @@ impl RunFromFlags {
                     .map(|text| flag_with_value("--label-filter", text)),
             );
         filters.collect()
+    }
+
+    /// The same run, with each secret among the suite's arguments and variables replaced.
+    pub(crate) fn with_secrets(&self, replace: impl Fn(&str) -> String) -> Self {
+        let mut run = self.clone();
+        let VerbatimSettings { args, env, .. } = &mut run.settings;
+        replace_secrets(args, env, |_, secret| replace(secret));
+        run
     }
 
     /// Generates the run file.

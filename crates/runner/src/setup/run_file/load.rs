@@ -7,8 +7,8 @@ use multibeam_model::run::RunSpec;
 use multibeam_results::context::SkipWithReason;
 use multibeam_runfile::bounds::MAX_FILE_BYTES;
 use multibeam_runfile::{
-    Code, Coverage, Diagnostic, Diagnostics, Mode, PluginList, ResourceMention, RunFile,
-    RunFileContents, Severity,
+    Code, Coverage, Diagnostics, Mode, PluginList, ResourceMention, RunFile, RunFileContents,
+    Severity,
 };
 
 use super::disk::{self, PathChecks};
@@ -21,7 +21,7 @@ use crate::run::options::RunOptions;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::read_start;
 use crate::support::location::Location;
-use crate::support::notice::{Notice, Notices};
+use crate::support::notice::Notices;
 
 /// A run file that has been read.
 #[derive(Clone, Debug)]
@@ -52,8 +52,6 @@ pub struct LoadedRunFile {
     pub(crate) official_suite_targets: BTreeSet<String>,
     /// The flags that select the specs, if the file was generated from flags.
     pub(crate) filter_flags: Vec<String>,
-    /// The warning that a certified run selects all specs. It is deferred until the specs are counted.
-    whole_suite_warning: Option<Diagnostic>,
 }
 
 /// A target that uses the suite of a Kubernetes release.
@@ -73,14 +71,6 @@ impl LoadedRunFile {
     /// The results directory from `location` if it sets one, or else from the run file.
     pub fn results_dir_for<'a>(&'a self, location: &'a Location) -> &'a Path {
         location.results.as_deref().unwrap_or(&self.results_dir)
-    }
-
-    /// Sends the warning that [`require_valid_run_file`] deferred, with `counts` appended.
-    pub(crate) fn warn_if_all_specs_selected(&self, counts: &str, notices: &Notices) {
-        if let Some(mut warning) = self.whole_suite_warning.clone() {
-            warning.message += counts;
-            notices.send(Notice::Findings(&Diagnostics::new(&self.name, vec![warning]).into()));
-        }
     }
 }
 
@@ -136,27 +126,7 @@ pub(crate) fn load_single_target(
     let all_targets = contents.analysis.run.iter().flat_map(target_names).collect();
     single_target.retain_only_target(&mut contents)?;
     let (run_file, diagnostics) = validate_contents(contents, name, &directory, path_checks);
-    Ok(LoadedRunFile {
-        all_targets,
-        ..require_valid_run_file(run_file, diagnostics, path_checks, notices)?
-    })
-}
-
-/// Returns the run file if it is valid, and sends its warnings. If the specs will be listed on this host, the warning
-/// about selecting all specs is deferred until they are counted.
-pub(crate) fn require_valid_run_file(
-    mut run_file: Option<LoadedRunFile>,
-    mut diagnostics: Diagnostics,
-    path_checks: PathChecks,
-    notices: &Notices,
-) -> Result<LoadedRunFile, Error> {
-    if let Some(run_file) =
-        run_file.as_mut().filter(|file| path_checks.suites && file.run.pods.is_none())
-    {
-        let index = diagnostics.items.iter().position(|item| item.code == Code::WholeSuite);
-        run_file.whole_suite_warning = index.map(|index| diagnostics.items.remove(index));
-    }
-    require_valid(run_file, diagnostics, notices)
+    Ok(LoadedRunFile { all_targets, ..require_valid(run_file, diagnostics, notices)? })
 }
 
 fn target_names(file: &RunFile) -> BTreeSet<String> {
@@ -240,7 +210,6 @@ fn validate_contents(
         all_targets: target_names(&file),
         official_suite_targets: BTreeSet::new(),
         filter_flags: Vec::new(),
-        whole_suite_warning: None,
         options: options.unwrap_or_default().resolve_paths(directory),
         skip_reasons: skips.into_iter().map(|(target, skips)| (target, to_skips(skips))).collect(),
     });

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use multibeam_images::repo_list_for_mirror;
 use multibeam_model::run::{
-    ClusterSpec, Concurrency, ImageSource, Limits, PodSpec, RunMode, RunSpec, SpecTimeout,
-    SuiteSpec, TagLimit, TargetSpec,
+    ClusterSpec, Concurrency, DisruptiveSpecs, ImageSource, Limits, PodSpec, RunMode, RunSpec,
+    SpecTimeout, SuiteSpec, TagLimit, TargetSpec,
 };
 use multibeam_runfile::{Cleanup, Cluster, HumanDuration, Images, Pods, RunFile, Suite};
 
@@ -49,6 +49,7 @@ pub(super) fn run_spec(file: &RunFile, directory: &Path) -> RunSpec {
         limits: limits(file),
         matrix_junit: file.results.matrix_junit,
         pods: file.pods.as_ref().map(|pods| pod_spec(pods, directory)),
+        disruptive_specs: DisruptiveSpecs::IfFiltered,
     }
 }
 

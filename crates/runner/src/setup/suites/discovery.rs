@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use futures::stream::{self, StreamExt as _};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::run::{RunSpec, SuiteSpec};
-use multibeam_runfile::Code;
-use multibeam_text::{count, plural, sanitize_line};
+use multibeam_runfile::{Code, SourcePosition};
+use multibeam_text::{count, sanitize_line};
 use multibeam_worker::agent::{UnusableSuite, has_no_specs, try_discover_suite};
 use multibeam_worker::discover::Discovery;
 use multibeam_worker::suite::process::GuardProgram;
@@ -90,59 +90,24 @@ pub async fn discover_all(
                 errors.push((None, format!("{}: {}", filter_flags.join(" "), error.message)));
             }
             Err(UnusableSuite { message: error, .. }) => {
-                let names: Vec<&str> =
-                    targets.iter().map(|index| run.targets[*index].name.as_str()).collect();
-                let position = names.first().and_then(|first| origin.suite_position(first));
                 let hint = match run.pods {
                     Some(_) => {
                         "; this command does not use pods, so it needs suite.release or suite.binary"
                     }
                     None => "",
                 };
-                errors.push((position, format!("{}: {error}{hint}", describe_targets(&names))));
+                errors.push(finding_about(run, targets, origin, &format!("{error}{hint}")));
             }
         }
     }
     origin.fail_if_any(Code::BadSuite, errors)?;
-    if let Some(file) = file.filter(|_| run.certified) {
-        file.warn_if_all_specs_selected(
-            &non_conformance_counts(run, suites, &discoveries),
-            notices,
-        );
-    }
     Ok(discoveries)
 }
 
-/// A message suffix that says how many specs of each unfiltered suite are not conformance tests.
-fn non_conformance_counts(
-    run: &RunSpec,
-    suites: &[SuiteWithTargets<'_>],
-    discoveries: &[Discovery],
-) -> String {
-    let unfiltered = suites.iter().zip(discoveries).filter(|((suite, _), _)| {
-        suite.focus.is_empty()
-            && suite.label_filter.as_ref().is_none_or(|text| text.trim().is_empty())
-    });
-    let counts = unfiltered.map(|((_, targets), Discovery { catalog, .. })| {
-        let selected = catalog.specs.iter().filter(|spec| spec.is_selected());
-        let non_conformance_count =
-            selected.filter(|spec| !spec.match_text().contains("[Conformance]")).count();
-        let names = Vec::from_iter(targets.iter().map(|index| run.targets[*index].name.as_str()));
-        let total = count(catalog.selected_spec_count(), "spec");
-        let are_not =
-            plural(non_conformance_count, "is not a conformance test", "are not conformance tests");
-        format!(
-            "; {non_conformance_count} of the {total} of {} {are_not}",
-            describe_targets(&names)
-        )
-    });
-    counts.collect()
-}
-
-/// Lists the specs of all targets' suites. Returns each suite's target indexes and catalog (spec list).
+/// Lists the specs that a run is going to run. Returns each suite's target indexes and catalog (spec list).
 ///
 /// # Errors
-/// As [`discover_all`].
+/// As [`discover_all`], and when a target selects disruptive specs that the user has not asked for.
 pub async fn discover_catalogs(
     run: &RunSpec,
     seed: i64,
@@ -152,6 +117,11 @@ pub async fn discover_catalogs(
     let all_targets: Vec<usize> = (0..run.targets.len()).collect();
     let suites = group_targets_by_suite(run, &all_targets);
     let discovered = discover_all(run, &suites, seed, origin, notices).await?;
+    let refusals = suites.iter().zip(&discovered).filter_map(|((suite, targets), discovery)| {
+        let reason = discovery.catalog.check_disruptive_specs(run.disruptive_specs, suite).err()?;
+        Some(finding_about(run, targets, origin, &reason))
+    });
+    origin.fail_if_any(Code::WholeSuite, refusals)?;
     let targets = suites.into_iter().map(|(_, targets)| targets);
     Ok(targets.zip(discovered.into_iter().map(|discovered| discovered.catalog)).collect())
 }
@@ -160,6 +130,18 @@ pub async fn discover_catalogs(
 pub async fn has_nothing_to_run(suite: &SuiteSpec, notices: &Notices) -> bool {
     let Ok(guard) = GuardProgram::current_exe() else { return false };
     has_no_specs(&guard, suite, &cache::directory(notices)).await
+}
+
+/// A message about the suite of some targets, with its position in the run file.
+pub(super) fn finding_about<'a>(
+    run: &RunSpec,
+    targets: &[usize],
+    origin: RunOrigin<'a>,
+    message: &str,
+) -> (Option<&'a SourcePosition>, String) {
+    let names = Vec::from_iter(targets.iter().map(|index| run.targets[*index].name.as_str()));
+    let position = names.first().and_then(|first| origin.suite_position(first));
+    (position, format!("{}: {message}", describe_targets(&names)))
 }
 
 fn display_name(suite: &SuiteSpec) -> String {

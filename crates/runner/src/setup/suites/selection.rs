@@ -12,6 +12,7 @@ use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_images::SuiteSource;
 use multibeam_kubernetes::{Cluster, ClusterAccess, Identity, Timeouts};
 use multibeam_model::compat::idle_waits;
+use multibeam_model::run::DisruptiveSpecs;
 use multibeam_runfile::{AUTO_PROCESSES, HumanDuration, Mode};
 use multibeam_text::count;
 use multibeam_worker::agent::check_binary;
@@ -22,19 +23,19 @@ use super::release_choice::{choose_suite_release, may_have_exact_suite};
 pub use crate::compat::suites_selection_names::*;
 use crate::run::options::RunOptions;
 use crate::services::clusters::site_clusters;
+use crate::services::secrets::{decrypt_within, encrypt_text};
 use crate::setup::run_file::clusters::{
-    ChosenCluster, ClusterSelection, announce_current_context, resolve_cluster_flags,
+    ChosenCluster, ClusterSelection, announce_current_context, current_cluster_name,
+    require_lasting_kubeconfig, resolve_cluster_flags,
 };
 use crate::setup::run_file::disk::PathChecks;
 use crate::setup::run_file::findings::require_valid_with_findings;
 use crate::setup::run_file::generated::{
     ClusterEntry, RunFromFlags, SuiteChoice, VerbatimSettings,
 };
-use crate::setup::run_file::load::{
-    LoadedRunFile, SourceFile, require_valid_run_file, validate_run_file,
-};
+use crate::setup::run_file::load::{LoadedRunFile, SourceFile, load_run_file, validate_run_file};
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{read_limited, write_new};
+use crate::support::files::{read_text, write_new};
 use crate::support::location::Location;
 use crate::support::notice::Notices;
 
@@ -112,18 +113,8 @@ pub async fn load(
 ) -> Result<LoadedRunFile, Error> {
     let mut options = RunOptions::default();
     options.mode = mode;
-    let run_file = load_or_generate(
-        file,
-        selection,
-        &options,
-        RunFilePurpose::Run,
-        None,
-        path_checks,
-        notices,
-    )
-    .await?;
-    run_file.warn_if_all_specs_selected("", notices);
-    Ok(run_file)
+    load_or_generate(file, selection, &options, RunFilePurpose::Run, None, path_checks, notices)
+        .await
 }
 
 /// Implements [`load`]. A file saved with `--save` also includes `options`. `location` is where the run
@@ -143,25 +134,27 @@ pub(crate) async fn load_or_generate(
         let name = selection.save.as_ref().map(|path| path.display().to_string());
         let (file, name) =
             (run.generate_run_file(), name.unwrap_or_else(|| GENERATED_FILE_NAME.to_owned()));
-        let text = file.text();
         let (run_file, diagnostics) =
-            validate_run_file(SourceFile::generated(name, text.clone())?, run.mode, path_checks);
+            validate_run_file(SourceFile::generated(name, file.text())?, run.mode, path_checks);
         let mut run_file =
             require_valid_with_findings(run_file, file.attribute_to_flags(&diagnostics), notices)?;
         // Forget the positions of paths, so that later diagnostics do not point to lines of a file that the user has
         // never seen.
         run_file.mentioned_paths.clear();
+        if !run.are_clusters_named {
+            run_file.run.disruptive_specs = DisruptiveSpecs::UnnamedCluster;
+        }
         run_file.filter_flags = run.filter_flags();
         run_file.filter_flags.extend(options.mode.map(|mode| format!("--mode {mode}")));
         if let Some(path) = &selection.save {
+            let text =
+                run.with_secrets(|secret| encrypt_text(secret, notices)).generate_run_file().text();
             save(path, &(text + &options.to_run_file_lines()?))?;
             notices.info(format_args!("saved as {}", path.display()));
         }
         return Ok(run_file);
     };
-    let (run_file, diagnostics) =
-        validate_run_file(SourceFile::read(file)?, options.mode, path_checks);
-    require_valid_run_file(run_file, diagnostics, path_checks, notices)
+    load_run_file(file, options.mode, path_checks, notices)
 }
 
 /// The error for `multibeam run` without a run file or flags. The conformance suite disrupts a cluster, so Multibeam
@@ -270,6 +263,7 @@ async fn interpret_flags(
         plugins: plugins.collect::<io::Result<_>>().or_fail(ErrorKind::Input)?,
         plugin_timeout: flags.plugin_timeout.map(HumanDuration),
         has_only_plugins,
+        are_clusters_named: flags.specifies_clusters(),
         clusters,
     };
     for (target, clusters) in run.clusters_by_target() {
@@ -288,8 +282,7 @@ async fn clusters_of_site(
 ) -> Result<Option<Vec<ClusterEntry>>, Error> {
     let Some(location) = location.filter(|_| !flags.specifies_clusters()) else { return Ok(None) };
     let Some(clusters) = site_clusters(location, notices).await? else { return Ok(None) };
-    let current = resolve_cluster_flags(&flags.clusters).unwrap_or_default();
-    if current.iter().any(|cluster| clusters.contains(&cluster.name)) {
+    if current_cluster_name()?.is_some_and(|current| clusters.contains(&current)) {
         return Ok(None);
     }
     Ok(Some(clusters.into_iter().map(|name| ClusterEntry { name, ..Default::default() }).collect()))
@@ -436,6 +429,9 @@ pub(crate) fn kubeconfig_path(
             "merge them with `kubectl config view --flatten > kubeconfig`, then use --kubeconfig kubeconfig",
         ));
     };
+    if run_file_path.is_some() {
+        require_lasting_kubeconfig(path, "--save")?;
+    }
     let directory = run_file_path.and_then(|run_file_path| std::path::absolute(run_file_path).ok());
     let relative =
         directory.as_deref().and_then(Path::parent).and_then(|dir| path.strip_prefix(dir).ok());
@@ -484,7 +480,7 @@ fn describe_target(run: &RunFromFlags, target: &str, clusters: &[&ClusterEntry])
 /// Writes the run file. An existing file with different content is not overwritten.
 fn save(path: &Path, text: &str) -> Result<(), Error> {
     if path.is_file()
-        && read_limited(path, text.len()).is_ok_and(|existing| existing == text.as_bytes())
+        && read_text(path).is_ok_and(|existing| decrypt_within(&existing) == decrypt_within(text))
     {
         return Ok(());
     }

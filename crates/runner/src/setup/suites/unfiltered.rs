@@ -1,0 +1,61 @@
+//! Tells `check` and `deploy` that a run file would be refused, because it runs all of Kubernetes' suite.
+
+use std::path::Path;
+
+use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
+use multibeam_images::SuiteSource;
+use multibeam_runfile::Code;
+use multibeam_worker::discover::file_contains_strings;
+
+use super::discovery::{FIXED_SEED, discover_catalogs, finding_about};
+use super::images::suite_source;
+use super::releases::fetch_release_suites;
+use crate::setup::run_file::load::LoadedRunFile;
+use crate::setup::run_file::origin::RunOrigin;
+use crate::setup::run_file::spec::IMAGE_SUITE_PATH;
+use crate::support::error::Error;
+use crate::support::notice::Notices;
+
+/// Fails if a target without a filter selects disruptive specs outside of conformance. With `reads_suites`, Kubernetes'
+/// suites on this host are asked for their specs. No suite is downloaded: every release has such specs.
+///
+/// # Errors
+/// As a run of the file would.
+pub async fn reject_unfiltered_targets(
+    file: &LoadedRunFile,
+    reads_suites: bool,
+    notices: &Notices,
+) -> Result<(), Error> {
+    let (run, origin) = (&file.run, RunOrigin::RunFile(file));
+    let mut refusals = Vec::new();
+    for (index, target) in run.targets.iter().enumerate().filter(|_| !file.plugins.is_alone) {
+        let Some(objection) = run.disruptive_specs.objection(&target.suite) else { continue };
+        let release = file.releases.iter().find(|release| release.target == index);
+        let is_published = match (&run.pods, release) {
+            (Some(pods), _) => pods.suite == IMAGE_SUITE_PATH,
+            (None, Some(release)) => {
+                matches!(suite_source(release.registry.as_deref())?, SuiteSource::Registry(_))
+            }
+            (None, None) => false,
+        };
+        if is_published {
+            if !target.suite.skip.iter().any(|pattern| pattern.contains("Disruptive")) {
+                let reason = format!(
+                    "it selects [Disruptive] specs outside of conformance, which can damage a cluster, and {objection}"
+                );
+                refusals.push(finding_about(run, &[index], origin, &reason));
+            }
+        } else if reads_suites && run.pods.is_none() {
+            let mut alone = file.clone();
+            alone.releases.retain(|release| release.target == index);
+            fetch_release_suites(&mut alone, notices).await?;
+            alone.run.targets = vec![alone.run.targets.swap_remove(index)];
+            let binary = Path::new(&alone.run.targets[0].suite.binary);
+            if file_contains_strings(binary, [KUBERNETES_SUITE]).await == [true] {
+                discover_catalogs(&alone.run, run.seed.unwrap_or(FIXED_SEED), origin, notices)
+                    .await?;
+            }
+        }
+    }
+    origin.fail_if_any(Code::WholeSuite, refusals)
+}
