@@ -51,6 +51,8 @@ pub enum DisruptiveSpecs {
     IfFiltered,
     /// Never, because the user has not named the clusters.
     UnnamedCluster,
+    /// Never, because the filter is made from results that others may have written.
+    ForeignFilter,
 }
 
 impl DisruptiveSpecs {
@@ -71,6 +73,9 @@ impl DisruptiveSpecs {
             Self::IfFiltered if has_filter => None,
             Self::IfFiltered => Some(
                 r"no filter asks for them (hint: set suite.focus to ['\[Conformance\]']; to run them, set a suite.focus or suite.labelFilter that selects them)",
+            ),
+            Self::ForeignFilter => Some(
+                "only the earlier results ask for them (hint: choose the specs with --spec or --focus)",
             ),
             Self::UnnamedCluster => Some(
                 r"no cluster was named (hint: leave them out with --skip '\[Disruptive\]'; to run them, name the cluster with --kubeconfig or --context)",

@@ -15,7 +15,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 pub use self::forms::json_forms;
-pub use self::inherited::InheritedSecrets;
+pub use self::inherited::{INHERITED_SECRETS, InheritedSecrets};
 pub use self::redactor::Redactor;
 pub use crate::compat::secrets_names::*;
 use crate::run::SuiteSpec;
@@ -119,6 +119,11 @@ pub fn is_secret(name: &str, value: &str) -> bool {
         return false;
     }
     has_secret_name(name, value) || has_secret_form(value)
+}
+
+/// Whether a setting of a suite looks like a secret, or has one from the environment under a harmless name.
+fn is_or_has_secret(name: &str, value: &str) -> bool {
+    is_secret(name, value) || INHERITED_SECRETS.are_in(value)
 }
 
 fn has_secret_name(name: &str, value: &str) -> bool {
@@ -243,12 +248,12 @@ fn replace_secrets_in_arguments(
             });
         if !is_flag {
             let name = previous_flag.unwrap_or_default();
-            if is_secret(&name, arg) {
+            if is_or_has_secret(&name, arg) {
                 *arg = replace(&name, arg);
             }
         } else if let Some((flag, value)) = arg.split_once('=') {
             let name = flag.trim_start_matches('-');
-            if is_secret(name, value) {
+            if is_or_has_secret(name, value) {
                 *arg = format!("{flag}={}", replace(name, value));
             }
         } else {
@@ -290,7 +295,7 @@ pub fn replace_secrets(
     mut replace: impl FnMut(&str, &str) -> String,
 ) {
     replace_secrets_in_arguments(args, &mut replace);
-    for (name, value) in env.iter_mut().filter(|(name, value)| is_secret(name, value)) {
+    for (name, value) in env.iter_mut().filter(|(name, value)| is_or_has_secret(name, value)) {
         *value = replace(name, value);
     }
 }

@@ -20,20 +20,11 @@ mod xml;
 mod yaml;
 
 use std::io;
-use std::sync::LazyLock;
 
-use multibeam_model::secrets::{InheritedSecrets, Redactor};
+use multibeam_model::secrets::Redactor;
 
 pub use self::masks::MaskedValues;
 pub use crate::compat::root_names::*;
-
-/// The secrets in the environment of this process, which suites and credential plugins inherit.
-pub static INHERITED_SECRETS: LazyLock<InheritedSecrets> = LazyLock::new(|| {
-    let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
-    InheritedSecrets::from_variables(
-        std::env::vars_os().map(|(name, value)| (text(name), text(value))),
-    )
-});
 
 /// Redacts a [`Redactor`]'s secrets from reports and files.
 #[derive(Clone, Copy, Debug)]

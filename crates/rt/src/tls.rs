@@ -241,8 +241,9 @@ impl Security {
         };
         let bad = || TlsError::BadUrl { url: ShownUrl::new(url).to_string(), scheme };
         let uri: Uri = url.parse().map_err(|_| bad())?;
-        // Check the scheme explicitly, because tonic would also accept a `unix:` URL.
-        if uri.scheme_str() != Some(scheme) {
+        // Check the scheme explicitly, because tonic would also accept a `unix:` URL. A login or a query would be
+        // ignored, and then be printed with the URL.
+        if uri.scheme_str() != Some(scheme) || url.contains(['@', '?']) {
             return Err(bad());
         }
         let host = uri.host().filter(|host| !host.is_empty()).ok_or_else(bad)?.to_owned();

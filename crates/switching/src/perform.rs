@@ -14,7 +14,9 @@ use std::io::Write;
 
 pub use archive::failed_specs;
 use multibeam_results::export::sonobuoy::SONOBUOY_VERSION;
-use multibeam_runner::run_file::clusters::require_lasting_kubeconfig;
+use multibeam_runner::run_file::clusters::{
+    require_lasting_default_kubeconfig, require_lasting_kubeconfig,
+};
 use multibeam_runner::{Error, Notices};
 
 use crate::request::{Action, Request, Tool, Translation};
@@ -47,13 +49,16 @@ pub(crate) async fn perform_translation(
     let Translation { request: Request { action, place: scope, notes }, deletion_wait } =
         translated;
     notes.iter().for_each(|note| notices.note(note));
+    // The real tools take the default cluster, but this is usually a variable that is not set.
+    if scope.kubeconfig.as_deref() == Some("") {
+        return Err(Error::input("expected a path for --kubeconfig, got an empty one"));
+    }
     // These commands start `multibeam`, which reads the kubeconfig again.
     if matches!(action, Action::Run { .. } | Action::Delete { all: true, .. }) {
-        let listed = Vec::from_iter(std::env::split_paths(
-            &std::env::var_os("KUBECONFIG").unwrap_or_default(),
-        ));
-        let paths = scope.kubeconfig.as_ref().map_or(listed, |path| vec![path.into()]);
-        paths.iter().try_for_each(|path| require_lasting_kubeconfig(path, "this command"))?;
+        match &scope.kubeconfig {
+            Some(path) => require_lasting_kubeconfig(path.as_ref(), "this command")?,
+            None => require_lasting_default_kubeconfig("this command")?,
+        }
     }
     let current_run = || CurrentRunLink::for_cluster(&scope, notices);
     match action {

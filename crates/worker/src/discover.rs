@@ -18,6 +18,7 @@ mod required_tests;
 mod reuse;
 mod sharing;
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -34,9 +35,9 @@ use multibeam_ginkgo::own_settings::describe_suite_overrides;
 use multibeam_ginkgo::probe::ProbeOutcome;
 use multibeam_ginkgo::serial::AdjacentSpecPairs;
 use multibeam_ginkgo::version::Version;
+use multibeam_model::secrets::INHERITED_SECRETS;
 use multibeam_model::secrets::internal::RedactionContext;
 use multibeam_model::secrets::{InheritedSecrets, Redactor, redact_arguments};
-use multibeam_redact::INHERITED_SECRETS;
 
 pub(crate) use self::binary::BinaryTraits;
 pub use self::binary::{Binary, check_executable, inspect, inspect_blocking};
@@ -204,15 +205,16 @@ async fn build_catalog(
     });
     match catalog {
         Ok(catalog) => {
-            reject_secrets_in_names(&catalog, options)?;
+            reject_secrets_in_names(&catalog, options).await?;
             Ok((catalog, listing.report, ran_no_nodes))
         }
         Err(error) => Err(discoverer.explain_protocol_error(error.into(), listing.version).await),
     }
 }
 
-/// Fails if the name or a label of a spec has a secret, unless that is an ordinary word or a phrase.
-fn reject_secrets_in_names(
+/// Fails if the name or a label of a spec has a secret. Ordinary words, and texts that are written in the suite's code,
+/// are there by chance.
+async fn reject_secrets_in_names(
     catalog: &Catalog,
     options: &DiscoverOptions,
 ) -> Result<(), DiscoverError> {
@@ -223,17 +225,20 @@ fn reject_secrets_in_names(
     let variables = InheritedSecrets::from_variables(variables).certain;
     let redactor = Redactor::from_arguments(&options.options.args)
         .with_secrets(&[&variables[..], &INHERITED_SECRETS.certain].concat());
-    let has_secret = |text: &String| {
-        let found = redactor.find(text.as_bytes(), RedactionContext::Name);
-        found.into_iter().any(|secret| !text[secret].contains(' '))
-    };
-    let mut specs = catalog.specs.iter();
-    match specs
-        .find(|spec| spec.containers.iter().chain([&spec.leaf]).chain(&spec.labels).any(has_secret))
-    {
-        Some(spec) => Err(DiscoverError::SecretInName { location: spec.location.to_string() }),
-        None => Ok(()),
+    let mut found = BTreeMap::new();
+    for spec in &catalog.specs {
+        for text in spec.containers.iter().chain([&spec.leaf]).chain(&spec.labels) {
+            let ranges = redactor.find(text.as_bytes(), RedactionContext::Name);
+            found.extend(ranges.into_iter().map(|range| (&text[range], &spec.location)));
+        }
     }
+    for (secret, location) in found {
+        let is_phrase = secret.contains(' ') && !secret.contains(char::is_uppercase);
+        if !is_phrase && file_contains_strings(&options.suite, [secret]).await == [false] {
+            return Err(DiscoverError::SecretInName { location: location.to_string() });
+        }
+    }
+    Ok(())
 }
 
 impl Discoverer<'_> {

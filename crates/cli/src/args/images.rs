@@ -43,6 +43,7 @@ pub struct ImagesOf {
         long,
         value_name = "REGISTRY|PATH",
         env = "MULTIBEAM_REGISTRY",
+        hide_env_values = true,
         default_value = "registry.k8s.io"
     )]
     pub registry: String,

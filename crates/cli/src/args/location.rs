@@ -15,7 +15,13 @@ pub struct RunLocation {
 
     /// URL of a coordinator, such as `https://coordinator:7400`. Several URLs, separated by commas or each
     /// with its own --endpoint, are tried in turn. Or the output directory of `multibeam deploy`.
-    #[arg(long, value_name = "URL", env = "MULTIBEAM_ENDPOINT", value_delimiter = ',')]
+    #[arg(
+        long,
+        value_name = "URL",
+        env = "MULTIBEAM_ENDPOINT",
+        hide_env_values = true,
+        value_delimiter = ','
+    )]
     pub endpoint: Option<Vec<String>>,
 
     /// TLS settings for the connection. `multibeam pki` generates the certificates.

@@ -129,8 +129,8 @@ pub struct RunArgs {
     #[arg(long, value_name = "RUN")]
     pub resume: Option<Option<String>>,
 
-    /// With --resume: also resume a run that was cancelled, or one that died on another host. Specs that a cancel
-    /// interrupted stay failed.
+    /// With --resume: also resume a run that was cancelled, that is a copy, or that died on another host. Specs that a
+    /// cancel interrupted stay failed.
     #[arg(long, requires = "resume")]
     pub force: bool,
 

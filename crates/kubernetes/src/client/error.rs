@@ -24,6 +24,12 @@ pub enum ClusterError {
         /// The files that were tried.
         looked_at: Vec<PathBuf>,
     },
+    /// The content of a kubeconfig was given in place of its path. It is not shown, because it has credentials.
+    #[error("cluster `{cluster}`: expected the path of a kubeconfig, not its content")]
+    ContentAsPath {
+        /// Name of the cluster.
+        cluster: String,
+    },
     /// A kubeconfig cannot be read.
     #[error("cluster `{cluster}`: cannot read the kubeconfig {}{}", .path.display(), unreadable_hint(.source))]
     UnreadableKubeconfig {

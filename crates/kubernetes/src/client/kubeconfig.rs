@@ -135,6 +135,9 @@ impl ClusterAccess {
         candidates: &[PathBuf],
         may_be_absent: bool,
     ) -> Result<(Kubeconfig, Vec<PathBuf>), ClusterError> {
+        if candidates.iter().any(|path| path.to_string_lossy().contains(['\n', '"'])) {
+            return Err(ClusterError::ContentAsPath { cluster: self.cluster.clone() });
+        }
         let mut merged: Option<Kubeconfig> = None;
         let mut files = Vec::new();
         for path in candidates {

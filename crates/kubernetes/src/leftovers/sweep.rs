@@ -6,11 +6,13 @@ use jiff::{SignedDuration, Timestamp};
 use crate::client::{Cluster, ClusterError, Creator};
 use crate::lock::RunLock;
 use crate::pods::namespace::{
-    ManagedNamespace, ScratchNamespace, is_multibeam_namespace_name, run_namespace_name,
+    ManagedNamespace, ScratchNamespace, ScratchPurpose, is_multibeam_namespace_name,
+    run_namespace_name,
 };
 
-/// How long the pods of another run's workers may be starting. They take the run lock only then.
-const WORKER_START_TIME: SignedDuration = SignedDuration::from_hours(1);
+/// How long another run may use a namespace without the run lock: its workers' pods take that once they have started,
+/// and its snapshot is taken afterwards.
+const UNLOCKED_USE: SignedDuration = SignedDuration::from_hours(1);
 
 /// Who else may be using the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,9 +71,11 @@ fn is_left(
             .as_ref()
             .is_some_and(|worker| *worker == creator.worker || company == Company::Nobody);
     }
-    let may_be_starting = namespace.name == run_namespace_name(run)
-        && namespace.created.is_none_or(|created| now.duration_since(created) < WORKER_START_TIME);
-    company != Company::Anybody && !may_be_starting
+    let needs_no_lock = namespace.name == run_namespace_name(run)
+        || ScratchPurpose::of_namespace(&namespace.name) == Some(ScratchPurpose::Journal);
+    let is_young =
+        namespace.created.is_none_or(|created| now.duration_since(created) < UNLOCKED_USE);
+    company != Company::Anybody && !(needs_no_lock && is_young)
 }
 
 #[cfg(test)]
@@ -85,7 +89,9 @@ mod tests {
         for (name, run, creator, hours, expected) in [
             ("multibeam-probe-1", Some("r1"), Some("me"), 0, [true, true, true]),
             ("e2e-multibeam-checkup-1", Some("r1"), Some("other"), 0, [false, false, true]),
-            ("multibeam-journal-1", Some("r0"), Some("me"), 0, [false, true, true]),
+            ("multibeam-probe-1", Some("r0"), Some("me"), 0, [false, true, true]),
+            ("multibeam-journal-1", Some("r0"), Some("me"), 0, [false; 3]),
+            ("multibeam-journal-1", Some("r0"), Some("me"), 2, [false, true, true]),
             ("multibeam-r0-plugins-1", Some("r0"), None, 0, [false, true, true]),
             ("multibeam-r0", Some("r0"), None, 2, [false, true, true]),
             ("multibeam-r0", Some("r0"), None, 0, [false; 3]),

@@ -3,6 +3,8 @@
 //! Nobody chose these variables for the run, and many only sound secret, such as `BUILDKITE_STEP_KEY=conformance`.
 //! Redacting such a value would garble the log. So unless the name leaves no doubt, the value must look the part too.
 
+use std::sync::LazyLock;
+
 use super::forms::{could_occur_by_chance, secret_parts};
 use super::{
     has_mixed_case_and_digits, is_base64, is_secret, names_a_secret, split_name_into_words,
@@ -14,6 +16,14 @@ const MIN_SPECIFIC_LEN: usize = 12;
 /// A name that ends in one of these words says where or how to log in.
 const ADDRESS_SUFFIXES: [&str; 8] =
     ["sock", "host", "port", "addr", "address", "user", "username", "method"];
+
+/// The secrets in the environment of this process, which suites and credential plugins inherit.
+pub static INHERITED_SECRETS: LazyLock<InheritedSecrets> = LazyLock::new(|| {
+    let text = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
+    InheritedSecrets::from_variables(
+        std::env::vars_os().map(|(name, value)| (text(name), text(value))),
+    )
+});
 
 /// The secret values of an environment.
 #[derive(Default)]
@@ -29,9 +39,12 @@ impl InheritedSecrets {
     pub fn from_variables(variables: impl IntoIterator<Item = (String, String)>) -> Self {
         let mut secrets = Self::default();
         for (name, value) in variables {
-            let is_address = split_name_into_words(&name)
-                .pop()
-                .is_some_and(|last| ADDRESS_SUFFIXES.contains(&&*last));
+            let words = split_name_into_words(&name);
+            // The path of a webhook is its secret.
+            let is_plain_url = value.contains("://") && !name.to_lowercase().contains("hook");
+            let is_address = is_plain_url
+                || words.last().is_some_and(|last| ADDRESS_SUFFIXES.contains(&&**last));
+            secrets.certain.extend(password_before_host(&value).map(str::to_owned));
             let is_of_the_shell =
                 ["PWD", "OLDPWD"].contains(&&*name) || name.starts_with("BASH_FUNC_");
             if is_of_the_shell || !is_secret(if is_address { "" } else { &name }, &value) {
@@ -50,10 +63,22 @@ impl InheritedSecrets {
         secrets
     }
 
+    /// Whether a text has one of the secrets, as `--provider=$CLOUD_API_TOKEN` does.
+    pub(super) fn are_in(&self, text: &str) -> bool {
+        self.certain.iter().any(|secret| text.contains(secret) && !is_commonplace(secret))
+    }
+
     /// All values to redact.
     pub fn all(&self) -> Vec<String> {
         [&self.certain[..], &self.doubtful].concat()
     }
+}
+
+/// The password in `USER:PASSWORD@HOST`, a URL without its scheme. `NAME:TAG@sha256:…` is an image.
+fn password_before_host(value: &str) -> Option<&str> {
+    let (login, host) = value.rsplit_once('@')?;
+    let is_login = !login.contains(['/', ' ']) && !host.starts_with("sha256:");
+    login.split_once(':').map(|(_, password)| password).filter(|_| is_login)
 }
 
 /// Whether a value has a private key, or a password in a URL or a connection string.
@@ -101,6 +126,8 @@ mod tests {
             ("LICENSE_KEY", "ABCD-1234-EFGH", "ABCD-1234-EFGH"),
             ("HTTPS_PROXY", "http://me:swordfish@proxy:3128", "swordfish"),
             ("DATABASE_HOST", "postgres://me:swordfish@db", "swordfish"),
+            ("GOVC_URL", "me:swordfish@vc.local", "swordfish"),
+            ("AUTH_URL", "https://me:swordfish@login", "swordfish"),
             ("JAVA_OPTS", "-Xmx1g -Ddb.password=swordfish", "swordfish"),
             (
                 "DOCKER_AUTH_CONFIG",
@@ -132,6 +159,9 @@ mod tests {
             ("WEBHOOK_PORT", "tcp://10.96.0.1:443"),
             ("DB_PASSWORD", "/run/secrets/db"),
             ("GOOGLE_APPLICATION_CREDENTIALS", "key.json"),
+            ("OS_AUTH_URL", "https://keystone.example:5000/v3"),
+            ("TOKEN_ENDPOINT", "https://login.example/token"),
+            ("IMAGE", "busybox:stable@sha256:0123"),
             ("DOCKER_HOST", "ssh://kubernetes@node"),
             ("IMAGE", "docker://registry:5000/a@sha256:0123"),
             ("JOB_SPEC", r#"{"job":"e2e","gcs_credentials_secret":"service-account"}"#),

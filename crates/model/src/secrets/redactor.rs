@@ -191,7 +191,7 @@ fn all_forms(secrets: &[String]) -> BTreeMap<String, PatternKind> {
 fn is_whole_word(text: &[u8], Range { start, end }: Range<usize>) -> bool {
     let continues = |edge: u8, next: Option<&u8>| {
         next.is_some_and(|next| {
-            edge.is_ascii_alphabetic() && next.is_ascii_alphabetic()
+            edge.is_ascii_alphabetic() && (next.is_ascii_alphabetic() || *next == b'_')
                 || edge.is_ascii_digit() && next.is_ascii_digit()
         })
     };

@@ -60,6 +60,7 @@ pub(super) async fn prepare_run(
             )?;
             if !force {
                 ensure_no_other_host_writes(&directory)?;
+                find::ensure_no_copy(&directory)?;
             }
             let dir_lock =
                 control.unless_stopped(take_over_run_directory(&directory, notices)).await?;

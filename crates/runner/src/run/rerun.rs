@@ -9,7 +9,7 @@ use multibeam_ginkgo::argv::given::take_flag_values;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_ginkgo::compat::is_multibeam_reason;
 use multibeam_ginkgo::dryrun::Selection;
-use multibeam_model::run::RunSpec;
+use multibeam_model::run::{DisruptiveSpecs, RunSpec};
 use multibeam_model::spec_id::{NameSource, SpecId, SpecList};
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_reader::{IncompleteReason, Run, TargetRun, TargetRunStatus, Test, TestRole};
@@ -206,7 +206,9 @@ impl Rerun {
         notices: &Notices,
     ) -> Result<BTreeMap<String, BTreeSet<String>>, Error> {
         let seed = *spec.seed.get_or_insert_with(multibeam_coordinator::random_seed);
-        let discovered = discover_catalogs(spec, seed, RunOrigin::EarlierRun, notices).await?;
+        // The focus is still too wide to judge.
+        let whole = RunSpec { disruptive_specs: DisruptiveSpecs::Allowed, ..spec.clone() };
+        let discovered = discover_catalogs(&whole, seed, RunOrigin::EarlierRun, notices).await?;
         let per_target = discovered
             .iter()
             .flat_map(|(targets, suite)| targets.iter().map(move |index| (*index, suite)));

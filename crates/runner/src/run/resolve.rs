@@ -29,7 +29,8 @@ use crate::services::embedded::StartKind;
 use crate::services::limitations::ServiceLimitation;
 use crate::services::secrets::decrypt_secrets;
 use crate::setup::run_file::clusters::{
-    announce_inherited_context, pin_contexts, require_lasting_kubeconfig,
+    announce_inherited_context, pin_contexts, require_lasting_default_kubeconfig,
+    require_lasting_kubeconfig,
 };
 use crate::setup::run_file::disk::PathChecks;
 use crate::setup::run_file::load::load_run_file;
@@ -174,6 +175,9 @@ pub(super) async fn resolve(
         let kubeconfigs = spec.clusters.iter().filter_map(|cluster| cluster.kubeconfig.as_ref());
         for path in kubeconfigs.filter(|_| is_local && run.is_detached) {
             require_lasting_kubeconfig(Path::new(path), "a run in the background")?;
+        }
+        if is_local && spec.clusters.iter().any(|cluster| cluster.kubeconfig.is_none()) {
+            require_lasting_default_kubeconfig("a suite that inherits KUBECONFIG")?;
         }
         shard_settings.apply_shard_label_and_seed(spec);
         is_local.then(|| repo_list::apply_environment(spec, &run.notices)).transpose()?;
@@ -449,7 +453,14 @@ async fn load_rerun(
             "only the names of specs are taken from {id}, not the suite's arguments or variables"
         ));
     }
-    let run_file = load_run_file_and_suites(run, file, flags, RunFilePurpose::Rerun, None).await?;
+    let mut run_file =
+        load_run_file_and_suites(run, file, flags, RunFilePurpose::Rerun, None).await?;
+    let has_own_filter =
+        name_filter.is_some() || flags.focus_if_filtered()?.is_some_and(|focus| !focus.is_empty());
+    let rule = &mut run_file.run.disruptive_specs;
+    if is_foreign && !has_own_filter && *rule == DisruptiveSpecs::IfFiltered {
+        *rule = DisruptiveSpecs::ForeignFilter;
+    }
     Ok((run_file.run, run_file.options, earlier))
 }
 

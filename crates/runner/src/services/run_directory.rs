@@ -3,6 +3,7 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
 
 use multibeam_reader::own;
 use multibeam_results::expected::EXPECTED_JSON;
@@ -20,21 +21,24 @@ use crate::support::error::{Error, ErrorKind};
 /// processes.
 const PRIVATE_MODE: u32 = 0o700;
 
-/// Tells a run's directory from every copy of it. No archive or copy can set the time at which an inode has changed, and
-/// nobody can predict that time to the nanosecond.
+/// Tells a run's directory from every copy of it. No archive or copy can set the time at which an inode was created or
+/// has changed, and nobody can predict that time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DirectoryIdentity {
     inode: u64,
-    /// Seconds and nanoseconds.
-    changed: (i64, i64),
+    /// Since 1970. On a file system without creation times, this is the last change, which includes a `chmod`.
+    created: Duration,
 }
 
 impl DirectoryIdentity {
     /// The identity of a directory, from a file that is written only once. `None` unless that belongs to this user.
     pub(crate) fn of(directory: &RunDirectory) -> Option<Self> {
         let file = fs::symlink_metadata(directory.name_file_path()).ok()?;
-        let identity = Self { inode: file.ino(), changed: (file.ctime(), file.ctime_nsec()) };
-        (file.uid() == geteuid().as_raw()).then_some(identity)
+        let created = match file.created() {
+            Ok(time) => time.duration_since(UNIX_EPOCH).ok()?,
+            Err(_) => Duration::new(file.ctime().try_into().ok()?, file.ctime_nsec() as u32),
+        };
+        (file.uid() == geteuid().as_raw()).then_some(Self { inode: file.ino(), created })
     }
 }
 

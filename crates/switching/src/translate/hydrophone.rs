@@ -92,11 +92,12 @@ pub(crate) fn translate_hydrophone(
     if let Some(word) = flags.positional.first() {
         return Err(Error::input(format!("expected only flags, got {word:?}")));
     }
+    let named_kubeconfig = flags.take_values("kubeconfig").pop();
     if let Some(file) = flags.take_value("config") {
         apply_config_file(&mut flags, &read(Path::new(&file))?)
             .map_err(|error| error.with_context(file))?;
     }
-    let kubeconfig = flags.take_value("kubeconfig");
+    let kubeconfig = named_kubeconfig.or(flags.take_value("kubeconfig"));
     let scope = CurrentRunScope {
         tool: Tool::Hydrophone,
         kubeconfig: kubeconfig

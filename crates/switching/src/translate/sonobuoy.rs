@@ -186,7 +186,7 @@ pub(crate) fn translate_sonobuoy(
 fn take_scope(flags: &mut Flags) -> CurrentRunScope {
     CurrentRunScope {
         tool: Tool::Sonobuoy,
-        kubeconfig: flags.take_value("kubeconfig"),
+        kubeconfig: flags.take_values("kubeconfig").pop(),
         context: flags.take_value("context"),
         namespace: flags.take_value("namespace").unwrap_or_else(|| "sonobuoy".to_owned()),
     }

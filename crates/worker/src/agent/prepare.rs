@@ -12,8 +12,8 @@ use multibeam_kubernetes::kubeconfig::secrets_of_current_context;
 use multibeam_model::compat::is_worker_variable;
 use multibeam_model::link::{DiscoverySummary, Prepare, PrepareError};
 use multibeam_model::run::SuiteSpec;
+use multibeam_model::secrets::INHERITED_SECRETS;
 use multibeam_model::secrets::Redactor;
-use multibeam_redact::INHERITED_SECRETS;
 use multibeam_text::format_error_chain;
 use sha2::{Digest, Sha256};
 

@@ -188,11 +188,9 @@ pub async fn may_fail_in_test_main(path: &Path) -> bool {
 
 /// Whether the file contains each of the strings. All false if it cannot be read.
 #[doc(hidden)]
-pub async fn file_contains_strings<const N: usize>(
-    path: &Path,
-    needles: [&'static str; N],
-) -> [bool; N] {
-    search_file(path, move |file| find_strings(file, needles)).await
+pub async fn file_contains_strings<const N: usize>(path: &Path, needles: [&str; N]) -> [bool; N] {
+    let needles = needles.map(str::to_owned);
+    search_file(path, move |file| find_strings(file, needles.each_ref().map(String::as_str))).await
 }
 
 /// Searches a file on a thread that may block. Nothing is found in a file that cannot be read.

@@ -69,7 +69,7 @@ pub enum DiscoverError {
     },
     /// Something else than its Ginkgo keeps the suite from listing its specs without running the reporting nodes.
     #[error(
-        "listing the specs of {suite} would run its reporting nodes, such as ReportAfterSuite (hint: a wrapper script must `exec` the suite; in a suite that sets Ginkgo's options in code, let those nodes return if MULTIBEAM_DISCOVERY is set)"
+        "listing the specs of {suite} would run its reporting nodes, such as ReportAfterSuite (hint: in a suite that sets Ginkgo's options in code, let those nodes return if MULTIBEAM_DISCOVERY is set)"
     )]
     ReportingNodesWouldRun {
         /// Path of the suite.

@@ -208,7 +208,7 @@ fn supervise(suite: Pid, mut lease: BootMillis, events: &Receiver<Event>) -> Exi
                     Signal::Progress => UnixSignal::SIGUSR1,
                 };
                 // It may have ended a moment ago.
-                let _ = kill(suite, signal);
+                let _ = kill(tree::behind_wrappers(suite), signal);
             }
             Ok(Event::Order(Order::Signal(_))) => {}
             Ok(Event::Order(Order::Kill) | Event::WorkerDisconnected) => {

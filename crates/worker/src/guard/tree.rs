@@ -6,6 +6,8 @@ use std::fs;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use crate::suite::progress::survives_progress_signal;
+
 /// Kills every descendant of `ancestor` that exists at this moment. New ones may appear meanwhile, so this is
 /// called until nothing is left.
 pub(super) fn kill_descendants(ancestor: Pid) {
@@ -13,6 +15,21 @@ pub(super) fn kill_descendants(ancestor: Pid) {
         // It may have exited already.
         let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
     }
+}
+
+/// The suite that `started` stands for: itself if it is a Go program, or else the child to which it has passed the
+/// address of Ginkgo's server. Shells do not forward signals.
+pub(super) fn behind_wrappers(started: Pid) -> Pid {
+    if survives_progress_signal(started.as_raw()) {
+        return started;
+    }
+    let has_address = |pid: &&str| {
+        let arguments = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+        memchr::memmem::find(&arguments, b"ginkgo.parallel.host").is_some()
+    };
+    let children = fs::read_to_string(format!("/proc/{started}/task/{started}/children"));
+    let child = children.unwrap_or_default().split(' ').find(has_address).map(str::parse);
+    child.and_then(Result::ok).map_or(started, |child| behind_wrappers(Pid::from_raw(child)))
 }
 
 /// The parent of every process, by process id.

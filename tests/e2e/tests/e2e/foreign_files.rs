@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use multibeam_e2e::{Program, Scratch, suites};
+use multibeam_e2e::{Program, Scratch, copy_program, suites};
 
 use crate::support::generated::{GeneratedSuite, check_after, it, marked};
 use crate::support::vendor::{Build, Vendor};
@@ -62,8 +63,11 @@ fn slow_foreign_files_in_every_output_directory_stay_unchanged() {
         let foreign =
             ["notes.txt", "README.md", "old.tar.gz", "junit_mine.xml", ".hidden", "mine/e2e.log"];
         foreign.iter().for_each(|name| plant(&mut planted, root.join(&out).join(name)));
-        for _ in 0..2 {
-            let _ = write_to(&out);
+        for is_first in [true, false] {
+            let output = write_to(&out);
+            // A copy of a run needs a directory of its own, and a CA is made only once.
+            let may_refuse = line.starts_with("results") || !is_first && line.starts_with("pki");
+            assert!(output.code() == 0 || may_refuse && output.code() == 3, "{output:?}");
             assert_unchanged(&planted, &line);
         }
         if !chooses_names {
@@ -116,8 +120,13 @@ fn discovery_leaves_the_report_of_a_suite_alone() {
     let suite =
         GeneratedSuite::new(&[it("works", &["pass"]), marked("Writes", check_after("", "pass"))]);
     suite.scratch.write("own.txt", "of the last run");
-    suite.output("list --suite ./s.test", 0);
-    assert_eq!(suite.read("own.txt"), "of the last run");
+    let script = suite.scratch.write("script", "#!/bin/sh\n./s.test \"$@\"\nexit $?\n");
+    fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
+    copy_program(&script, &suite.scratch.path().join("wrapper"));
+    for program in ["s.test", "wrapper"] {
+        suite.output(&format!("list --suite ./{program}"), 0);
+        assert_eq!(suite.read("own.txt"), "of the last run");
+    }
 }
 
 #[test]

@@ -3,11 +3,12 @@
 use std::fs;
 use std::path::Path;
 
-use multibeam_e2e::{Program, ProgramOutput, Scratch, program_path};
+use multibeam_e2e::{Program, ProgramOutput, RunFile, Scratch, program_path, suites};
+use nix::sys::signal::Signal;
 use serde_json::json;
 
 use crate::support::generated::{GeneratedSuite, it};
-use crate::support::lab::{Cluster, Lab};
+use crate::support::lab::{Cluster, Lab, target};
 
 /// A namespace as Kubernetes' suite leaves it.
 fn add_leftover(cluster: &Cluster<'_>) {
@@ -54,18 +55,27 @@ fn a_kubeconfig_from_a_pipe_never_becomes_the_default_one() {
         ("multibeam clean --yes -f run.yaml", "expected a kubeconfig for the cluster only-a-name"),
         (&format!("{run} --detach"), "a run in the background cannot use the kubeconfig /dev/fd/"),
         (&format!("{run} --save new.yaml"), "--save cannot use the kubeconfig /dev/fd/"),
+        (
+            "KUBECONFIG=<(cat meant.yaml) multibeam run -f run.yaml",
+            "a suite that inherits KUBECONFIG",
+        ),
+        ("multibeam sonobuoy delete --all --kubeconfig ''", "got an empty one"),
+        (r#"KUBECONFIG="$(cat meant.yaml)" multibeam clean --yes"#, "not its content"),
         ("multibeam sonobuoy run --kubeconfig <(cat meant.yaml)", "that is a pipe"),
     ] {
         let output = shell(&suite.scratch, &default, line);
         assert!(output.code() != 0 && output.stderr.contains(reason), "{output:?}");
+        assert!(!output.stderr.contains("sesame"), "{output:?}");
     }
     assert_eq!(default.server.log().len(), 0);
 }
 
 #[test]
 fn disruptive_specs_need_a_filter_and_a_named_cluster() {
-    let specs =
-        [it("works [Conformance]", &["pass"]), it("Reboot [Disruptive] [Serial]", &["pass"])];
+    let specs = [
+        it("works [Conformance]", &["fail", "pass"]),
+        it("Reboot [Disruptive] [Serial]", &["pass"]),
+    ];
     let suite =
         GeneratedSuite::from_description(json!({"title": "Kubernetes e2e suite", "nodes": specs}));
     let lab = Lab::new();
@@ -83,13 +93,43 @@ fn disruptive_specs_need_a_filter_and_a_named_cluster() {
     }
     let on_default = format!("KUBECONFIG={kubeconfig} run --suite ./s.test --no-probe --focus");
     assert_refused(&format!("{on_default} Reboot"));
+    let case = r#"<testcase name="[It] Reboot [Disruptive] [Serial]"><failure/></testcase>"#;
+    suite.scratch.write("theirs.xml", &format!("<testsuite>{case}</testsuite>"));
+    assert_refused("run -f run.yaml --rerun-failed theirs.xml");
     assert_eq!(suite.runs_of("It").len(), 0);
 
-    suite.output(&format!("{on_default} works"), 0);
+    suite.output(&format!("{on_default} works"), 1);
+    suite.output(&format!("run --rerun-failed {}", suite.results().run()), 0);
     suite.output(&format!("{on_default} Reboot --kubeconfig {kubeconfig}"), 0);
     suite.run_file(|file| file.set(&["suite", "focus"], json!(["Reboot"])).target("t", &["a"]));
     suite.output("run -f run.yaml", 0);
-    assert_eq!(suite.runs_of("It").len(), 3);
+    suite.output("run -f run.yaml --rerun-failed theirs.xml --spec Reboot", 0);
+    assert_eq!(suite.runs_of("It").len(), 5);
+}
+
+#[test]
+fn check_asks_a_local_suite_of_kubernetes_for_its_disruptive_specs() {
+    let scratch = Scratch::new();
+    for (test, status) in [("Reboot [Disruptive]", 3), ("harmless", 0)] {
+        let tests = scratch.write("tests.txt", test);
+        let file = RunFile::new(&suites::shaped(suites::KUBERNETES));
+        scratch.run_file(
+            "run.yaml",
+            file.env("SHAPED_TESTS", tests.to_str().unwrap()).target("t", &["a"]),
+        );
+        let _ = scratch.run(["check", "-f", "run.yaml"]).expect(status);
+    }
+}
+
+#[test]
+fn a_resume_keeps_its_context_when_the_current_one_changes() {
+    let (lab, suite) = (Lab::new(), GeneratedSuite::new(&[it("waits", &["pause", "pass"])]));
+    let cluster = lab.cluster("east");
+    suite.run_file(|file| file.target_json(target("t", &[&cluster])));
+    let _ = suite.interrupt("run -f run.yaml", Signal::SIGINT).expect(2);
+    let kubeconfig = fs::read_to_string(&cluster.kubeconfig).unwrap();
+    fs::write(&cluster.kubeconfig, kubeconfig.replace("context: lab", "context: other")).unwrap();
+    suite.output("run --resume", 0);
 }
 
 #[test]

@@ -25,6 +25,8 @@ fn downloaded_results_never_name_the_program_to_start() {
     copy_program(&script, &root.join("their-program"));
     suite.output("run --suite ./their-program", 1);
     let run = suite.results().run();
+    let chmod = Command::new("chmod").args(["-R", "u+rwX", "results"]).current_dir(root).status();
+    assert!(chmod.unwrap().success());
     suite.output(&format!("run --rerun-failed {run}"), 1);
 
     fs::rename(root.join("results"), root.join("theirs")).unwrap();
@@ -40,6 +42,7 @@ fn downloaded_results_never_name_the_program_to_start() {
         assert!(printed.contains("breaks"), "{printed}");
     }
     suite.output(&format!("run --resume download/{run} --force"), 3);
+    assert!(suite.output(&format!("run --resume {run}"), 3).contains("is a copy"));
     assert!(!root.join("started").exists());
 }
 

@@ -188,7 +188,10 @@ fn slow_no_command_writes_a_secret_from_any_source() {
         with_server("login.yaml", &format!("me:{}@{}", secret(3), closed.address())),
     ];
     let file = RunFile::new(&suite)
-        .set(&["suite", "args"], json!([format!("--api-token={}", secret(4))]))
+        .set(
+            &["suite", "args"],
+            json!([format!("--api-token={}", secret(4)), format!("--provider={}", secret(7))]),
+        )
         .set(&["images", "dockerConfig"], logins.to_str())
         .env("DB_PASSWORD", "Ses5")
         .target_json(target("t", &[&cluster]));
@@ -196,7 +199,12 @@ fn slow_no_command_writes_a_secret_from_any_source() {
     own.scratch.write("product.yaml", &scratch.run(["init", "--example", "product"]).stdout);
 
     let (file, suite, east) = (file.display(), suite.display(), cluster.kubeconfig.display());
-    let flags = format!("--suite {suite} --env API_KEY={} --kubeconfig", secret(6));
+    let flags = format!(
+        "--suite {suite} --env API_KEY={} --env COPY={} --kubeconfig",
+        secret(6),
+        secret(7)
+    );
+    // Commands with -1 may end with any status.
     let mut lines = vec![
         (1, format!("run -f {file} --results results --report-dir reports --confirm-failures")),
         (0, "results --to copy".to_owned()),
@@ -217,6 +225,15 @@ fn slow_no_command_writes_a_secret_from_any_source() {
                 "ginkgo --junit-report=junit.xml --json-report=report.json --output-dir=ginkgo {suite}"
             ),
         ),
+        (-1, format!("doctor --kubeconfig {east} --snapshot snapshot")),
+        (-1, format!("runs --plaintext --endpoint http://me:{}@{}", secret(9), closed.address())),
+        (
+            -1,
+            format!(
+                "bundle --force --archive --product {}",
+                own.scratch.path().join("product.yaml").display()
+            ),
+        ),
     ];
     for kubeconfig in unreachable.iter().map(|path| path.display()) {
         lines.extend(
@@ -234,7 +251,7 @@ fn slow_no_command_writes_a_secret_from_any_source() {
         command.env("DATABASE", format!("postgres://me:{}@db", secret(8)));
         command.env("KUBECONFIG", "/dev/null");
         let output = Program::start(command).wait();
-        assert!(output.code() == status || status < 0 && output.code() > 0, "{output:?}");
+        assert!(output.code() == status || status < 0, "{output:?}");
         let printed = output.stdout + &output.stderr;
         // The CI runner hides this value, and needs the line for that.
         let is_mask = |text: &&str| line.starts_with("ginkgo") && text.contains("::add-mask::");
@@ -260,6 +277,10 @@ fn a_secret_in_the_name_of_a_spec_is_refused() {
     let suite = GeneratedSuite::new(&[it(&format!("logs in with {secret}"), &["pass"])]);
     let refusal = suite.output(&format!("DB_PASSWORD={secret} run --suite ./s.test"), 3);
     assert!(refusal.contains("has a secret") && !refusal.contains(&secret), "{refusal}");
+
+    // This text is in the suite's code.
+    let suite = GeneratedSuite::new(&[it("reads GENERATED_STATE", &["pass"])]);
+    suite.output("DB_PASSWORD=GENERATED_STATE run --suite ./s.test", 0);
 }
 
 #[test]

@@ -60,6 +60,8 @@ impl FakeApiServer {
     pub fn run_pods(&self) {
         let kubelet = Kubelet::new(self.dir.path(), self.address, self.ca.pem(), &self.state);
         self.state.lock().unwrap().kubelet = Some(kubelet);
+        // A namespace now goes with its last pod, and not at the next read.
+        self.objects(|objects| objects.linger = u32::MAX);
     }
 
     /// Makes the local `file` appear at `path` in the images of new pods.

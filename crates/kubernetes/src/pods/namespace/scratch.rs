@@ -74,7 +74,7 @@ impl ScratchPurpose {
     }
 
     /// The purpose that a namespace's name shows, if it is that of a scratch namespace.
-    fn of_namespace(name: &str) -> Option<Self> {
+    pub(crate) fn of_namespace(name: &str) -> Option<Self> {
         let purposes = [Self::Pull, Self::Probe, Self::Journal, Self::Checkup];
         purposes.into_iter().find(|purpose| name.starts_with(&purpose.prefix()))
     }

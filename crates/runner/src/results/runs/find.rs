@@ -162,6 +162,18 @@ pub(crate) fn was_created_here(results_dir: &Path, run: &str) -> Result<bool, Er
     Ok(RunRequest::load(&directory)?.is_some_and(|request| request.origin == Some(origin)))
 }
 
+/// Fails if a run is known to have been created elsewhere. Runs of releases up to 0.8 do not say where that was.
+pub(crate) fn ensure_no_copy(run: &RunDirectory) -> Result<(), Error> {
+    match RunRequest::load(run)?.and_then(|request| request.origin) {
+        Some(origin) if Some(origin) != DirectoryIdentity::of(run) => Err(Error::input(format!(
+            "run {} is a copy, and a resume would start the programs that it names",
+            run.name()
+        ))
+        .hint("if the run is your own, add --force")),
+        _ => Ok(()),
+    }
+}
+
 /// Checks that a run's directory contains its ledger, the database of its results.
 ///
 /// # Errors

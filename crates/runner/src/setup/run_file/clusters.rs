@@ -152,7 +152,7 @@ pub(crate) fn pin_contexts(spec: &mut RunSpec) {
 /// # Errors
 /// If it is a pipe, or a file that is only known by a descriptor of this process.
 pub fn require_lasting_kubeconfig(path: &Path, reader: &str) -> Result<(), Error> {
-    if path.exists() && resolve_regular_file(path).is_none() {
+    if path.exists() && path != Path::new("/dev/null") && resolve_regular_file(path).is_none() {
         return Err(Error::input(format!(
             "{reader} cannot use the kubeconfig {}, because that is a pipe or a stream",
             path.display()
@@ -160,6 +160,15 @@ pub fn require_lasting_kubeconfig(path: &Path, reader: &str) -> Result<(), Error
         .hint("another process has to read it later, so save it as a file"));
     }
     Ok(())
+}
+
+/// Like [`require_lasting_kubeconfig`], for the files in `$KUBECONFIG`.
+///
+/// # Errors
+/// If one of them is a pipe.
+pub fn require_lasting_default_kubeconfig(reader: &str) -> Result<(), Error> {
+    let listed = std::env::var_os("KUBECONFIG").unwrap_or_default();
+    std::env::split_paths(&listed).try_for_each(|path| require_lasting_kubeconfig(&path, reader))
 }
 
 /// Tells the user which cluster is used by default. On services, the context only names the workers, whose server may

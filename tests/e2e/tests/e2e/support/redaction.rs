@@ -18,8 +18,8 @@ pub(crate) const HARMLESS: &str = "all well";
 /// This many consecutive letters and digits of a secret count as a leak.
 const MIN_LEAK_LEN: usize = 10;
 
-/// Shorter secrets need not be redacted.
-const MIN_SECRET_LEN: usize = 4;
+/// Shorter secrets, such as `true`, may be too common to redact.
+const MIN_SECRET_LEN: usize = 8;
 
 /// The secrets that the suite prints and saves, and where. tests/suites/quirks/secrets_test.go reads it.
 #[derive(Debug, Default, Serialize)]
